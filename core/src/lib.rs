@@ -34,6 +34,8 @@ mod clock;
 mod config;
 mod decimal;
 mod decision;
+#[doc(hidden)]
+pub mod driver;
 mod error;
 mod hash;
 pub mod http;

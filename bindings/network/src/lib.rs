@@ -1,30 +1,14 @@
 //! What the bindings for C, Python and JavaScript share to reach stores behind a network: a runtime, and one connection
 //! for each address.
 
-mod process;
-
-use process::PerProcess;
 use ratelimit_redis::Redis;
-use ratelimit_shared::{OpenError, Store};
+pub use ratelimit_shared::runtime;
+use ratelimit_shared::{OpenError, PerProcess, Store};
 use std::collections::HashMap;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::runtime::{Builder, Runtime};
 
-static RUNTIME: PerProcess<Runtime> = PerProcess::new();
 static STORES: PerProcess<Mutex<HashMap<String, Redis>>> = PerProcess::new();
-
-/// Returns the runtime of this process. It starts at the first call, and again after a fork.
-///
-/// # Panics
-/// If the system refuses a thread.
-pub fn runtime() -> Arc<Runtime> {
-    RUNTIME.get(|| {
-        // The threads only pass on answers of servers, so few are enough.
-        let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(2).thread_name("ratelimit").enable_all().build().expect("a thread can be started")
-    })
-}
 
 /// Runs a future to its end, and blocks this thread.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {

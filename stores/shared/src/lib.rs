@@ -1,5 +1,6 @@
 //! Rate limits that many processes share through a store: a Redis server, connected processes or your own database.
 
+mod clock;
 mod error;
 mod fallback;
 #[cfg(feature = "network")]
@@ -12,13 +13,17 @@ mod names;
 mod options;
 #[cfg(feature = "network")]
 mod pending;
+mod process;
 #[cfg(feature = "network")]
 mod refusals;
+#[cfg(feature = "runtime")]
+mod runtime;
 #[cfg(feature = "network")]
 mod store;
 #[cfg(feature = "network")]
 mod waiting;
 
+pub use clock::now_ms;
 pub use error::OpenError;
 pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner};
 #[cfg(feature = "network")]
@@ -29,5 +34,8 @@ pub use limiter::{CallError, Shared};
 pub use names::{hex, identity, plain_letters};
 #[cfg(feature = "network")]
 pub use options::SharedOptions;
+pub use process::{PerProcess, process_id};
+#[cfg(feature = "runtime")]
+pub use runtime::runtime;
 #[cfg(feature = "network")]
-pub use store::{Answer, Counts, Store, StoreError};
+pub use store::{Answer, Applied, Apply, Counts, Store, StoreError, Times};

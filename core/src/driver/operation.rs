@@ -1,0 +1,143 @@
+//! What a limiter asks of its store, and what it gets.
+
+use crate::decision::Decision;
+use crate::key::{AsKey, KeyRef};
+use alloc::boxed::Box;
+use alloc::string::String;
+use core::fmt;
+
+/// One atomic step on the counts of a limiter. `K` is the key: a [`KeyRef`] or an [`OwnedKey`].
+#[derive(Clone, Copy, Debug)]
+pub enum Operation<K> {
+    /// Decides a call. With `take` the permits are taken if it is allowed.
+    Decide { key: K, cost: u32, take: bool },
+    /// Counts the largest cost that would be allowed.
+    Remaining(K),
+    /// Gives back what an allowed decision took, and counts the permits.
+    Refund { key: K, decision: Decision },
+    /// Forgets a key. Counts 1 if it was stored.
+    Reset(K),
+    /// Forgets every key.
+    Clear,
+    /// Removes the keys that have their full limit again, and counts them.
+    Sweep,
+    /// Counts the keys.
+    Len,
+}
+
+impl<K> Operation<K> {
+    /// Returns the key, if the operation is about one.
+    pub fn key(&self) -> Option<&K> {
+        match self {
+            Operation::Decide { key, .. }
+            | Operation::Remaining(key)
+            | Operation::Refund { key, .. }
+            | Operation::Reset(key) => Some(key),
+            Operation::Clear | Operation::Sweep | Operation::Len => None,
+        }
+    }
+
+    /// Returns the same operation with its key in another form.
+    pub fn map<'a, T>(&'a self, convert: impl FnOnce(&'a K) -> T) -> Operation<T> {
+        match self {
+            Operation::Decide { key, cost, take } => Operation::Decide { key: convert(key), cost: *cost, take: *take },
+            Operation::Remaining(key) => Operation::Remaining(convert(key)),
+            Operation::Refund { key, decision } => Operation::Refund { key: convert(key), decision: *decision },
+            Operation::Reset(key) => Operation::Reset(convert(key)),
+            Operation::Clear => Operation::Clear,
+            Operation::Sweep => Operation::Sweep,
+            Operation::Len => Operation::Len,
+        }
+    }
+}
+
+/// The result of an [`Operation`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// For `Decide`.
+    Decision(Decision),
+    /// For the operations that count something.
+    Count(u64),
+    /// For `Clear`.
+    Done,
+}
+
+impl Reply {
+    /// Returns the decision.
+    ///
+    /// # Panics
+    /// If the operation was not `Decide`.
+    #[must_use]
+    pub fn decision(self) -> Decision {
+        match self {
+            Reply::Decision(decision) => decision,
+            Reply::Count(_) | Reply::Done => unreachable!("only Decide is answered by a decision"),
+        }
+    }
+
+    /// Returns the count. A decision counts as the largest cost that it would have allowed.
+    #[must_use]
+    pub fn count(self) -> u64 {
+        match self {
+            Reply::Count(count) => count,
+            Reply::Decision(decision) if decision.is_allowed() => {
+                u64::from(decision.remaining) + u64::from(decision.cost)
+            }
+            Reply::Decision(_) | Reply::Done => 0,
+        }
+    }
+
+    /// Returns the count of `Remaining` or `Refund`.
+    #[must_use]
+    pub fn permits(self) -> u32 {
+        u32::try_from(self.count()).unwrap_or(u32::MAX)
+    }
+}
+
+/// Why an operation has no reply. The text is the cause, for a warning.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The store works, but it had no time or no room for this call.
+    Busy(String),
+    /// The store answered an error, or it cannot be reached.
+    Error(String),
+    /// The store answered nothing at all until the deadline.
+    Silence(String),
+}
+
+impl Failure {
+    /// Returns the text.
+    #[must_use]
+    pub fn cause(&self) -> &str {
+        let (Failure::Busy(cause) | Failure::Error(cause) | Failure::Silence(cause)) = self;
+        cause
+    }
+}
+
+/// A copy of a key, for a call that outlives its arguments.
+#[derive(Clone, PartialEq, Eq)]
+pub struct OwnedKey {
+    bytes: Box<[u8]>,
+    is_parts: bool,
+}
+
+impl OwnedKey {
+    /// Copies a key.
+    pub fn new(key: impl AsKey) -> OwnedKey {
+        let key = key.as_key();
+        OwnedKey { bytes: key.bytes().into(), is_parts: key.is_parts() }
+    }
+}
+
+impl AsKey for OwnedKey {
+    fn as_key(&self) -> KeyRef<'_> {
+        if self.is_parts { KeyRef::parts(&self.bytes) } else { KeyRef::plain(&self.bytes) }
+    }
+}
+
+/// Keys can be secrets, so they are not shown.
+impl fmt::Debug for OwnedKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OwnedKey")
+    }
+}

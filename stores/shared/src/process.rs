@@ -1,0 +1,93 @@
+//! A value that each process has for itself.
+
+use arc_swap::ArcSwapOption;
+use std::mem;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// A value that is made at its first use, and again after a fork: threads and connections do not survive it.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct PerProcess<T> {
+    current: ArcSwapOption<(u32, Arc<T>)>,
+}
+
+impl<T> PerProcess<T> {
+    #[must_use]
+    #[allow(clippy::new_without_default, reason = "it is for static variables")]
+    pub const fn new() -> PerProcess<T> {
+        PerProcess { current: ArcSwapOption::const_empty() }
+    }
+
+    pub fn get(&self, make: impl FnOnce() -> T) -> Arc<T> {
+        let process = process_id();
+        let current = self.current.load();
+        if let Some(current) = current.as_ref().filter(|current| current.0 == process) {
+            return Arc::clone(&current.1);
+        }
+        let current = arc_swap::Guard::into_inner(current);
+        let new = Arc::new((process, Arc::new(make())));
+        let previous = arc_swap::Guard::into_inner(self.current.compare_and_swap(&current, Some(Arc::clone(&new))));
+        match previous.filter(|previous| previous.0 == process) {
+            // Another thread was faster.
+            Some(previous) => Arc::clone(&previous.1),
+            None => {
+                // The value of the parent process is never dropped here: its threads would be waited for.
+                mem::forget(current);
+                Arc::clone(&new.1)
+            }
+        }
+    }
+}
+
+impl<T> Drop for PerProcess<T> {
+    fn drop(&mut self) {
+        // As in `get`, the value of the parent process is not dropped.
+        mem::forget(self.current.swap(None).filter(|current| current.0 != process_id()));
+    }
+}
+
+/// The number of this process, or 0 before it is read.
+static PROCESS: AtomicU32 = AtomicU32::new(0);
+
+/// Returns the number of this process. Asking the system each time would take as long as a check in a folder.
+#[doc(hidden)]
+#[inline]
+pub fn process_id() -> u32 {
+    match PROCESS.load(Ordering::Relaxed) {
+        0 => read_process_id(),
+        process => process,
+    }
+}
+
+#[cold]
+fn read_process_id() -> u32 {
+    #[cfg(unix)]
+    #[allow(unsafe_code, reason = "the standard library does not report a fork")]
+    {
+        extern "C" fn in_child() {
+            PROCESS.store(std::process::id(), Ordering::Relaxed);
+        }
+        // SAFETY: the handler only calls getpid and writes an atomic, which is allowed after a fork.
+        unsafe { libc::pthread_atfork(None, None, Some(in_child)) };
+    }
+    let process = std::process::id();
+    PROCESS.store(process, Ordering::Relaxed);
+    process
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PerProcess;
+    use std::sync::Arc;
+
+    #[test]
+    fn a_process_makes_one_value() {
+        let value = PerProcess::new();
+        let first = value.get(|| 7);
+        assert!(Arc::ptr_eq(&first, &value.get(|| 8)));
+        // As if the first value came from the parent process.
+        value.current.store(Some(Arc::new((0, Arc::new(9)))));
+        assert_eq!((*value.get(|| 10), *value.get(|| 11)), (10, 10));
+    }
+}
