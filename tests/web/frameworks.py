@@ -1,0 +1,68 @@
+"""How the server of each framework is started, and in what it differs from the others."""
+
+import os
+import subprocess
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[2]
+SERVERS = ROOT / "tests/web/servers"
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+PYTHON = ROOT / os.environ.get("WEB_PYTHON", TARGET / "python/venv/bin/python")
+AXUM = ROOT / os.environ.get("WEB_AXUM", TARGET / "debug/examples/table_server")
+LIBRARY = ROOT / os.environ.get("WEB_PREFIX", TARGET / "go/prefix") / "lib"
+DEBIAN_JARS = ("jna", "gson", "tomcat10-embed-core", "tomcat10-annotations-api")
+JARS = os.environ.get("WEB_JARS", os.pathsep.join(f"/usr/share/java/{name}.jar" for name in DEBIAN_JARS))
+
+Command = Sequence[str | Path]
+
+
+class Framework(NamedTuple):
+    """docs/http.md lists each trait among the differences.
+
+    - `joins_lines`: the server joins the lines of a header before a middleware sees them.
+    """
+
+    command: Callable[[Path], Command]
+    """Returns the server's command. It gets an empty folder for what it has to compile."""
+    traits: Sequence[str] = ()
+
+
+def python(name: str, *traits: str) -> Framework:
+    return Framework(lambda _: [PYTHON, SERVERS / "python/serve.py", name], traits)
+
+
+def node(name: str, *traits: str) -> Framework:
+    return Framework(lambda _: ["node", ROOT / "node/test/table-server.mjs", name], traits)
+
+
+def go(folder: Path) -> Command:
+    environment = os.environ | {"PKG_CONFIG_PATH": f"{LIBRARY}/pkgconfig", "GOPROXY": "off", "GOTOOLCHAIN": "local"}
+    build: Command = ["go", "build", "-buildvcs=false", "-ldflags", f"-r '{LIBRARY}'", "-o", folder / "server"]
+    subprocess.run(build, cwd=SERVERS / "go", env=environment, check=True)
+    return [folder / "server"]
+
+
+def tomcat(folder: Path) -> Command:
+    sources: Command = ["-sourcepath", ROOT / "bindings/java/src/main/java", SERVERS / "tomcat/Server.java"]
+    subprocess.run(["javac", "-encoding", "UTF-8", "-cp", JARS, "-d", folder, *sources], check=True)
+    return ["java", f"-Djna.library.path={LIBRARY}", "-cp", f"{folder}{os.pathsep}{JARS}", "Server"]
+
+
+FRAMEWORKS = {
+    # Python
+    "starlette": python("starlette"),
+    "flask": python("flask", "joins_lines"),
+    "django-wsgi": python("django-wsgi", "joins_lines"),
+    "django-asgi": python("django-asgi"),
+    "drf": python("drf", "joins_lines"),
+    # JavaScript
+    "express": node("express"),
+    "fastify": node("fastify"),
+    "hono": node("hono"),
+    # Rust, Go and Java
+    "axum": Framework(lambda _: [AXUM]),
+    "go": Framework(go),
+    "tomcat": Framework(tomcat),
+}

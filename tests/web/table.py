@@ -1,0 +1,244 @@
+"""The requests that every framework gets, and their answers. README.md says what the options' words stand for."""
+
+from row import Burst, Limit, Row, Step
+
+BROKEN_STORE = "BROKEN_STORE"
+"""Stands for the address of a store that hangs up."""
+
+JSON = "application/problem+json"
+TITLES = {
+    "quota-exceeded": "Request cannot be satisfied as assigned quota has been exceeded",
+    "temporary-reduced-capacity": "Request cannot be satisfied due to temporary server capacity constraints",
+}
+QUOTA, CAPACITY = TITLES
+PREFLIGHT = ["origin: https://example.com", "access-control-request-method: POST"]
+
+
+def hourly(permits: int, **options: str | int | bool) -> Limit:
+    """The window slides, so that none ends during a test."""
+    return {"limit": f"sliding {permits}/hour", **options}
+
+
+def shown(*limits: tuple[str, int, int]) -> dict[str, str]:
+    """Returns the fields for limits: of each its name, its permits, and those that remain."""
+    return {
+        "ratelimit-policy": ", ".join(f'"{name}";q={permits};w=3600' for name, permits, _ in limits),
+        "ratelimit": ", ".join(f'"{name}";a={left};w=#;r={left};t=#' for name, _, left in limits),
+    }
+
+
+def problem(kind: str, detail: str, name: str = "default", status: int = 429) -> str:
+    head = f'"type":"https://iana.org/assignments/http-problem-types#{kind}","title":"{TITLES[kind]}"'
+    return f'{{{head},"status":{status},"detail":"{detail}","violated-policies":["{name}"]}}'
+
+
+def used_up(name: str) -> str:
+    return problem(QUOTA, rf"Policy \"{name}\" is used up. Try again in # seconds.", name)
+
+
+def unlimited(*lines: str) -> Step:
+    """A request about which no limit is asked."""
+    return Step(200, lines, fields={}, body="remaining=")
+
+
+def once(*lines: str) -> list[Step]:
+    """A new key passes a limit of one, and is then refused."""
+    return [Step(200, lines), Step(429, lines)]
+
+
+WAIT = {"retry-after": "#"}
+LAST = shown(("default", 1, 0))
+POLICY = {"ratelimit-policy": LAST["ratelimit-policy"]}
+LEGACY = LAST | {"x-ratelimit-limit": "1", "x-ratelimit-remaining": "0", "x-ratelimit-reset": "#"}
+SATURATED = POLICY | WAIT | {"x-ratelimit-saturated": "true"}
+NO_ROOM = "The server cannot accept new clients now. Try again in # seconds."
+NO_STORE = "The server cannot count requests now. Try again in 1 second."
+DOWN = {"ratelimit-policy": '"down";q=1;w=3600'}
+AS_TEXT = f'{TITLES[QUOTA]}. Policy "site" is used up. Try again in # seconds.\n'
+
+RESPONSES = [
+    Row(
+        "refusal",
+        [hourly(2, name="site")],
+        [
+            Step(200, fields=shown(("site", 2, 1)), body="remaining=1"),
+            Step(404, ["x-status: 404"], "POST", fields=shown(("site", 2, 0)), body="remaining=0"),
+            Step(429, fields=shown(("site", 2, 0)) | WAIT, body=used_up("site"), content_type=JSON),
+            Step(429, ["accept: text/plain"], body=AS_TEXT, content_type="text/plain; charset=utf-8"),
+            Step(429, method="HEAD", fields=shown(("site", 2, 0)) | WAIT, content_type=JSON),
+        ],
+    ),
+    Row("head", [hourly(1)], [Step(200, method="HEAD", fields=LAST), Step(429)]),
+    Row("burst", [hourly(20)], [Burst(sent=48, passed=20)]),
+    Row("fields-legacy", [hourly(1, fields="legacy")], [Step(200, fields=LEGACY), Step(429, fields=LEGACY | WAIT)]),
+    Row("fields-off", [hourly(1, fields="off")], [Step(200, fields={}), Step(429, fields=WAIT)]),
+    Row(
+        "saturated",
+        [hourly(1, key="header", max_identities=1)],
+        [Step(200, ["x-key: a"]), Step(429, ["x-key: b"], fields=SATURATED, body=problem(CAPACITY, NO_ROOM))],
+    ),
+    Row(
+        "saturated-503",
+        [hourly(1, key="header", max_identities=1, saturated_status=503)],
+        [*once("x-key: a"), Step(503, ["x-key: b"], fields=SATURATED, body=problem(CAPACITY, NO_ROOM, status=503))],
+    ),
+    Row("own-body", [hourly(1, on_denied="body")], [Step(200), Step(429, fields=LAST | WAIT, body="slow down")]),
+    Row("own-status", [hourly(1, on_denied="status")], [Step(200), Step(418, fields=LAST | WAIT, body="slow down")]),
+    Row(
+        "own-body-saturated",
+        [hourly(1, key="header", max_identities=1, saturated_status=503, on_denied="body")],
+        [Step(200, ["x-key: a"]), Step(503, ["x-key: b"], fields=SATURATED, body="slow down")],
+    ),
+]
+
+KEYS = [
+    Row(
+        "untrusted-proxy",
+        [hourly(1)],
+        [Step(200, ["x-forwarded-for: 203.0.113.1"]), Step(429, ["x-forwarded-for: 203.0.113.2"]), Step(429)],
+        warnings=["untrusted_forwarding_field"],
+    ),
+    Row(
+        "trusted-proxy",
+        [hourly(1, key="proxy")],
+        [
+            Step(200, ["x-forwarded-for: 192.0.2.1, 203.0.113.9"]),
+            Step(429, ["x-forwarded-for: 192.0.2.2, 203.0.113.9"]),
+            Step(429, ["x-forwarded-for: 192.0.2.3", "x-forwarded-for: 203.0.113.9"]),
+            Step(429, ["x-forwarded-for: ::ffff:203.0.113.9"]),
+            Step(200, ["x-forwarded-for: 2001:db8:1:2::1"]),
+            Step(429, ["x-forwarded-for: 2001:db8:1:2::2"]),
+            Step(200, ["x-forwarded-for: 2001:db8:1:3::1"]),
+            # Both have the proxy's own address.
+            Step(200, ["x-forwarded-for: nonsense"]),
+            Step(429),
+        ],
+    ),
+    Row("header", [hourly(1, key="header")], [*once("x-key: a"), Step(429, ["X-KEY:  a\t"]), *once("x-key: A")]),
+    Row(
+        "header-twice",
+        [hourly(1, key="header")],
+        [
+            Step(200, ["x-key: a"]),
+            Step(429, ["x-key: a", "x-key: 1"], but={"joins_lines": 200}),
+            Step(429, ["x-key:", "x-key: a", "x-key: 2"], but={"joins_lines": 200}),
+            *once("x-key: a, 3"),
+        ],
+    ),
+    Row("host", [hourly(1, key="host")], [*once("host: localhost"), *once("host: 127.0.0.1")]),
+    Row("function", [hourly(1, key="function")], [*once("x-user: ada"), *once("x-user: bob")]),
+    Row("list", [hourly(1, key="list")], [*once("x-key: a", "x-user: bc"), *once("x-key: ab", "x-user: c")]),
+    Row("key-throws", [hourly(1, key="throws")], [Step(500), Step(500)]),
+    Row(
+        "missing-allowed",
+        [hourly(1, key="list", on_missing_key="allow")],
+        [unlimited("x-key: a"), unlimited("x-user: ada"), *once("x-key: a", "x-user: ada")],
+    ),
+    Row(
+        "missing-denied",
+        [hourly(1, key="list", on_missing_key="deny", on_denied="status")],
+        [
+            Step(403, ["x-key: a"], fields={}, content_type=JSON),
+            Step(403, ["x-key:", "x-user: ada"]),
+            Step(200, ["x-key: a", "x-user: ada"]),
+        ],
+    ),
+    Row("missing-header", [hourly(1, key="header")], [unlimited(), unlimited("x-key:")], warnings=["missing_key"]),
+    Row("missing-result", [hourly(1, key="function")], [unlimited(), unlimited()], warnings=["missing_key"]),
+]
+
+COSTS = [
+    Row("cost", [hourly(3, cost=2)], [Step(200, body="remaining=1"), Step(429, fields=shown(("default", 3, 1)) | WAIT)]),
+    Row(
+        "cost-function",
+        [hourly(3, cost="function")],
+        [
+            unlimited("x-cost: 0"),
+            Step(200, ["x-cost: 3"], body="remaining=0"),
+            Step(429, ["x-cost: 1"]),
+            unlimited("x-cost: 0"),
+        ],
+    ),
+    Row(
+        "cost-above-limit",
+        [hourly(1, cost="function")],
+        [Step(429, ["x-cost: 2"], fields=POLICY | {"ratelimit": '"default";a=0;r=0'}), *once("x-cost: 1")],
+    ),
+    Row("skip", [hourly(1, skip="function")], [unlimited("x-skip: 1"), *once(), unlimited("x-skip: 1")]),
+    Row(
+        "preflight",
+        [hourly(1)],
+        [Step(200, PREFLIGHT, "OPTIONS", fields={}), *once(*PREFLIGHT), Step(429, PREFLIGHT[:1], "OPTIONS")],
+    ),
+    Row("preflight-counts", [hourly(1, count_preflight=True)], [Step(200, PREFLIGHT, "OPTIONS"), Step(429)]),
+    Row("dry-run", [hourly(2, dry_run=True)], [Step(200, fields={}, body=f"remaining={left}") for left in (1, 0, 0)]),
+    Row("dry-run-missing", [hourly(1, dry_run=True, key="header", on_missing_key="deny")], [unlimited()]),
+    Row("disabled", [hourly(1, enabled=False, key="throws")], [unlimited(), unlimited()]),
+    Row(
+        "refund",
+        [hourly(1, refund_if="success")],
+        [Step(200, fields=LAST), Step(200, fields=LAST), Step(401, ["x-status: 401"]), Step(429), Step(429)],
+    ),
+    Row(
+        "refund-throws",
+        [hourly(2, name="outer", refund_if="throws"), hourly(1, name="inner", refund_if="success")],
+        [Step(200, body="remaining=1,0"), Step(200, body="remaining=0,0"), Step(429, body=used_up("outer"))],
+        warnings=["refund_failed"],
+    ),
+]
+
+NESTED = [
+    Row(
+        "nested",
+        [hourly(2, name="outer"), hourly(1, name="inner", key="header", on_missing_key="deny")],
+        [
+            Step(200, ["x-key: a"], fields=shown(("outer", 2, 1), ("inner", 1, 0)), body="remaining=1,0"),
+            # The outer limit gets its permit back after each of the next two.
+            Step(429, ["x-key: a"], fields=shown(("outer", 2, 0), ("inner", 1, 0)) | WAIT, body=used_up("inner")),
+            Step(403),
+            Step(200, ["x-key: b"], body="remaining=0,0"),
+            Step(429, ["x-key: c"], fields=shown(("outer", 2, 0)) | WAIT, body=used_up("outer")),
+        ],
+    ),
+    Row(
+        "nested-inner-not-asked",
+        [hourly(1, name="outer", key="header"), hourly(3, name="inner")],
+        [*once("x-key: a"), Step(200, ["x-key: b"], body="remaining=0,1")],
+    ),
+    Row(
+        "nested-without-names",
+        [hourly(5, skip="function"), hourly(2)],
+        [
+            Step(200, fields=shown(("default", 5, 4), ("default-2", 2, 1))),
+            Step(200, ["x-skip: 1"], fields=shown(("default-2", 2, 0)), body="remaining=0"),
+            Step(429, body=used_up("default-2")),
+        ],
+    ),
+    Row(
+        "nested-with-one-name",
+        [hourly(5, name="api"), hourly(1, name="API")],
+        [Step(200, fields=shown(("api", 5, 4), ("API-2", 1, 0))), Step(429)],
+        warnings=["duplicate_policy_name"],
+    ),
+    Row(
+        "nested-disabled",
+        [hourly(5, name="outer", enabled=False), hourly(1)],
+        [Step(200, fields=LAST, body="remaining=0"), Step(429)],
+    ),
+]
+
+STORES = [
+    Row("store-down", [hourly(1, name="down", store=BROKEN_STORE)], [Step(200, fields=DOWN), Step(200, fields=DOWN)]),
+    Row(
+        "store-down-deny",
+        [hourly(1, name="down", store=BROKEN_STORE, on_store_error="deny")],
+        [Step(429, fields=DOWN | {"retry-after": "1"}, body=problem(CAPACITY, NO_STORE, "down"))],
+    ),
+    Row(
+        "store-down-local",
+        [hourly(1, name="local", store=BROKEN_STORE, on_store_error="local")],
+        [Step(200, fields=shown(("local", 1, 0))), Step(429, body=used_up("local"))],
+    ),
+]
+
+ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *STORES]
