@@ -34,6 +34,8 @@ mod names;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod open;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod patience;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod store;
 #[cfg(not(all(target_os = "linux", target_endian = "little")))]
 #[path = "unsupported.rs"]

@@ -2,6 +2,7 @@
 
 use crate::options::OpenOptions;
 use crate::store::Store;
+use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::queue::Queue;
 use ratelimit_core::{AsKey, Decision, Error, Field, KeyRef, Policy, Records, Stats};
 use ratelimit_shared::{Fallback, OpenError};
@@ -9,6 +10,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 /// A rate limiter that all processes of a machine share. It has the methods of core's
 /// [`Limiter`](ratelimit_core::Limiter), and decides the same.
@@ -20,6 +22,7 @@ pub struct HostLimiter {
     name: String,
     path: PathBuf,
     store: Store,
+    deadline: Duration,
     fallback: Fallback,
     /// Decisions of this process by [`Kind`].
     counts: [AtomicU64; 4],
@@ -55,7 +58,7 @@ impl HostLimiter {
         let store = Store::open(path, name, records, max_identities, options)?;
         let (name, path) = (name.to_owned(), path.to_owned());
         let queue = Queue::new(options.max_waiters);
-        Ok(HostLimiter { name, path, store, fallback, counts: Default::default(), queue })
+        Ok(HostLimiter { name, path, store, deadline: options.deadline, fallback, counts: Default::default(), queue })
     }
 
     /// Decides now, and takes one permit if allowed.
@@ -167,7 +170,7 @@ impl HostLimiter {
     pub fn reset(&self, key: impl AsKey) -> bool {
         let key = key.as_key();
         self.fallback.reset(key);
-        let had_row = self.fallback.attempt(|| self.store.reset(key)).unwrap_or(false);
+        let had_row = self.apply(Operation::Reset(key), None).is_some_and(|reply| reply.count() > 0);
         self.queue.wake(key);
         had_row
     }
@@ -187,7 +190,7 @@ impl HostLimiter {
 
     /// Returns how many keys are stored, for all processes. It is 0 if the file cannot be used.
     pub fn len(&self) -> u64 {
-        self.fallback.attempt(|| self.store.len()).unwrap_or(0)
+        self.apply(Operation::Len, None).map_or(0, Reply::count)
     }
 
     /// Returns whether no key is stored.
@@ -206,7 +209,7 @@ impl HostLimiter {
     /// Forgets every key, for all processes. The counts of [`stats`](HostLimiter::stats) stay.
     pub fn clear(&self) {
         self.fallback.clear();
-        self.fallback.attempt(|| self.store.clear());
+        self.apply(Operation::Clear, None);
         self.queue.wake_all();
     }
 
@@ -235,6 +238,11 @@ impl HostLimiter {
         self.store.max_identities().into()
     }
 
+    fn apply(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
+        let apply = || self.store.apply(operation, at_ms, self.deadline);
+        self.fallback.attempt(|| apply().map_err(|failure| failure.cause().to_owned()))
+    }
+
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Decision {
         let decision = self.decide_uncounted(key, now_ms, cost, take);
         if take {
@@ -244,7 +252,7 @@ impl HostLimiter {
     }
 
     pub(crate) fn decide_uncounted(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Decision {
-        let decided = self.fallback.attempt(|| self.store.decide(key, now_ms, cost, take));
+        let decided = self.apply(Operation::Decide { key, cost, take }, now_ms).map(Reply::decision);
         decided.unwrap_or_else(|| self.fallback.decide(key, now_ms.unwrap_or_else(|| self.store.now_ms()), cost, take))
     }
 
@@ -253,13 +261,13 @@ impl HostLimiter {
     }
 
     fn sweep_when(&self, now_ms: Option<u64>) -> u64 {
-        let removed = self.fallback.attempt(|| self.store.sweep(now_ms)).unwrap_or(0);
+        let removed = self.apply(Operation::Sweep, now_ms).map_or(0, Reply::count);
         self.queue.wake_for_room();
         removed
     }
 
     fn remaining_when(&self, key: KeyRef<'_>, now_ms: Option<u64>) -> u32 {
-        let remaining = self.fallback.attempt(|| self.store.remaining(key, now_ms));
+        let remaining = self.apply(Operation::Remaining(key), now_ms).map(Reply::permits);
         remaining.unwrap_or_else(|| self.fallback.remaining(key, now_ms.unwrap_or_else(|| self.store.now_ms())))
     }
 
@@ -267,7 +275,7 @@ impl HostLimiter {
         let permits = if decision.degraded {
             self.fallback.refund(key, decision, now_ms.unwrap_or_else(|| self.store.now_ms()))
         } else {
-            self.fallback.attempt(|| self.store.refund(key, decision, now_ms)).unwrap_or(0)
+            self.apply(Operation::Refund { key, decision: *decision }, now_ms).map_or(0, Reply::permits)
         };
         self.queue.wake(key);
         permits

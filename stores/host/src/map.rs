@@ -3,8 +3,10 @@
 //! The lock is a robust process-shared mutex: if its owner dies, the next caller gets it. `pthread_mutex_timedlock` is
 //! not used, because it waits by the wall clock, which can be set back.
 
-use crate::layout::{LOCK_AT, LOCK_BYTES, SLOT_BYTES, SLOTS_AT, STATE_AT, Slot, State};
+use crate::layout::{LOCK_AT, LOCK_BYTES, SLOT_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT};
+use crate::patience::Patience;
 use crate::table::Table;
+use ratelimit_core::driver::Failure;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
@@ -12,14 +14,13 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::ptr::{self, NonNull};
-use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicPtr, AtomicU32, AtomicUsize, Ordering};
 
 type Mutex = libc::pthread_mutex_t;
 
-/// Attempts before the first pause, and the pause.
-const SPINS: u32 = 100;
-const PAUSE: Duration = Duration::from_micros(50);
+/// Where the C library keeps the lock's futex, and the bits of it that name the owner's thread.
+const FUTEX_AT: usize = LOCK_AT + if cfg!(target_env = "musl") { 4 } else { 0 };
+const THREAD_BITS: u32 = 0x3fff_ffff;
 
 /// The C library and the size of its lock. Processes that differ in this cannot share a lock.
 pub(crate) const LOCK_KIND: u32 = {
@@ -58,6 +59,13 @@ impl Map {
         self.header.as_ptr().wrapping_add(LOCK_AT).cast()
     }
 
+    /// Returns a word of the lock's part of the header.
+    fn word<const AT: usize>(&self) -> &AtomicU32 {
+        const { assert!(AT >= LOCK_AT && AT < STATE_AT && AT.is_multiple_of(4)) };
+        // SAFETY: the word is mapped and aligned, and while the file is shared it is changed by atomic operations only.
+        unsafe { AtomicU32::from_ptr(self.header.as_ptr().wrapping_add(AT).cast()) }
+    }
+
     /// Creates the lock. No other process may have the file open.
     pub(crate) fn create_lock(&self) -> io::Result<()> {
         // SAFETY: the lock has room at its place (see `LOCK_KIND`), zeros are valid attributes to initialize, and nobody
@@ -76,9 +84,9 @@ impl Map {
     /// Takes the lock. If its owner died, the marks in the state show what was left unfinished.
     ///
     /// # Errors
-    /// `TimedOut` after the deadline, or what the system reports.
-    pub(crate) fn lock(&self, deadline: Duration) -> io::Result<Locked<'_>> {
-        let (mut start, mut tries) = (None, 0);
+    /// If the patience ends, or the system reports one.
+    pub(crate) fn lock(&self, patience: &mut Patience) -> Result<Locked<'_>, Failure> {
+        let turns = self.word::<TURNS_AT>();
         loop {
             // SAFETY: the lock was created before the file was opened for use.
             let code = unsafe { libc::pthread_mutex_trylock(self.mutex()) };
@@ -87,18 +95,16 @@ impl Map {
                 unsafe { libc::pthread_mutex_consistent(self.mutex()) };
             }
             match code {
-                0 | libc::EOWNERDEAD => return Ok(Locked(self)),
-                libc::EBUSY => {}
-                code => return Err(io::Error::from_raw_os_error(code)),
-            }
-            tries += 1;
-            if tries < SPINS {
-                std::hint::spin_loop();
-            } else if start.get_or_insert_with(Instant::now).elapsed() < deadline {
-                std::thread::sleep(PAUSE);
-            } else {
-                let text = "another process did not release the lock before the deadline";
-                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+                0 | libc::EOWNERDEAD => {
+                    turns.store(turns.load(Ordering::Relaxed).wrapping_add(1), Ordering::Relaxed);
+                    patience.note_new_owner();
+                    return Ok(Locked(self));
+                }
+                libc::EBUSY => {
+                    let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
+                    patience.pause((thread, turns.load(Ordering::Relaxed)))?;
+                }
+                code => return Err(Failure::Error(io::Error::from_raw_os_error(code).to_string())),
             }
         }
     }

@@ -7,6 +7,7 @@ use crate::clock::{boot_ms, unix_ms};
 use crate::layout::{KEY, PART, SLOT_BYTES, SLOTS_AT, START_BYTES, STATE_AT, Slot, Start, State, VERSION};
 use crate::map::{LOCK_KIND, Map, allocate};
 use crate::names::{stem, warn_of_other_policies};
+use crate::patience::Patience;
 use crate::table::Table;
 use ratelimit_core::Records;
 use ratelimit_shared::{OpenError, Warner, identity};
@@ -181,7 +182,7 @@ fn prepare(path: &Path, file: File, this: Start, request: &Request<'_>) -> Resul
 
 fn prepare_table(map: &Map, is_new: bool, request: &Request<'_>) -> io::Result<()> {
     let now_ms = unix_ms();
-    let mut locked = map.lock(AT_ONCE)?;
+    let mut locked = map.lock(&mut Patience::new(AT_ONCE)).map_err(|failure| io::Error::other(failure.cause()))?;
     let table = locked.table()?;
     table.state.unix_at_boot_ms = now_ms.saturating_sub(boot_ms());
     if is_new {

@@ -4,8 +4,10 @@ use crate::clock::boot_ms;
 use crate::map::Map;
 use crate::open::{self, Request};
 use crate::options::OpenOptions;
+use crate::patience::Patience;
 use crate::sweep::{FEW, MANY};
 use crate::table::Table;
+use ratelimit_core::driver::{Failure, Operation, Reply};
 use ratelimit_core::{Decision, KeyRef, Kind, Records};
 use ratelimit_shared::{OpenError, StoredKey};
 use std::io;
@@ -18,7 +20,6 @@ const STEP: u64 = 512;
 pub(crate) struct Store {
     records: Records,
     map: Map,
-    deadline: Duration,
     unix_at_boot_ms: u64,
     max_identities: u32,
     /// Largest cost that can be allowed.
@@ -52,14 +53,17 @@ impl Store {
             period_ms: records.period_ms(),
             records,
             map,
-            deadline: options.deadline.max(Duration::from_secs(1)),
             unix_at_boot_ms: 0,
             max_identities,
         };
-        let read = store.run(|table| Some(Next::Return((table.state.unix_at_boot_ms, table.state.max_identities))));
-        (store.unix_at_boot_ms, store.max_identities) =
-            read.map_err(|source| OpenError::Io { action: "read", path: folder.to_owned(), source })?;
-        store.deadline = options.deadline;
+        let read = store.run(Duration::from_secs(5), |table| {
+            Some(Next::Return((table.state.unix_at_boot_ms, table.state.max_identities)))
+        });
+        (store.unix_at_boot_ms, store.max_identities) = read.map_err(|failure| OpenError::Io {
+            action: "read",
+            path: folder.to_owned(),
+            source: io::Error::other(failure.cause()),
+        })?;
         Ok(store)
     }
 
@@ -76,12 +80,40 @@ impl Store {
         self.max_identities
     }
 
+    /// Does an operation, at the current time if none is given. `wait` bounds the whole wait for the lock; zero is one
+    /// try.
+    ///
+    /// # Errors
+    /// `Silence` if one owner had the lock all the time. `Busy` if it had several, or this thread was held up. `Error` if
+    /// the file cannot be used.
+    pub(crate) fn apply(
+        &self,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+        wait: Duration,
+    ) -> Result<Reply, Failure> {
+        Ok(match operation {
+            Operation::Decide { key, cost, take } => Reply::Decision(self.decide(key, at_ms, cost, take, wait)?),
+            Operation::Remaining(key) => Reply::Count(self.remaining(key, at_ms, wait)?.into()),
+            Operation::Refund { key, decision } => Reply::Count(self.refund(key, &decision, at_ms, wait)?.into()),
+            Operation::Reset(key) => Reply::Count(self.reset(key, wait)?.into()),
+            Operation::Clear => self.clear(wait).map(|()| Reply::Done)?,
+            Operation::Sweep => Reply::Count(self.sweep(at_ms, wait)?),
+            Operation::Len => Reply::Count(self.len(wait)?),
+        })
+    }
+
     /// Runs an operation under the lock. `operation` returns nothing if it finds the table damaged.
-    fn run<T>(&self, mut operation: impl FnMut(&mut Table<'_>) -> Option<Next<T>>) -> io::Result<T> {
+    fn run<T>(
+        &self,
+        wait: Duration,
+        mut operation: impl FnMut(&mut Table<'_>) -> Option<Next<T>>,
+    ) -> Result<T, Failure> {
+        let mut patience = Patience::new(wait);
         let mut is_repaired = false;
         loop {
-            let mut locked = self.map.lock(self.deadline)?;
-            let mut table = locked.table()?;
+            let mut locked = self.map.lock(&mut patience)?;
+            let mut table = locked.table().map_err(error)?;
             if table.needs_repair() {
                 table.repair(|record| self.records.ends_at(record).ok());
             }
@@ -89,9 +121,9 @@ impl Store {
                 Some(Next::Return(result)) => return Ok(result),
                 Some(Next::Continue) => {}
                 Some(Next::Allocate(slots)) => {
-                    locked.allocate(u32::try_from(slots + STEP).map_err(io::Error::other)?)?;
+                    locked.allocate(u32::try_from(slots + STEP).map_err(error)?).map_err(error)?;
                 }
-                None if is_repaired => return Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged")),
+                None if is_repaired => return Err(error("the file is damaged")),
                 None => {
                     table.set_damaged();
                     is_repaired = true;
@@ -101,24 +133,38 @@ impl Store {
     }
 
     /// Decides a call, at the current time if none is given.
-    pub(crate) fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> io::Result<Decision> {
+    fn decide(
+        &self,
+        key: KeyRef<'_>,
+        now_ms: Option<u64>,
+        cost: u32,
+        take: bool,
+        wait: Duration,
+    ) -> Result<Decision, Failure> {
         if u64::from(cost) <= self.max_cost {
-            return self.decide_stored(key, now_ms, cost, take);
+            return self.decide_stored(key, now_ms, cost, take, wait);
         }
         let now_ms = now_ms.unwrap_or_else(|| self.now_ms());
-        self.records.decide(&mut Vec::new(), now_ms, cost.into(), false).map_err(io::Error::other)
+        self.records.decide(&mut Vec::new(), now_ms, cost.into(), false).map_err(error)
     }
 
     /// Returns the largest cost that would be allowed.
-    pub(crate) fn remaining(&self, key: KeyRef<'_>, now_ms: Option<u64>) -> io::Result<u32> {
-        let decision = self.decide_stored(key, now_ms, 1, false)?;
+    fn remaining(&self, key: KeyRef<'_>, now_ms: Option<u64>, wait: Duration) -> Result<u32, Failure> {
+        let decision = self.decide_stored(key, now_ms, 1, false, wait)?;
         Ok(if decision.is_allowed() { decision.remaining + 1 } else { 0 })
     }
 
-    fn decide_stored(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> io::Result<Decision> {
+    fn decide_stored(
+        &self,
+        key: KeyRef<'_>,
+        now_ms: Option<u64>,
+        cost: u32,
+        take: bool,
+        wait: Duration,
+    ) -> Result<Decision, Failure> {
         let (key, mut record) = (StoredKey::new(key), Vec::with_capacity(64));
         let (mut time, mut is_first) = (now_ms, true);
-        self.run(|table| {
+        self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.now_ms());
             if std::mem::take(&mut is_first) {
                 table.attend(now_ms, self.period_ms);
@@ -178,10 +224,16 @@ impl Store {
         decision
     }
 
-    pub(crate) fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> io::Result<u32> {
+    fn refund(
+        &self,
+        key: KeyRef<'_>,
+        decision: &Decision,
+        now_ms: Option<u64>,
+        wait: Duration,
+    ) -> Result<u32, Failure> {
         let (key, mut record) = (StoredKey::new(key), Vec::new());
         let is_possible = decision.is_allowed() && u64::from(decision.cost) <= self.max_cost;
-        self.run(|table| {
+        self.run(wait, |table| {
             table.forget_first_end();
             let Some(at) = table.find_current(&key)?.filter(|_| is_possible) else { return Some(Next::Return(0)) };
             table.read(at, &mut record)?;
@@ -191,9 +243,9 @@ impl Store {
         })
     }
 
-    pub(crate) fn reset(&self, key: KeyRef<'_>) -> io::Result<bool> {
+    fn reset(&self, key: KeyRef<'_>, wait: Duration) -> Result<bool, Failure> {
         let key = StoredKey::new(key);
-        self.run(|table| {
+        self.run(wait, |table| {
             table.forget_first_end();
             let at = table.find_current(&key)?;
             if let Some(at) = at {
@@ -203,9 +255,9 @@ impl Store {
         })
     }
 
-    pub(crate) fn sweep(&self, now_ms: Option<u64>) -> io::Result<u64> {
+    fn sweep(&self, now_ms: Option<u64>, wait: Duration) -> Result<u64, Failure> {
         let mut has_begun = false;
-        self.run(|table| {
+        self.run(wait, |table| {
             if table.is_sweeping() {
                 table.sweep_slice(MANY)?;
             } else if has_begun {
@@ -218,8 +270,8 @@ impl Store {
         })
     }
 
-    pub(crate) fn len(&self) -> io::Result<u64> {
-        self.run(|table| {
+    fn len(&self, wait: Duration) -> Result<u64, Failure> {
+        self.run(wait, |table| {
             if table.is_sweeping() {
                 table.sweep_slice(MANY)?;
                 return Some(Next::Continue);
@@ -228,13 +280,17 @@ impl Store {
         })
     }
 
-    pub(crate) fn clear(&self) -> io::Result<()> {
-        self.run(|table| {
+    fn clear(&self, wait: Duration) -> Result<(), Failure> {
+        self.run(wait, |table| {
             table.clear();
             table.forget_times();
             Some(Next::Return(()))
         })
     }
+}
+
+fn error(cause: impl std::fmt::Display) -> Failure {
+    Failure::Error(cause.to_string())
 }
 
 /// Counts the waits of a decision from the caller's own time, if the decision was made at a later sweep's.

@@ -1,10 +1,11 @@
 //! The store on systems that have none. It cannot be opened, so nothing else is ever called.
 
 use crate::options::OpenOptions;
-use ratelimit_core::{Decision, KeyRef, Records};
+use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::{KeyRef, Records};
 use ratelimit_shared::OpenError;
-use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 pub(crate) enum Store {}
 
@@ -29,11 +30,5 @@ never! {
     now_ms() -> u64;
     records() -> &Records;
     max_identities() -> u32;
-    decide(KeyRef<'_>, Option<u64>, u32, bool) -> io::Result<Decision>;
-    remaining(KeyRef<'_>, Option<u64>) -> io::Result<u32>;
-    refund(KeyRef<'_>, &Decision, Option<u64>) -> io::Result<u32>;
-    reset(KeyRef<'_>) -> io::Result<bool>;
-    sweep(Option<u64>) -> io::Result<u64>;
-    len() -> io::Result<u64>;
-    clear() -> io::Result<()>;
+    apply(Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
 }

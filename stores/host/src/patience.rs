@@ -1,0 +1,67 @@
+//! How long one operation waits for the lock, and what it means if it does not get it.
+
+use ratelimit_core::driver::Failure;
+use std::time::{Duration, Instant};
+
+/// Attempts before the first pause, and the pause.
+const SPINS: u32 = 100;
+const PAUSE: Duration = Duration::from_micros(50);
+/// If a pause takes so much longer, the owner of the lock may have had no processor either.
+const LATE: Duration = Duration::from_millis(100);
+
+/// Who has the lock: a thread, and how often the lock had been taken.
+pub(crate) type Owner = (u32, u32);
+
+/// The wait of one operation, which may take the lock several times.
+pub(crate) struct Patience {
+    wait: Duration,
+    /// When the first pause began, and how long after that the last one ended.
+    began: Option<Instant>,
+    waited: Duration,
+    spins: u32,
+    first_owner: Option<Owner>,
+    /// Why the file is only busy, if there was a sign of that.
+    busy: Option<&'static str>,
+}
+
+impl Patience {
+    pub(crate) fn new(wait: Duration) -> Patience {
+        Patience { wait, began: None, waited: Duration::ZERO, spins: 0, first_owner: None, busy: None }
+    }
+
+    /// Notes that the lock has a new owner.
+    pub(crate) fn note_new_owner(&mut self) {
+        self.busy = Some("other calls had the lock until the deadline");
+    }
+
+    /// Waits a moment after an attempt that found the lock taken.
+    ///
+    /// # Errors
+    /// If the time is over.
+    pub(crate) fn pause(&mut self, owner: Owner) -> Result<(), Failure> {
+        if *self.first_owner.get_or_insert(owner) != owner {
+            self.note_new_owner();
+        }
+        if self.waited >= self.wait {
+            return Err(match self.busy {
+                Some(cause) => Failure::Busy(cause.into()),
+                None => Failure::Silence("another process did not release the lock before the deadline".into()),
+            });
+        }
+        if self.spins < SPINS {
+            self.spins += 1;
+            std::hint::spin_loop();
+        } else {
+            let began = *self.began.get_or_insert_with(Instant::now);
+            std::thread::sleep(PAUSE);
+            self.note_waking(began.elapsed());
+        }
+        Ok(())
+    }
+
+    fn note_waking(&mut self, waited: Duration) {
+        if waited > std::mem::replace(&mut self.waited, waited) + LATE {
+            self.busy = Some("this process was held up while it waited for the lock");
+        }
+    }
+}
