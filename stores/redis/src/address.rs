@@ -1,10 +1,11 @@
 //! Reads the address of a server, in the forms that clients for Redis use.
 
+use crate::login::{File, Login};
+use crate::tls::Tls;
 use percent_encoding::percent_decode_str;
 use ratelimit_shared::OpenError;
-use redis::{ClientTlsConfig, ConnectionAddr, RedisConnectionInfo, TlsCertificates};
-use std::collections::HashMap;
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::fmt;
 
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
@@ -20,16 +21,43 @@ pub(crate) enum Kind {
     Cluster,
 }
 
+/// A server or a Sentinel.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Node {
+    Tcp(String, u16),
+    Unix(String),
+}
+
+impl Node {
+    /// Returns a node that this one has named. Without a host it means its own.
+    pub(crate) fn neighbor(&self, host: &str, port: u16) -> Node {
+        match self {
+            Node::Tcp(own, _) if host.is_empty() => Node::Tcp(own.clone(), port),
+            _ => Node::Tcp(host.trim_matches(['[', ']']).to_owned(), port),
+        }
+    }
+}
+
+impl fmt::Display for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Node::Tcp(host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
+            Node::Tcp(host, port) => write!(f, "{host}:{port}"),
+            Node::Unix(path) => f.write_str(path),
+        }
+    }
+}
+
 /// Where the data is, and what it takes to get in.
-#[derive(Clone, Debug)]
 pub(crate) struct Address {
     pub(crate) kind: Kind,
-    pub(crate) nodes: Vec<ConnectionAddr>,
-    /// Login and database of the servers.
-    pub(crate) login: RedisConnectionInfo,
-    /// Login of the Sentinels.
-    pub(crate) sentinel_login: RedisConnectionInfo,
-    pub(crate) certificates: Option<TlsCertificates>,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) database: u16,
+    pub(crate) login: Login,
+    pub(crate) sentinel_login: Login,
+    pub(crate) tls: Option<Tls>,
+    /// Whether one command may name different keys.
+    pub(crate) joins_keys: bool,
 }
 
 impl Address {
@@ -41,9 +69,20 @@ impl Address {
         let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let options = Options::parse(query)?;
-        let is_tls = scheme.starts_with("rediss");
-        let form = match scheme.as_str() {
-            "unix" | "redis+unix" | "redis+socket" => return Address::unix(rest, &options),
+        let address = match scheme.as_str() {
+            "unix" | "redis+unix" | "redis+socket" => Address::unix(rest, &options)?,
+            _ => Address::tcp(&scheme, rest, fragment, &options)?,
+        };
+        let for_tls: Vec<_> = options.0.keys().map(String::as_str).filter(|name| name.starts_with("ssl_")).collect();
+        if address.tls.is_none() && !for_tls.is_empty() {
+            let names = for_tls.join(", ");
+            log::warn!(target: "ratelimit", "{address} does not use TLS and ignores {names}; for TLS write rediss://");
+        }
+        Ok(address)
+    }
+
+    fn tcp(scheme: &str, rest: &str, fragment: &str, options: &Options) -> Result<Address, OpenError> {
+        let form = match scheme {
             "redis" | "rediss" => Kind::Server,
             "redis+sentinel" | "rediss+sentinel" => Kind::Sentinel(String::new()),
             "redis+cluster" | "rediss+cluster" => Kind::Cluster,
@@ -68,22 +107,15 @@ impl Address {
                 "has several hosts; write redis+cluster://host,host2 or redis+sentinel://host,host2/service",
             ));
         }
-        let (user, password) = userinfo.split_once(':').unwrap_or((userinfo, ""));
-        let login = options.login("", &decode(user)?, &decode(password)?)?;
-        let login = login.set_db(options.database(database)?);
-        if kind == Kind::Cluster && login.db() != 0 {
+        let address = Address::new(kind, nodes, userinfo, database, options)?;
+        if address.kind == Kind::Cluster && address.database != 0 {
             return Err(wrong("has a database, but a cluster has only database 0"));
         }
-        let insecure = fragment == "insecure" || options.is("ssl_cert_reqs", &["none", "cert_none"]);
-        let secured = |(host, port)| ConnectionAddr::TcpTls { host, port, insecure, tls_params: None };
-        let addressed = |(host, port)| ConnectionAddr::Tcp(host, port);
-        Ok(Address {
-            kind,
-            nodes: nodes.into_iter().map(|node| if is_tls { secured(node) } else { addressed(node) }).collect(),
-            login,
-            sentinel_login: options.login("sentinel_", "", "")?,
-            certificates: if is_tls { options.certificates()? } else { None },
-        })
+        if address.kind == Kind::Cluster && address.joins_keys {
+            return Err(wrong("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
+        }
+        let is_tls = scheme.starts_with("rediss") || options.flag("ssl")?;
+        Ok(Address { tls: is_tls.then(|| options.tls(fragment)).transpose()?, ..address })
     }
 
     fn unix(path: &str, options: &Options) -> Result<Address, OpenError> {
@@ -94,19 +126,40 @@ impl Address {
         if !path.starts_with('/') {
             return Err(wrong("has no absolute path; write unix:///path/to/redis.sock"));
         }
+        Address::new(Kind::Server, vec![Node::Unix(decode(path)?)], userinfo, "", options)
+    }
+
+    fn new(kind: Kind, nodes: Vec<Node>, userinfo: &str, path: &str, options: &Options) -> Result<Address, OpenError> {
         let (user, password) = userinfo.split_once(':').unwrap_or((userinfo, ""));
         Ok(Address {
-            kind: Kind::Server,
-            nodes: vec![ConnectionAddr::Unix(PathBuf::from(decode(path)?))],
-            login: options.login("", &decode(user)?, &decode(password)?)?.set_db(options.database("")?),
-            sentinel_login: RedisConnectionInfo::default(),
-            certificates: None,
+            kind,
+            nodes,
+            login: options.login("", &decode(user)?, &decode(password)?)?,
+            sentinel_login: options.login("sentinel_", "", "")?,
+            database: options.database(path)?,
+            tls: None,
+            joins_keys: options.flag("join_keys")?,
         })
     }
 }
 
+/// Writes the address without logins and options.
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.tls.is_some() { "rediss" } else { "redis" };
+        let nodes = self.nodes.iter().map(Node::to_string).collect::<Vec<_>>().join(",");
+        let database = |mark| if self.database == 0 { String::new() } else { format!("{mark}{}", self.database) };
+        match (&self.kind, &self.nodes[0]) {
+            (_, Node::Unix(_)) => write!(f, "unix://{nodes}{}", database("?db=")),
+            (Kind::Server, _) => write!(f, "{scheme}://{nodes}{}", database("/")),
+            (Kind::Sentinel(service), _) => write!(f, "{scheme}+sentinel://{nodes}/{service}{}", database("/")),
+            (Kind::Cluster, _) => write!(f, "{scheme}+cluster://{nodes}"),
+        }
+    }
+}
+
 /// The part of an address after `?`. What other clients need there and this one does not is ignored.
-struct Options(HashMap<String, String>);
+struct Options(BTreeMap<String, String>);
 
 impl Options {
     fn parse(query: &str) -> Result<Options, OpenError> {
@@ -122,43 +175,60 @@ impl Options {
         self.get(name).is_some_and(|value| values.contains(&value.to_ascii_lowercase().as_str()))
     }
 
-    /// Returns the user and the password. Those before the host count more than those after `?`.
-    fn login(&self, prefix: &str, user: &str, password: &str) -> Result<RedisConnectionInfo, OpenError> {
-        let option = |name| self.get(&format!("{prefix}{name}")).unwrap_or_default();
-        let or = |first: &str, second: &str| if first.is_empty() { second.to_owned() } else { first.to_owned() };
-        let (user, password) = (or(user, option("username")), or(password, option("password")));
-        let info = RedisConnectionInfo::default();
-        match (user.is_empty(), password.is_empty()) {
-            (true, true) => Ok(info),
-            (true, false) => Ok(info.set_password(password)),
-            (false, false) => Ok(info.set_username(user).set_password(password)),
-            (false, true) => Err(wrong("has a user without a password; write user:password@host or :password@host")),
+    fn flag(&self, name: &str) -> Result<bool, OpenError> {
+        match self.get(name) {
+            Some(_) if self.is(name, &["true", "1", "yes", "on"]) => Ok(true),
+            Some(value) if !self.is(name, &["false", "0", "no", "off", "none", ""]) => {
+                Err(wrong(&format!("has {value:?} as {name}; write true or false")))
+            }
+            _ => Ok(false),
         }
     }
 
-    fn database(&self, path: &str) -> Result<i64, OpenError> {
+    /// Returns the file that an option names. One that cannot be read is an error now, not at the first call.
+    fn file(&self, name: &str) -> Result<Option<File>, OpenError> {
+        let file = self.get(name).map(|path| File { option: name.to_owned(), path: path.to_owned() });
+        file.as_ref().map(File::read).transpose().map_err(|error| OpenError::Address(error.to_string()))?;
+        Ok(file)
+    }
+
+    /// Returns the user and the password. Those before the host count more than those after `?`.
+    fn login(&self, prefix: &str, user: &str, password: &str) -> Result<Login, OpenError> {
+        let or_option = |first, name| {
+            let option = self.get(&format!("{prefix}{name}")).unwrap_or_default();
+            [first, option].into_iter().find(|text| !text.is_empty()).map(str::to_owned)
+        };
+        let (user, text) = (or_option(user, "username"), or_option(password, "password"));
+        let file = self.file(&format!("{prefix}password_file"))?;
+        match (&user, &text, &file) {
+            (_, Some(_), Some(_)) => Err(wrong(&format!("has a password and {prefix}password_file; leave out one"))),
+            (Some(_), None, None) => {
+                Err(wrong("has a user without a password; write user:password@host or :password@host"))
+            }
+            _ => Ok(Login { user, text, file }),
+        }
+    }
+
+    fn database(&self, path: &str) -> Result<u16, OpenError> {
         let text = if path.is_empty() { self.get("db").or(self.get("virtual_host")).unwrap_or("0") } else { path };
-        let number = text.trim_matches('/').parse::<u16>().map(i64::from);
+        let number = text.trim_matches('/').parse();
         number.map_err(|_| wrong("has no valid database; write its number after the host, such as redis://host:6379/0"))
     }
 
-    fn certificates(&self) -> Result<Option<TlsCertificates>, OpenError> {
-        let read = |name| self.get(name).map(|path| read(name, path)).transpose();
-        let (root_cert, certificate, key) = (read("ssl_ca_certs")?, read("ssl_certfile")?, read("ssl_keyfile")?);
-        let client_tls = match (certificate, key) {
-            (Some(client_cert), Some(client_key)) => Some(ClientTlsConfig { client_cert, client_key }),
-            (None, None) => None,
-            _ => return Err(wrong("needs both ssl_certfile and ssl_keyfile, or none")),
-        };
-        Ok((root_cert.is_some() || client_tls.is_some()).then_some(TlsCertificates { client_tls, root_cert }))
+    fn tls(&self, fragment: &str) -> Result<Tls, OpenError> {
+        let (certificate, key) = (self.file("ssl_certfile")?, self.file("ssl_keyfile")?);
+        if certificate.is_some() != key.is_some() {
+            return Err(wrong("needs both ssl_certfile and ssl_keyfile, or none"));
+        }
+        Ok(Tls {
+            is_insecure: fragment == "insecure" || self.is("ssl_cert_reqs", &["none", "cert_none"]),
+            authorities: self.file("ssl_ca_certs")?,
+            client: certificate.zip(key),
+        })
     }
 }
 
-fn read(name: &str, path: &str) -> Result<Vec<u8>, OpenError> {
-    std::fs::read(path).map_err(|error| wrong(&format!("names {path:?} as {name}, which cannot be read: {error}")))
-}
-
-fn node(host: &str, default_port: u16) -> Result<(String, u16), OpenError> {
+fn node(host: &str, default_port: u16) -> Result<Node, OpenError> {
     let (host, port) = match host.strip_prefix('[').and_then(|host| host.split_once(']')) {
         Some((host, port)) => (host, port.strip_prefix(':')),
         None => host.split_once(':').map_or((host, None), |(host, port)| (host, Some(port))),
@@ -168,7 +238,7 @@ fn node(host: &str, default_port: u16) -> Result<(String, u16), OpenError> {
     let port = port.ok_or_else(|| {
         wrong("has a port that is no number from 1 to 65535; in a password, write / as %2F, ? as %3F and # as %23")
     })?;
-    Ok((if host.is_empty() { "localhost".to_owned() } else { host.to_owned() }, port))
+    Ok(Node::Tcp(if host.is_empty() { "localhost".to_owned() } else { host.to_owned() }, port))
 }
 
 fn decode(text: &str) -> Result<String, OpenError> {
@@ -183,7 +253,6 @@ fn wrong(what: &str) -> OpenError {
 #[cfg(test)]
 mod tests {
     use super::{Address, Kind};
-    use redis::ConnectionAddr;
 
     fn parse(url: &str) -> Address {
         Address::parse(url).unwrap_or_else(|error| panic!("{url}: {error}"))
@@ -192,8 +261,8 @@ mod tests {
     fn summary(url: &str) -> String {
         let address = parse(url);
         let (login, nodes) = (&address.login, address.nodes.iter().map(ToString::to_string).collect::<Vec<_>>());
-        let (user, password) = (login.username().unwrap_or("-"), login.password().unwrap_or("-"));
-        format!("{:?} {} {user} {password} {}", address.kind, nodes.join(" "), login.db())
+        let (user, password) = (login.user.as_deref().unwrap_or("-"), login.text.as_deref().unwrap_or("-"));
+        format!("{:?} {} {user} {password} {}", address.kind, nodes.join(" "), address.database)
     }
 
     #[test]
@@ -201,7 +270,7 @@ mod tests {
         for (url, expected) in [
             ("redis://localhost", "Server localhost:6379 - - 0"),
             ("redis://", "Server localhost:6379 - - 0"),
-            ("redis://:secret@[::1]:7000/3", "Server ::1:7000 - secret 3"),
+            ("redis://:secret@[::1]:7000/3", "Server [::1]:7000 - secret 3"),
             ("redis://ada:p%40ss%2F@cache.example:6380", "Server cache.example:6380 ada p@ss/ 0"),
             ("redis://h?db=2&password=x&socket_timeout=5", "Server h:6379 - x 2"),
             ("valkey://h/1", "Server h:6379 - - 1"),
@@ -217,10 +286,10 @@ mod tests {
 
     #[test]
     fn tls_is_checked_unless_the_address_says_no() {
-        let insecure = |url| match &parse(url).nodes[0] {
-            ConnectionAddr::TcpTls { insecure, .. } => Some(*insecure),
-            _ => None,
-        };
+        let insecure = |url| parse(url).tls.map(|tls| tls.is_insecure);
+        assert_eq!(insecure("redis://h?ssl=True"), Some(false));
+        assert_eq!(insecure("redis://h?ssl=false"), None);
+        assert_eq!(insecure("rediss://h?ssl=false"), Some(false));
         assert_eq!(insecure("redis://h"), None);
         assert_eq!(insecure("rediss://h"), Some(false));
         assert_eq!(insecure("valkeys://h"), Some(false));
@@ -231,10 +300,22 @@ mod tests {
     }
 
     #[test]
+    fn an_address_is_shown_without_its_secrets() {
+        for (url, expected) in [
+            ("redis://ada:x@h/2?ssl=true", "rediss://h:6379/2"),
+            ("unix:///run/redis.sock?password=x&db=1", "unix:///run/redis.sock?db=1"),
+            ("redis+sentinel://:x@a,b/main?sentinel_password=x", "redis+sentinel://a:26379,b:26379/main"),
+            ("rediss+cluster://:x@[::1]:7000", "rediss+cluster://[::1]:7000"),
+        ] {
+            assert_eq!(parse(url).to_string(), expected);
+        }
+    }
+
+    #[test]
     fn sentinels_have_a_login_of_their_own() {
         let address = parse("redis+sentinel://:a@h/main?sentinel_password=b");
         assert_eq!(address.kind, Kind::Sentinel("main".to_owned()));
-        assert_eq!((address.login.password(), address.sentinel_login.password()), (Some("a"), Some("b")));
+        assert_eq!((address.login.text.as_deref(), address.sentinel_login.text.as_deref()), (Some("a"), Some("b")));
     }
 
     #[test]
@@ -250,6 +331,10 @@ mod tests {
             ("redis://:hidden@h,i", "write redis+cluster://"),
             ("redis+sentinel://:hidden@h", "has no service"),
             ("redis+cluster://:hidden@h/1", "only database 0"),
+            ("redis://:hidden@h?ssl=maybe", "has \"maybe\" as ssl; write true or false"),
+            ("redis+cluster://:hidden@h?join_keys=true", "has join_keys=true, but a cluster"),
+            ("redis://:hidden@h?password_file=/dev/null", "has a password and password_file"),
+            ("redis://ada@h?password_file=/no/file", "\"/no/file\" as password_file, which cannot be read"),
             ("unix://run/redis.sock?password=hidden", "write unix:///path"),
             ("rediss://:hidden@h?ssl_certfile=/dev/null", "needs both ssl_certfile and ssl_keyfile"),
             ("rediss://:hidden@h?ssl_ca_certs=/no/file", "\"/no/file\" as ssl_ca_certs, which cannot be read"),

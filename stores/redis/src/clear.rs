@@ -1,61 +1,43 @@
-//! Deletes all keys of a limiter.
+//! Deletes all keys of a limiter. It has connections of its own, because some proxies close one that sends `SCAN`.
 
-use crate::connection::{Connection, Link, by_address};
-use redis::aio::ConnectionLike;
-use redis::cluster_routing::{MultipleNodeRoutingInfo, RoutingInfo, SingleNodeRoutingInfo};
-use redis::{Cmd, ErrorKind, RedisResult, Value, cmd, from_redis_value, pipe};
+use crate::address::{Address, Node};
+use crate::attempts::{patience_ms, within};
+use crate::connection::Connection;
+use crate::lookup::look_up;
+use futures_util::future::join_all;
+use redis::cmd;
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
 
 /// How many keys the server looks at in one step. Other calls are answered between the steps.
 const STEP: usize = 1000;
 
-/// Deletes all keys whose names match the pattern.
-pub(crate) async fn clear(link: &Link, pattern: &str) -> RedisResult<()> {
-    let connection = link.connection().await?;
-    for node in nodes(&connection).await? {
-        let mut cursor = "0".to_owned();
-        loop {
-            let mut scan = cmd("SCAN");
-            scan.arg(&cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(STEP);
-            let answer = send(&connection, node.clone(), vec![scan]).await?.pop().unwrap_or(Value::Nil);
-            let (next, keys): (String, Vec<Vec<u8>>) = from_redis_value(answer)?;
-            if !keys.is_empty() {
-                // One command for each key, because a node of a cluster refuses keys of different slots in one.
-                let unlink = |key: Vec<u8>| cmd("UNLINK").arg(key).clone();
-                send(&connection, node.clone(), keys.into_iter().map(unlink).collect()).await?;
-            }
-            if next == "0" {
-                break;
-            }
-            cursor = next;
+/// Deletes all keys whose names match the pattern. The deadline is for each step.
+pub(crate) async fn clear(
+    address: Arc<Address>,
+    informants: Vec<Node>,
+    pattern: String,
+    deadline_ms: u64,
+) -> io::Result<()> {
+    let step_ms = patience_ms(deadline_ms);
+    let layout = within(step_ms, look_up(address.clone(), informants)).await?;
+    let nodes: BTreeSet<_> = layout.primaries.into_iter().map(|(_, node)| node).collect();
+    join_all(nodes.iter().map(|node| clear_server(&address, node, &pattern, step_ms))).await.into_iter().collect()
+}
+
+async fn clear_server(address: &Address, node: &Node, pattern: &str, step_ms: u64) -> io::Result<()> {
+    let mut connection = within(step_ms, Connection::to_server(address, node)).await?;
+    let mut cursor = "0".to_owned();
+    loop {
+        let scan = cmd("SCAN").arg(&cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(STEP).take();
+        let found = within(step_ms, connection.ask(scan)).await;
+        let (next, keys): (String, Vec<Vec<u8>>) = found.map_err(|error| io::Error::other(format!("SCAN: {error}")))?;
+        let unlinks: Vec<_> = keys.into_iter().map(|key| cmd("UNLINK").arg(key).take()).collect();
+        within(step_ms, connection.ask_all(&unlinks)).await?;
+        if next == "0" {
+            return Ok(());
         }
+        cursor = next;
     }
-    Ok(())
-}
-
-/// Returns each server that accepts writes; for a single server only one entry, which has no address.
-async fn nodes(connection: &Connection) -> RedisResult<Vec<Option<SingleNodeRoutingInfo>>> {
-    let Connection::Cluster(cluster) = connection else { return Ok(vec![None]) };
-    let to_masters = RoutingInfo::MultiNode((MultipleNodeRoutingInfo::AllMasters, None));
-    let answers = cluster.clone().route_command(cmd("DBSIZE"), to_masters).await?;
-    let answers: Vec<(String, Value)> = from_redis_value(answers)?;
-    let unreadable = || (ErrorKind::Client, "a node of the cluster has no port").into();
-    answers.iter().map(|(node, _)| by_address(node).map(Some).ok_or_else(unreadable)).collect()
-}
-
-/// Sends commands to one server.
-async fn send(
-    connection: &Connection,
-    node: Option<SingleNodeRoutingInfo>,
-    commands: Vec<Cmd>,
-) -> RedisResult<Vec<Value>> {
-    let (count, mut pipeline) = (commands.len(), pipe());
-    for command in commands {
-        pipeline.add_command(command);
-    }
-    let answers = match (connection.clone(), node) {
-        (Connection::Cluster(mut cluster), Some(node)) => cluster.route_pipeline(pipeline, 0, count, node).await?,
-        (Connection::Cluster(mut cluster), None) => cluster.req_packed_commands(&pipeline, 0, count).await?,
-        (Connection::Server(mut server), _) => server.req_packed_commands(&pipeline, 0, count).await?,
-    };
-    answers.into_iter().map(Value::extract_error).collect()
 }

@@ -1,100 +1,106 @@
 //! The counts of one limiter.
 
-use crate::connection::Link;
-use crate::queue::Queue;
-use crate::script::{Question, Script};
-use crate::{clear, key};
-use ratelimit_core::{Decision, KeyRef, Kind, Policy, Records};
-use ratelimit_shared::{Answer, Counts, OpenError, StoreError};
+use crate::attempts::lifetime_ms;
+use crate::call::Call;
+use crate::clear::clear;
+use crate::key;
+use crate::link::Link;
+use crate::script::{Question, Script, Verb};
+use futures_util::{FutureExt, TryFutureExt};
+use ratelimit_core::driver::{Health, Operation, OwnedKey, Reply};
+use ratelimit_core::{AsKey, Decision, KeyRef, Kind, Policy, Records};
+use ratelimit_shared::{Answer, Apply, OpenError, StoreError, Times, now_ms};
 use std::fmt;
 use std::future::ready;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
+#[derive(Clone)]
 pub(crate) struct RedisCounts {
-    prefix: String,
-    limits: Arc<[u32]>,
-    queue: Arc<Queue>,
+    link: Arc<Link>,
+    script: Arc<Script>,
 }
 
 impl RedisCounts {
     pub(crate) fn new(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<RedisCounts, OpenError> {
         Records::new(policies)?;
-        let limit = |policy: &Policy| u32::try_from(policy.data().limit).unwrap_or(u32::MAX);
-        Ok(RedisCounts {
-            prefix: key::prefix(name, policies),
-            limits: policies.iter().map(limit).collect(),
-            queue: Queue::new(link, Script::new(policies)),
-        })
+        Ok(RedisCounts { link, script: Arc::new(Script::new(&key::prefix(name, policies), policies)) })
+    }
+
+    fn start(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        match operation {
+            Operation::Decide { key, cost, take } => {
+                self.decide(key, if take { Verb::Take } else { Verb::Peek }, cost, times)
+            }
+            Operation::Remaining(key) => {
+                self.decide(key, Verb::Peek, 1, times).map_ok(|peek| Reply::Count(peek.count())).boxed()
+            }
+            Operation::Refund { key, decision }
+                if decision.is_allowed() && decision.cost > 0 && self.exceeded(decision.cost).is_none() =>
+            {
+                self.ask(key, Verb::Refund { taken_ms: decision.at_ms }, decision.cost, times)
+            }
+            Operation::Reset(key) => self.ask(key, Verb::Reset, 0, times),
+            Operation::Clear => self.clear(times.deadline_ms),
+            Operation::Refund { .. } | Operation::Sweep | Operation::Len => ready(Ok(Reply::Count(0))).boxed(),
+        }
     }
 
     /// Returns the first policy that can never allow the cost.
     fn exceeded(&self, cost: u32) -> Option<usize> {
-        self.limits.iter().position(|limit| cost > *limit)
+        self.script.limits.iter().position(|limit| cost > *limit)
+    }
+
+    fn decide(&self, key: KeyRef<'_>, verb: Verb, cost: u32, times: Times) -> Answer<Reply> {
+        let Some(policy) = self.exceeded(cost) else { return self.ask(key, verb, cost, times) };
+        let mut decision = Decision::default();
+        (decision.kind, decision.cost) = (Kind::ExceedsLimit, cost);
+        (decision.policy, decision.limit) = (u8::try_from(policy).unwrap_or(u8::MAX), self.script.limits[policy]);
+        decision.at_ms = times.at_ms.unwrap_or_else(now_ms);
+        ready(Ok(Reply::Decision(decision))).boxed()
+    }
+
+    fn ask(&self, key: KeyRef<'_>, verb: Verb, cost: u32, times: Times) -> Answer<Reply> {
+        let (reply, replied) = oneshot::channel();
+        self.link.send(Call {
+            script: self.script.clone(),
+            key: key::name(&self.script.prefix, key).into(),
+            question: Question { verb, cost, now_ms: times.at_ms },
+            deadline_ms: times.deadline_ms,
+            send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
+            returns: 0,
+            redirect: None,
+            reply,
+        });
+        replied.unwrap_or_else(|_| Err(StoreError::new("the runtime was shut down"))).boxed()
+    }
+
+    /// It goes on without its caller, because half of it would be of no use.
+    fn clear(&self, deadline_ms: u64) -> Answer<Reply> {
+        let pattern = format!("{}*", self.script.prefix);
+        let task = tokio::spawn(clear(self.link.address.clone(), self.link.informants(), pattern, deadline_ms));
+        async { task.await?.map(|()| Reply::Done) }.map_err(StoreError::new).boxed()
     }
 }
 
-impl Counts for RedisCounts {
-    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
-        let mut decision = Decision::default();
-        decision.cost = cost;
-        if let Some(policy) = self.exceeded(cost) {
-            decision.kind = Kind::ExceedsLimit;
-            (decision.policy, decision.limit) = (u8::try_from(policy).unwrap_or(u8::MAX), self.limits[policy]);
-            decision.at_ms = now_ms.unwrap_or_else(unix_ms);
-            return Box::pin(ready(Ok(decision)));
+impl Apply for RedisCounts {
+    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        if Handle::try_current().is_err() {
+            // As in `runtime.block_on(counts.reset(key))`.
+            let (counts, operation) = (self.clone(), operation.map(|key| OwnedKey::new(*key)));
+            return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
         }
-        let (question, key) = (Question { now_ms, cost, take }, key::name(&self.prefix, key));
-        let answer = self.queue.clone().ask(question, key);
-        let limits = self.limits.clone();
-        Box::pin(async move {
-            let answer = answer.await?;
-            let limit = limits.get(usize::from(answer.policy));
-            decision.kind = if answer.allowed { Kind::Allowed } else { Kind::Denied };
-            decision.policy = answer.policy;
-            decision.limit =
-                *limit.ok_or_else(|| StoreError::new("the script answered a policy that does not exist"))?;
-            decision.remaining = answer.remaining;
-            (decision.reset_after_ms, decision.retry_after_ms) = (answer.reset_after_ms, Some(answer.retry_after_ms));
-            decision.at_ms = answer.at_ms;
-            Ok(decision)
-        })
+        self.start(operation, times)
     }
 
-    fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> Answer<u32> {
-        if !decision.is_allowed() || decision.cost == 0 || self.exceeded(decision.cost).is_some() {
-            return Box::pin(ready(Ok(0)));
-        }
-        let (queue, key) = (self.queue.clone(), key::name(&self.prefix, key));
-        let (cost, at_ms) = (decision.cost, decision.at_ms);
-        Box::pin(async move { queue.script.refund(&queue.link, key, now_ms, cost, at_ms).await })
-    }
-
-    fn reset(&self, key: KeyRef<'_>) -> Answer<bool> {
-        let (queue, name) = (self.queue.clone(), key::name(&self.prefix, key));
-        Box::pin(async move {
-            let deleted = queue.link.send(redis::cmd("DEL").arg(name)).await.map_err(StoreError::new)?;
-            Ok(deleted == redis::Value::Int(1))
-        })
-    }
-
-    fn clear(&self) -> Answer<()> {
-        let (queue, pattern) = (self.queue.clone(), format!("{}*", self.prefix));
-        // It can take longer than a caller waits, and half of it would be of no use.
-        Box::pin(async move {
-            let all = tokio::spawn(async move { clear::clear(&queue.link, &pattern).await });
-            all.await.map_err(StoreError::new)?.map_err(StoreError::new)
-        })
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key))))
     }
 }
 
 impl fmt::Debug for RedisCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RedisCounts").field("prefix", &self.prefix).finish_non_exhaustive()
+        f.debug_struct("RedisCounts").field("prefix", &self.script.prefix).finish_non_exhaustive()
     }
-}
-
-fn unix_ms() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }

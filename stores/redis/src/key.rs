@@ -18,6 +18,13 @@ pub(crate) fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
     [prefix.as_bytes(), kind.as_bytes(), bytes, b"}"].concat()
 }
 
+/// Returns the slot of a cluster that has the key with this name.
+pub(crate) fn slot(name: &[u8]) -> u16 {
+    let after_brace = name.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let tag = after_brace.split(|byte| *byte == b'}').next().filter(|tag| !tag.is_empty());
+    crc16::State::<crc16::XMODEM>::calculate(tag.unwrap_or(name)) % 16384
+}
+
 #[cfg(test)]
 mod tests {
     use super::{name, prefix};

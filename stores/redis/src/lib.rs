@@ -3,24 +3,32 @@
 #![forbid(unsafe_code)]
 
 mod address;
+mod attempts;
+mod call;
 mod clear;
 mod connection;
 mod counts;
 mod key;
-mod queue;
+mod link;
+mod login;
+mod lookup;
+mod pipeline;
+mod router;
 mod script;
+mod server;
+mod tls;
 
 use address::Address;
-use connection::Link;
 use counts::RedisCounts;
+use link::Link;
 use ratelimit_core::Policy;
-use ratelimit_shared::{Counts, OpenError, Store};
+use ratelimit_shared::{Applied, Counts, OpenError, Store};
 use std::fmt;
 use std::sync::Arc;
 
 /// A Redis or Valkey server, a server behind Sentinels, or a cluster.
 ///
-/// All limiters of a store use one connection. It is made at the first call, and made again when it is lost. The calls
+/// All limiters of a store use one connection to each server. It is made at the first call, and made again when it is lost. The calls
 /// need a Tokio runtime with I/O and time.
 ///
 /// A clone is the same store.
@@ -51,13 +59,17 @@ impl Redis {
 
 impl Store for Redis {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        Ok(Arc::new(RedisCounts::new(self.link.clone(), name, policies)?))
+        Ok(Arc::new(Applied(RedisCounts::new(self.link.clone(), name, policies)?)))
+    }
+
+    fn describe(&self) -> String {
+        self.link.address.to_string()
     }
 }
 
 impl fmt::Debug for Redis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes: Vec<_> = self.link.address().nodes.iter().map(ToString::to_string).collect();
+        let nodes: Vec<_> = self.link.address.nodes.iter().map(ToString::to_string).collect();
         f.debug_struct("Redis").field("nodes", &nodes).finish_non_exhaustive()
     }
 }

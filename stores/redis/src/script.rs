@@ -1,9 +1,9 @@
-//! Runs the script that decides.
+//! The script that decides: its text, its argument and its answers.
 
-use crate::connection::Link;
-use ratelimit_core::Policy;
-use ratelimit_shared::StoreError;
-use redis::{Cmd, ErrorKind, ServerErrorKind, cmd};
+use ratelimit_core::driver::Reply;
+use ratelimit_core::{Decision, Kind, Policy};
+use redis::{Cmd, Value};
+use std::sync::Arc;
 
 /// The files of the algorithms, in the order of their numbers.
 const ALGORITHMS: [&str; 3] = [
@@ -11,124 +11,107 @@ const ALGORITHMS: [&str; 3] = [
     include_str!("lua/token_bucket.lua"),
     include_str!("lua/sliding_window.lua"),
 ];
+/// Bytes of a decision as the script writes it.
+pub(crate) const DECISION_BYTES: usize = 27;
 
 /// What is asked for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Question {
+    pub(crate) verb: Verb,
+    pub(crate) cost: u32,
     /// Replaces the server's clock.
     pub(crate) now_ms: Option<u64>,
-    pub(crate) cost: u32,
-    pub(crate) take: bool,
 }
 
-/// The decision for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
-    pub(crate) allowed: bool,
-    pub(crate) policy: u8,
-    pub(crate) remaining: u32,
-    pub(crate) reset_after_ms: u64,
-    pub(crate) retry_after_ms: u64,
-    pub(crate) at_ms: u64,
-}
-
-impl Answer {
-    /// Bytes of an answer as the script writes it.
-    const BYTES: usize = 27;
-
-    fn read(bytes: &[u8; Answer::BYTES]) -> Answer {
-        let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
-        Answer {
-            allowed: bytes[0] == 1,
-            policy: bytes[1],
-            remaining: u32::from_be_bytes([bytes[2], bytes[3], bytes[4], bytes[5]]),
-            reset_after_ms: number(&bytes[6..13]),
-            retry_after_ms: number(&bytes[13..20]),
-            at_ms: number(&bytes[20..]),
-        }
-    }
+pub(crate) enum Verb {
+    Take,
+    Peek,
+    Refund { taken_ms: u64 },
+    Reset,
 }
 
 /// The script for the policies of a limiter.
 pub(crate) struct Script {
+    /// How the names of the limiter's keys begin.
+    pub(crate) prefix: Arc<str>,
+    /// The name under which a server keeps the text.
+    pub(crate) hash: Arc<str>,
+    pub(crate) limits: Vec<u32>,
     text: String,
-    /// The name under which a server keeps the script.
-    hash: String,
     /// The policies as the script reads them.
-    policies: Vec<String>,
+    policies: Vec<u8>,
 }
 
 impl Script {
     /// Returns the script with the algorithms that the policies use, because the server runs all of it at each call.
-    pub(crate) fn new(policies: &[Policy]) -> Script {
+    pub(crate) fn new(prefix: &str, policies: &[Policy]) -> Script {
         let data: Vec<_> = policies.iter().map(Policy::data).collect();
         let is_used = |number: usize| data.iter().any(|policy| usize::from(policy.number) == number);
         let used = (1..).zip(ALGORITHMS).filter(|(number, _)| is_used(*number)).map(|(_, text)| text);
-        let text = [include_str!("lua/begin.lua")].into_iter().chain(used).chain([include_str!("lua/step.lua")]);
-        let text: String = text.collect();
-        let policy = |policy: &ratelimit_core::PolicyData| {
+        let files = [include_str!("lua/begin.lua")].into_iter().chain(used).chain([include_str!("lua/step.lua")]);
+        // Each connection sends the text once, so comments are left out.
+        let lines = files.flat_map(str::lines).map(str::trim_start).filter(|line| !line.starts_with("--"));
+        let text = lines.collect::<Vec<_>>().join("\n");
+        let numbers = |policy: &ratelimit_core::PolicyData| {
             [policy.number.into(), policy.limit, policy.window_ms, policy.refill.unwrap_or(0)]
         };
         Script {
-            hash: redis::Script::new(&text).get_hash().to_owned(),
+            prefix: prefix.into(),
+            hash: redis::Script::new(&text).get_hash().into(),
+            limits: data.iter().map(|policy| u32::try_from(policy.limit).unwrap_or(u32::MAX)).collect(),
             text,
-            policies: data.iter().flat_map(policy).map(|number| number.to_string()).collect(),
+            policies: data.iter().flat_map(numbers).flat_map(seven_bytes).collect(),
         }
     }
 
-    /// Decides for each key.
-    pub(crate) async fn decide(
-        &self,
-        link: &Link,
-        question: Question,
-        keys: &[Vec<u8>],
-    ) -> Result<Vec<Answer>, StoreError> {
-        let operation = if question.take { "take" } else { "peek" };
-        let bytes = self.run(link, keys, operation, question.now_ms, question.cost, None).await?;
-        let (answers, rest) = bytes.as_chunks();
-        if answers.len() != keys.len() || !rest.is_empty() {
-            return Err(StoreError::new("the script answered something else than decisions"));
-        }
-        Ok(answers.iter().map(Answer::read).collect())
-    }
-
-    /// Gives back `cost` permits that were taken at `at_ms`; returns how many.
-    pub(crate) async fn refund(
-        &self,
-        link: &Link,
-        key: Vec<u8>,
-        now_ms: Option<u64>,
-        cost: u32,
-        at_ms: u64,
-    ) -> Result<u32, StoreError> {
-        let bytes = self.run(link, &[key], "refund", now_ms, cost, Some(at_ms)).await?;
-        let permits = bytes.try_into().map(u32::from_be_bytes);
-        permits.map_err(|_| StoreError::new("the script answered something else than a number"))
-    }
-
-    async fn run(
-        &self,
-        link: &Link,
-        keys: &[Vec<u8>],
-        operation: &str,
-        now_ms: Option<u64>,
-        cost: u32,
-        at_ms: Option<u64>,
-    ) -> Result<Vec<u8>, StoreError> {
-        let text = |number: Option<u64>| number.map(|number| number.to_string()).unwrap_or_default();
-        let command = |name, script: &str| -> Cmd {
-            let mut command = cmd(name);
-            command.arg(script).arg(keys.len()).arg(keys).arg(operation);
-            command.arg(text(now_ms)).arg(cost).arg(text(at_ms)).arg(&self.policies);
-            command
+    /// Returns the command that asks `times` times for each key.
+    pub(crate) fn command(&self, with_text: bool, question: Question, keys: &[&[u8]], times: u8) -> Cmd {
+        let (verb, taken_ms) = match question.verb {
+            Verb::Take => (b't', 0),
+            Verb::Peek => (b'p', 0),
+            Verb::Refund { taken_ms } => (b'r', taken_ms),
+            Verb::Reset => (b'd', 0),
         };
-        let mut result = link.send(&command("EVALSHA", &self.hash)).await;
-        if let Err(error) = &result
-            && matches!(error.kind(), ErrorKind::Server(ServerErrorKind::NoScript | ServerErrorKind::NoPerm))
-        {
-            // The server has lost the script, or the user may not call EVALSHA. EVAL loads the script too.
-            result = link.send(&command("EVAL", &self.text)).await;
-        }
-        redis::from_redis_value(result.map_err(StoreError::new)?).map_err(StoreError::new)
+        let argument = [
+            &[verb, times, question.now_ms.is_some().into()][..],
+            &seven_bytes(question.now_ms.unwrap_or(0)),
+            &question.cost.to_be_bytes(),
+            &seven_bytes(taken_ms),
+            &self.policies,
+        ];
+        let mut command = Cmd::with_capacity(4 + keys.len(), 256);
+        command.arg(if with_text { ("EVAL", &*self.text) } else { ("EVALSHA", &*self.hash) });
+        command.arg(keys.len()).arg(keys).arg(argument.concat());
+        command
     }
+
+    /// Returns the replies for so many calls, or nothing if the answer is none of the script.
+    pub(crate) fn replies(&self, question: Question, calls: usize, answer: &Value) -> Option<Vec<Reply>> {
+        let Value::BulkString(bytes) = answer else { return None };
+        let split = |size| (bytes.len() == size * calls).then(|| bytes.chunks(size));
+        match question.verb {
+            Verb::Take | Verb::Peek => split(DECISION_BYTES)?.map(|one| self.decision(question.cost, one)).collect(),
+            Verb::Refund { .. } | Verb::Reset => Some(split(4)?.map(number).map(Reply::Count).collect()),
+        }
+    }
+
+    fn decision(&self, cost: u32, bytes: &[u8]) -> Option<Reply> {
+        let mut decision = Decision::default();
+        decision.kind = if bytes[0] == 1 { Kind::Allowed } else { Kind::Denied };
+        (decision.policy, decision.limit) = (bytes[1], *self.limits.get(usize::from(bytes[1]))?);
+        (decision.cost, decision.remaining) = (cost, number(&bytes[2..6]).try_into().ok()?);
+        (decision.reset_after_ms, decision.retry_after_ms) = (number(&bytes[6..13]), Some(number(&bytes[13..20])));
+        decision.at_ms = number(&bytes[20..]);
+        Some(Reply::Decision(decision))
+    }
+}
+
+fn seven_bytes(number: u64) -> [u8; 7] {
+    let [_, bytes @ ..] = number.min(u64::MAX >> 8).to_be_bytes();
+    bytes
+}
+
+fn number(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

@@ -2,17 +2,20 @@
 -- file, those of the algorithms that the limit uses, and step.lua.
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/redis.md describes its fields.
--- ARGV  'take', 'peek' or 'refund'; the time in ms, or '' for the server's clock; the cost; for a refund the time of
---       the decision, else ''; then for each policy its algorithm, limit, window_ms and refill.
+-- ARGV  one text of big-endian numbers, with these bytes: the operation (1: t takes, p peeks, r refunds, d deletes), how
+--       often it is done for each key (1), whether a time replaces the server's clock (1), that time (7), the cost (4),
+--       for a refund the time of the decision (7). Then for each policy its algorithm, limit, window_ms and refill (7 each).
 -- Returns the answers for all keys as one text of big-endian numbers. A decision has 27 bytes: allowed (1), policy (1),
--- remaining (4), reset_after_ms, retry_after_ms and at_ms (7 each). A refund has 4 bytes, the permits.
+-- remaining (4), reset_after_ms, retry_after_ms and at_ms (7 each). The others have 4 bytes: the permits, or 1 if the key
+-- was stored.
 --
 -- Every number is an integer below 2^53, which a Lua number holds exactly. Numbers are stored and returned in binary form,
 -- because to write one as text takes as long as a command.
 
-local operation, cost, refunded_at = ARGV[1], tonumber(ARGV[3]), tonumber(ARGV[4])
 local call, floor, ceil, max, min = redis.call, math.floor, math.ceil, math.max, math.min
 local pack, unpack_numbers = struct.pack, struct.unpack
+local argument = ARGV[1]
+local operation, times, has_time, now_ms, cost, refunded_at, position = unpack_numbers('>c1BBI7I4I7', argument)
 
 -- Returns a number as text. Without a format some servers write 1700000000000 as 1.7e+12.
 local function text(number)

@@ -1,24 +1,24 @@
 
 local algorithms = { fixed_window or false, token_bucket or false, sliding_window or false }
 local policies = {}
-for first = 5, #ARGV, 4 do
-  local limit, window = tonumber(ARGV[first + 1]), tonumber(ARGV[first + 2])
-  local algorithm = algorithms[tonumber(ARGV[first])]
+for first = position, #argument, 28 do
+  local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, first)
+  local algorithm = algorithms[number]
   policies[#policies + 1] = {
     algorithm = algorithm,
     check = algorithm.check,
     limit = limit,
     window = window,
-    refill = tonumber(ARGV[first + 3]),
+    refill = refill,
     full = limit * window,
-    field = first == 5 and '0' or text((first - 5) / 4),
+    field = string.char(48 + #policies),
   }
 end
 local count = #policies
 
 -- A test that gives the time itself can be slower than the times say. So its keys stay longer.
-local now_ms, margin_ms = tonumber(ARGV[2]), 60000
-if not now_ms then
+local margin_ms = 60000
+if has_time == 0 then
   local time = call('TIME')
   now_ms, margin_ms = time[1] * 1000 + floor(time[2] / 1000), 1000
 end
@@ -39,7 +39,7 @@ local function read(key)
     if not string.find(row.err, 'WRONGTYPE', 1, true) then
       error(row.err, 0)
     end
-    if operation == 'take' then
+    if operation == 't' then
       call('DEL', key)
     end
     row = false
@@ -141,24 +141,37 @@ local function refund(key)
   return most
 end
 
+-- Returns the answer for a key, and whether the key has changed.
+local function step(key)
+  if operation == 'r' then
+    return pack('>I4', refund(key)), true
+  elseif operation == 'd' then
+    return pack('>I4', call('DEL', key)), true
+  end
+  local clock = read(key) or 0
+  local now = clock > now_ms and clock or now_ms
+  local allowed, retry_at, has_changed = 1, now_ms, false
+  local policy, permits, more_at = tightest(clock, now, cost)
+  if not policy then
+    allowed = 0
+    policy, permits, more_at = tightest(clock, now, 0)
+    policy, retry_at = longest_denial(clock, now)
+  elseif operation == 't' then
+    take(key, clock, now)
+    has_changed = true
+  end
+  local reset_after = more_at > now_ms and more_at - now_ms or 0
+  return pack('>I1I1I4I7I7I7', allowed, policy - 1, permits, reset_after, retry_at - now_ms, now), has_changed
+end
+
 local answers = {}
-for index, key in ipairs(KEYS) do
-  if operation == 'refund' then
-    answers[index] = pack('>I4', refund(key))
-  else
-    local clock = read(key) or 0
-    local now = clock > now_ms and clock or now_ms
-    local allowed, retry_at = 1, now_ms
-    local policy, permits, more_at = tightest(clock, now, cost)
-    if not policy then
-      allowed = 0
-      policy, permits, more_at = tightest(clock, now, 0)
-      policy, retry_at = longest_denial(clock, now)
-    elseif operation == 'take' then
-      take(key, clock, now)
+for _, key in ipairs(KEYS) do
+  local answer, has_changed = nil, true
+  for _ = 1, times do
+    if has_changed then
+      answer, has_changed = step(key)
     end
-    local reset_after = more_at > now_ms and more_at - now_ms or 0
-    answers[index] = pack('>I1I1I4I7I7I7', allowed, policy - 1, permits, reset_after, retry_at - now_ms, now)
+    answers[#answers + 1] = answer
   end
 end
 return table.concat(answers)

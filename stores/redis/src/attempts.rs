@@ -1,0 +1,80 @@
+//! Tries that overlap, so that one silent server does not hold up the next try.
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use ratelimit_shared::now_ms;
+use std::io;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long one of several addresses is tried alone.
+const HEAD_START: Duration = Duration::from_millis(200);
+
+/// Returns after how long a silence a new connection is made. A very short deadline must not cause one for each call.
+pub(crate) fn patience_ms(deadline_ms: u64) -> u64 {
+    deadline_ms.max(500)
+}
+
+/// Returns how long connecting, or waiting for a late answer, goes on.
+pub(crate) fn lifetime_ms(deadline_ms: u64) -> u64 {
+    deadline_ms.max(10_000)
+}
+
+pub(crate) fn silence(time_ms: u64) -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, format!("no answer after {time_ms} ms"))
+}
+
+pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(Duration::from_millis(time_ms), work).await.unwrap_or_else(|_| Err(silence(time_ms)))
+}
+
+/// Starts each try when the one before has failed or is slow. Returns the first success, or the most telling error.
+pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<T>>>) -> io::Result<T> {
+    let (mut tries, mut running, mut cause) = (tries.into_iter(), FuturesUnordered::new(), None);
+    loop {
+        running.extend(tries.next());
+        match timeout(HEAD_START, running.next()).await {
+            Ok(Some(Ok(value))) => return Ok(value),
+            Ok(Some(Err(error))) if cause.is_none() || error.kind() == io::ErrorKind::Other => cause = Some(error),
+            Ok(None) => return Err(cause.unwrap_or_else(|| io::Error::other("the host has no address"))),
+            Ok(Some(Err(_))) | Err(_) => {}
+        }
+    }
+}
+
+/// Tries of the same thing. They go on when the calls that needed them have ended.
+pub(crate) struct Attempts<T> {
+    running: FuturesUnordered<BoxFuture<'static, io::Result<T>>>,
+    began_ms: u64,
+}
+
+impl<T: 'static> Attempts<T> {
+    pub(crate) fn new() -> Attempts<T> {
+        Attempts { running: FuturesUnordered::new(), began_ms: 0 }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        !self.running.is_empty()
+    }
+
+    /// Returns whether none runs and the last one began `pause_ms` ago, or the last one has been silent for too long.
+    pub(crate) fn is_due(&self, pause_ms: u64, deadline_ms: u64) -> bool {
+        now_ms().saturating_sub(self.began_ms) >= if self.is_running() { patience_ms(deadline_ms) } else { pause_ms }
+    }
+
+    pub(crate) fn start(&mut self, deadline_ms: u64, attempt: impl Future<Output = io::Result<T>> + Send + 'static) {
+        self.began_ms = now_ms();
+        self.running.push(within(lifetime_ms(deadline_ms), attempt).boxed());
+    }
+
+    /// Returns the result of a try that has ended. A success ends the others.
+    pub(crate) fn poll(&mut self, context: &mut Context<'_>) -> Option<io::Result<T>> {
+        let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) else { return None };
+        if result.is_ok() {
+            self.running.clear();
+        }
+        Some(result)
+    }
+}

@@ -1,0 +1,61 @@
+//! One operation on one key, on its way to a server.
+
+use crate::address::Node;
+use crate::script::{Question, Script};
+use ratelimit_core::driver::Reply;
+use ratelimit_shared::StoreError;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+pub(crate) struct Call {
+    pub(crate) script: Arc<Script>,
+    /// The name of the key in the server.
+    pub(crate) key: Arc<[u8]>,
+    pub(crate) question: Question,
+    pub(crate) deadline_ms: u64,
+    pub(crate) send_until_ms: u64,
+    /// How often it came back without having been executed.
+    pub(crate) returns: u8,
+    pub(crate) redirect: Option<Box<Redirect>>,
+    pub(crate) reply: oneshot::Sender<Result<Reply, StoreError>>,
+}
+
+/// Where a node of a cluster has sent a call.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Redirect {
+    pub(crate) node: Node,
+    /// The slot is still moving, so the node needs `ASKING` first.
+    pub(crate) is_asking: bool,
+}
+
+impl Call {
+    pub(crate) fn end(self, result: Result<Reply, StoreError>) {
+        // The caller may have gone.
+        let _ = self.reply.send(result);
+    }
+
+    pub(crate) fn returned(self, redirect: Option<Box<Redirect>>) -> Call {
+        Call { returns: self.returns.saturating_add(1), redirect, ..self }
+    }
+
+    /// Returns the call if it may still be sent, and ends it otherwise.
+    pub(crate) fn in_time(self, now_ms: u64) -> Option<Call> {
+        if now_ms <= self.send_until_ms {
+            return Some(self);
+        }
+        self.end(Err(StoreError::not_sent()));
+        None
+    }
+}
+
+pub(crate) fn fail(calls: impl IntoIterator<Item = Call>, error: &StoreError) {
+    for call in calls {
+        call.end(Err(error.clone()));
+    }
+}
+
+/// Ends the calls that may no longer be sent.
+pub(crate) fn end_overdue(calls: &mut VecDeque<Call>, now_ms: u64) {
+    *calls = calls.drain(..).filter_map(|call| call.in_time(now_ms)).collect();
+}

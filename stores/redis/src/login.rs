@@ -1,0 +1,39 @@
+//! Users and passwords. Files are read for each connection, so what they hold can be renewed.
+
+use redis::{Cmd, cmd};
+use std::{fs, io};
+
+pub(crate) struct Login {
+    pub(crate) user: Option<String>,
+    /// The password, if it stands in the address.
+    pub(crate) text: Option<String>,
+    pub(crate) file: Option<File>,
+}
+
+impl Login {
+    /// Returns the command that logs in, if there is a password.
+    pub(crate) fn command(&self) -> io::Result<Option<Cmd>> {
+        let content = self.file.as_ref().map(File::read).transpose()?;
+        let first_line = content.as_ref().and_then(|content| content.split(|byte| b"\r\n".contains(byte)).next());
+        let password = first_line.or(self.text.as_ref().map(String::as_bytes));
+        Ok(password.map(|password| cmd("AUTH").arg(&self.user).arg(password).take()))
+    }
+}
+
+/// A file that an option of the address names.
+#[derive(Clone)]
+pub(crate) struct File {
+    pub(crate) option: String,
+    pub(crate) path: String,
+}
+
+impl File {
+    pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
+        fs::read(&self.path).map_err(|error| self.wrong(&format!("cannot be read: {error}")))
+    }
+
+    pub(crate) fn wrong(&self, what: &str) -> io::Error {
+        let File { option, path } = self;
+        io::Error::other(format!("the address of the Redis server names {path:?} as {option}, which {what}"))
+    }
+}

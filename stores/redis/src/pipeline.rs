@@ -1,0 +1,275 @@
+//! The calls on one connection: they are written in order, without waiting for the answers before them.
+//!
+//! A call is sent again only if it was not written, or the server has said that it did not execute it.
+
+use crate::address::{Address, Kind, Node};
+use crate::attempts::patience_ms;
+use crate::call::{Call, Redirect, fail};
+use crate::connection::{Connection, error_text};
+use crate::script::DECISION_BYTES;
+use ratelimit_core::driver::Health;
+use ratelimit_shared::{StoreError, now_ms};
+use redis::{Cmd, Value, cmd};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+/// Bytes of commands and their answers that can be on their way: about 6,000 calls for different keys. Further calls
+/// wait in the process, where their deadline can still end them.
+const MAX_BYTES: usize = 1 << 20;
+/// Most calls in one command. The server does nothing else in the meantime, about a millisecond.
+const MAX_JOINED: usize = 128;
+/// Most calls that are written at once. Then answers are read.
+const BATCH: usize = 512;
+/// How often a call is sent again.
+const MAX_RETURNS: u8 = 6;
+/// Errors replace a connection at most once in this time.
+const ERRORS_MS: u64 = 1_000;
+
+/// A command without an answer.
+struct Sent {
+    calls: Vec<Call>,
+    bytes: usize,
+    /// How many bytes the connection has written when this command is complete.
+    end: u64,
+}
+
+/// The server at the other end.
+pub(crate) struct Peer {
+    pub(crate) address: Arc<Address>,
+    pub(crate) node: Node,
+    pub(crate) health: Arc<Health>,
+}
+
+impl Peer {
+    pub(crate) fn new(address: &Arc<Address>, node: &Node) -> Arc<Peer> {
+        Arc::new(Peer { address: address.clone(), node: node.clone(), health: Arc::default() })
+    }
+}
+
+pub(crate) struct Pipeline {
+    peer: Arc<Peer>,
+    connection: Connection,
+    unwritten: Vec<u8>,
+    written: u64,
+    sent: VecDeque<Sent>,
+    bytes: usize,
+    /// Calls to send again. To keep the order, nothing is written until those behind them are answered too.
+    returned: Vec<Call>,
+    /// The hashes of the scripts whose text was sent.
+    loaded: HashSet<Arc<str>>,
+    may_use_hashes: bool,
+    opened_ms: u64,
+    has_answered: bool,
+    silent_since_ms: u64,
+    errors_since_ms: Option<u64>,
+    /// Errors call for a new connection.
+    is_stale: bool,
+}
+
+impl Pipeline {
+    pub(crate) fn new(peer: Arc<Peer>, connection: Connection) -> Pipeline {
+        Pipeline {
+            peer,
+            connection,
+            unwritten: Vec::new(),
+            written: 0,
+            sent: VecDeque::new(),
+            bytes: 0,
+            returned: Vec::new(),
+            loaded: HashSet::new(),
+            may_use_hashes: true,
+            opened_ms: now_ms(),
+            has_answered: false,
+            silent_since_ms: 0,
+            errors_since_ms: None,
+            is_stale: false,
+        }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.sent.is_empty()
+    }
+
+    pub(crate) fn is_stale(&self) -> bool {
+        self.is_stale && self.is_idle()
+    }
+
+    pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
+        let silence_ms = now_ms.saturating_sub(self.silent_since_ms);
+        self.deadlines().any(|deadline_ms| silence_ms >= patience_ms(deadline_ms))
+    }
+
+    /// Returns whether a loss now means that the server did not accept the connection.
+    pub(crate) fn is_unproven(&self) -> bool {
+        !self.has_answered && self.is_young()
+    }
+
+    fn is_young(&self) -> bool {
+        now_ms() < self.opened_ms + ERRORS_MS
+    }
+
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = u64> {
+        self.sent.iter().flat_map(|sent| &sent.calls).map(|call| call.deadline_ms)
+    }
+
+    /// Puts the calls that the server has not executed before the waiting ones. If that cuts a command, nothing more
+    /// may be written.
+    pub(crate) fn hand_back(&mut self, waiting: &mut VecDeque<Call>) {
+        let complete = self.sent.partition_point(|sent| sent.end <= self.written);
+        let unwritten = self.sent.drain(complete..).flat_map(|sent| sent.calls);
+        for call in self.returned.drain(..).chain(unwritten).rev() {
+            waiting.push_front(call);
+        }
+    }
+
+    /// Ends the calls whose outcome is unknown.
+    pub(crate) fn fail(&mut self, error: &StoreError) {
+        fail(self.sent.drain(..).flat_map(|sent| sent.calls), error);
+    }
+
+    pub(crate) fn write(&mut self, context: &mut Context<'_>, waiting: &mut VecDeque<Call>) -> io::Result<()> {
+        if self.is_idle() {
+            self.hand_back(waiting);
+        }
+        if !waiting.is_empty() && self.has_room() {
+            for calls in join(waiting, self.peer.address.joins_keys) {
+                self.add_calls(calls);
+            }
+        }
+        if !self.is_idle() {
+            self.peer.health.asked(now_ms());
+        }
+        while !self.unwritten.is_empty() {
+            match self.connection.writer.as_mut().poll_write(context, &self.unwritten)? {
+                Poll::Ready(0) => return Err(io::ErrorKind::WriteZero.into()),
+                Poll::Ready(length) => self.written += self.unwritten.drain(..length).len() as u64,
+                Poll::Pending => return Ok(()),
+            }
+        }
+        if self.connection.writer.as_mut().poll_flush(context)?.is_ready() && !waiting.is_empty() && self.has_room() {
+            context.waker().wake_by_ref();
+        }
+        Ok(())
+    }
+
+    fn has_room(&self) -> bool {
+        self.unwritten.is_empty() && self.bytes < MAX_BYTES && self.returned.is_empty() && !self.is_stale
+    }
+
+    fn add_calls(&mut self, calls: Vec<Call>) {
+        let Call { script, question, redirect, returns, key, .. } = &calls[0];
+        if redirect.as_ref().is_some_and(|redirect| redirect.is_asking) {
+            self.add(&cmd("ASKING"), Vec::new());
+        }
+        // Behind a proxy the text may have gone to another server, so a call that came back twice brings its own.
+        let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *returns >= 2;
+        let command = match u8::try_from(calls.len()) {
+            Ok(times) if calls.iter().all(|call| call.key == *key) => {
+                script.command(with_text, *question, &[key], times)
+            }
+            _ => script.command(with_text, *question, &Vec::from_iter(calls.iter().map(|call| &*call.key)), 1),
+        };
+        self.add(&command, calls);
+    }
+
+    fn add(&mut self, command: &Cmd, calls: Vec<Call>) {
+        if self.is_idle() {
+            self.silent_since_ms = now_ms();
+        }
+        let before = self.unwritten.len();
+        command.write_packed_command(&mut self.unwritten);
+        let bytes = self.unwritten.len() - before + calls.len() * DECISION_BYTES;
+        self.bytes += bytes;
+        self.sent.push_back(Sent { calls, bytes, end: self.written + self.unwritten.len() as u64 });
+    }
+
+    /// Passes on the answers that have arrived. Calls that belong to another node go to `redirected`.
+    pub(crate) fn read(&mut self, context: &mut Context<'_>, redirected: &mut Vec<Call>) -> io::Result<()> {
+        while let Poll::Ready(answer) = self.connection.poll_answer(context)? {
+            let error = if let Value::ServerError(error) = &answer { Some(error_text(error)) } else { None };
+            let Some(Sent { calls, bytes, .. }) = self.sent.pop_front() else {
+                return Err(io::Error::other(error.unwrap_or_else(|| "an answer came without a command".to_owned())));
+            };
+            (self.bytes, self.has_answered, self.silent_since_ms) = (self.bytes - bytes, true, now_ms());
+            self.peer.health.answered(self.silent_since_ms, !self.is_idle());
+            let Some(first) = calls.first() else { continue };
+            if let Some(error) = error {
+                self.refused(calls, &error, redirected);
+            } else if let Some(replies) = first.script.replies(first.question, calls.len(), &answer) {
+                self.errors_since_ms = None;
+                calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
+            } else {
+                self.end_with_error(calls, "the answer is none of the script");
+            }
+        }
+        Ok(())
+    }
+
+    /// Acts on an error that the server answered. Redis 6 wraps those of a script's commands in a text of its own.
+    fn refused(&mut self, calls: Vec<Call>, error: &str, redirected: &mut Vec<Call>) {
+        let Call { script, returns, .. } = &calls[0];
+        let is_forbidden = |command| error.starts_with("NOPERM") && error.contains(command);
+        if error.contains("OOM command not allowed") {
+            return fail(calls, &StoreError::busy(error));
+        } else if *returns >= MAX_RETURNS {
+            return self.end_with_error(calls, error);
+        } else if let Some(redirect) = redirect(error, &self.peer.node) {
+            if self.peer.address.kind != Kind::Cluster {
+                let advice = "the server is part of a cluster; write redis+cluster://, or rediss+cluster:// for TLS";
+                return self.end_with_error(calls, &format!("{error}: {advice}"));
+            }
+            return redirected.extend(calls.into_iter().map(|call| call.returned(Some(Box::new(redirect.clone())))));
+        } else if error.starts_with("NOSCRIPT") {
+            self.loaded.remove(&script.hash);
+        } else if is_forbidden("'evalsha'") {
+            self.may_use_hashes = false;
+        } else if is_forbidden("'eval'") && *returns == 0 {
+            // Another user may have loaded the script.
+        } else if (error.contains("READONLY ") || error.starts_with("NOAUTH")) && !self.is_young() {
+            self.is_stale = true;
+        } else {
+            return self.end_with_error(calls, error);
+        }
+        self.returned.extend(calls.into_iter().map(|mut call| {
+            let redirect = call.redirect.take();
+            call.returned(redirect)
+        }));
+    }
+
+    fn end_with_error(&mut self, calls: Vec<Call>, error: &str) {
+        let now_ms = now_ms();
+        self.is_stale |= now_ms >= *self.errors_since_ms.get_or_insert(now_ms) + ERRORS_MS;
+        fail(calls, &StoreError::new(error));
+    }
+}
+
+/// Takes the next calls, as one list for each command. A call joins only the last command for its key, which keeps the
+/// order.
+fn join(waiting: &mut VecDeque<Call>, joins_keys: bool) -> Vec<Vec<Call>> {
+    let (count, now_ms) = (waiting.len().min(BATCH), now_ms());
+    let mut commands: Vec<Vec<Call>> = Vec::new();
+    let mut last: HashMap<Arc<[u8]>, usize> = HashMap::with_capacity(count);
+    for call in waiting.drain(..count).filter_map(|call| call.in_time(now_ms)) {
+        let group = if joins_keys { call.script.prefix.clone().into() } else { call.key.clone() };
+        let index = last.entry(group).or_insert(commands.len());
+        let is_alike = |first: &Call| first.question == call.question && first.redirect == call.redirect;
+        match commands.get_mut(*index) {
+            Some(calls) if calls.len() < MAX_JOINED && is_alike(&calls[0]) => calls.push(call),
+            _ => {
+                *index = commands.len();
+                commands.push(vec![call]);
+            }
+        }
+    }
+    commands
+}
+
+/// Reads an error such as `MOVED 3999 10.0.0.1:7000`.
+fn redirect(error: &str, from: &Node) -> Option<Redirect> {
+    let mut words = error.split(' ');
+    let code = words.next().filter(|code| matches!(*code, "MOVED" | "ASK"))?;
+    let (host, port) = words.nth(1)?.rsplit_once(':')?;
+    Some(Redirect { node: from.neighbor(host, port.parse().ok()?), is_asking: code == "ASK" })
+}

@@ -1,0 +1,217 @@
+//! The one task of a store. It owns the sockets, and gives each call to the server that has its key.
+
+use crate::address::{Address, Kind, Node};
+use crate::attempts::Attempts;
+use crate::call::{Call, end_overdue, fail};
+use crate::key;
+use crate::lookup::{Layout, News, look_up, watch};
+use crate::pipeline::Peer;
+use crate::server::{Doubts, Server};
+use arc_swap::ArcSwap;
+use ratelimit_core::driver::Health;
+use ratelimit_shared::{StoreError, now_ms};
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use std::{io, mem};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+/// How often silence and deadlines are looked at while there are calls.
+const TICK: Duration = Duration::from_millis(25);
+/// Least time between two lookups, once the servers are known.
+const LOOKUP_PAUSE_MS: u64 = 100;
+
+/// Which server has which keys.
+pub(crate) struct Routes {
+    /// The first slot of each range, in order. It is empty until the servers are known.
+    ranges: Vec<(u16, Arc<Peer>)>,
+    pub(crate) informants: Vec<Node>,
+    /// The state of the lookups.
+    pub(crate) search: Arc<Health>,
+}
+
+impl Routes {
+    /// Returns what the address alone says.
+    pub(crate) fn first(address: &Arc<Address>) -> Routes {
+        let server = (address.kind == Kind::Server).then(|| (0, Peer::new(address, &address.nodes[0])));
+        Routes { ranges: Vec::from_iter(server), informants: address.nodes.clone(), search: Arc::default() }
+    }
+
+    /// Returns the server of a slot. For a slot that has none it is a neighbor, whose error says so.
+    pub(crate) fn find(&self, slot: impl FnOnce() -> u16) -> Option<&Arc<Peer>> {
+        let slot = if self.ranges.len() > 1 { slot() } else { 0 };
+        let index = self.ranges.partition_point(|(first, _)| *first <= slot).saturating_sub(1);
+        self.ranges.get(index).map(|(_, peer)| peer)
+    }
+}
+
+pub(crate) struct Router {
+    address: Arc<Address>,
+    routes: Arc<ArcSwap<Routes>>,
+    inbox: UnboundedReceiver<Call>,
+    servers: Vec<Server>,
+    doubts: Doubts,
+    lookups: Attempts<Layout>,
+    needs_lookup: bool,
+    /// The index of the informant that is asked first.
+    informant: usize,
+    news: UnboundedReceiver<News>,
+    _watchers: JoinSet<()>,
+    ticks: Interval,
+}
+
+impl Router {
+    pub(crate) fn new(address: Arc<Address>, routes: Arc<ArcSwap<Routes>>, inbox: UnboundedReceiver<Call>) -> Router {
+        let ((tell, news), mut watchers) = (unbounded_channel(), JoinSet::new());
+        if let Kind::Sentinel(service) = &address.kind {
+            for index in 0..address.nodes.len() {
+                watchers.spawn(watch(address.clone(), index, service.clone(), tell.clone()));
+            }
+        }
+        let mut ticks = interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Router {
+            address,
+            routes,
+            inbox,
+            servers: Vec::new(),
+            doubts: Doubts::default(),
+            lookups: Attempts::new(),
+            needs_lookup: false,
+            informant: 0,
+            news,
+            _watchers: watchers,
+            ticks,
+        }
+    }
+
+    /// Runs until the store is dropped and its calls have ended.
+    pub(crate) async fn run(mut self) {
+        let mut calls = Vec::new();
+        while poll_fn(|context| self.poll(context, &mut calls)).await {
+            // Meanwhile the runtime learns of closed sockets, and other tasks add their calls.
+            yield_now().await;
+            calls.extend((0..self.inbox.len()).map_while(|_| self.inbox.try_recv().ok()));
+            self.route(mem::take(&mut calls));
+        }
+    }
+
+    /// Works until there are new calls; returns false at the end.
+    fn poll(&mut self, context: &mut Context<'_>, calls: &mut Vec<Call>) -> Poll<bool> {
+        for server in &mut self.servers {
+            server.poll(context, &mut self.doubts);
+        }
+        if self.address.kind != Kind::Server {
+            self.follow_servers(context);
+        }
+        let is_idle = self.doubts.unrouted.is_empty() && self.servers.iter().all(Server::is_idle);
+        if (!is_idle || self.needs_lookup) && self.ticks.poll_tick(context).is_ready() {
+            self.tick();
+            context.waker().wake_by_ref();
+        }
+        match self.inbox.poll_recv_many(context, calls, usize::MAX) {
+            Poll::Ready(count) if count > 0 || is_idle => Poll::Ready(count > 0),
+            Poll::Ready(_) | Poll::Pending => Poll::Pending,
+        }
+    }
+
+    fn tick(&mut self) {
+        let now_ms = now_ms();
+        end_overdue(&mut self.doubts.unrouted, now_ms);
+        for server in &mut self.servers {
+            server.tick(now_ms, &mut self.doubts);
+        }
+    }
+
+    fn route(&mut self, calls: impl IntoIterator<Item = Call>) {
+        let routes = self.routes.load();
+        for call in calls {
+            let redirected = call.redirect.as_ref().map(|redirect| self.peer(&redirect.node));
+            match redirected.as_ref().or_else(|| routes.find(|| key::slot(&call.key))) {
+                Some(peer) => self.server(peer).waiting.push_back(call),
+                None => self.doubts.unrouted.push_back(call),
+            }
+        }
+    }
+
+    fn peer(&mut self, node: &Node) -> Arc<Peer> {
+        match self.servers.iter().find(|server| server.peer.node == *node) {
+            Some(server) => server.peer.clone(),
+            None => self.server(&Peer::new(&self.address, node)).peer.clone(),
+        }
+    }
+
+    fn server(&mut self, peer: &Arc<Peer>) -> &mut Server {
+        let index = self.servers.iter().position(|server| Arc::ptr_eq(&server.peer, peer)).unwrap_or_else(|| {
+            self.servers.push(Server::new(peer.clone()));
+            self.servers.len() - 1
+        });
+        &mut self.servers[index]
+    }
+
+    /// Looks up the servers whenever there is a sign that they have changed.
+    fn follow_servers(&mut self, context: &mut Context<'_>) {
+        let redirected = mem::take(&mut self.doubts.redirected);
+        let has_moved = redirected.iter().flat_map(|call| &call.redirect).any(|redirect| !redirect.is_asking);
+        if (mem::take(&mut self.doubts.is_troubled) || has_moved) && !self.needs_lookup {
+            // The last informant may be cut off from the others.
+            (self.needs_lookup, self.informant) = (true, self.informant.wrapping_add(1));
+        }
+        if !redirected.is_empty() {
+            self.route(redirected);
+            context.waker().wake_by_ref();
+        }
+        while let Poll::Ready(Some(news)) = self.news.poll_recv(context) {
+            self.needs_lookup = true;
+            if let News::Failover(index) = news {
+                (self.informant, self.lookups) = (index, Attempts::new());
+            }
+        }
+        if self.needs_lookup || !self.doubts.unrouted.is_empty() {
+            self.start_lookup();
+        }
+        if let Some(result) = self.lookups.poll(context) {
+            match result {
+                Ok(layout) => self.adopt(layout),
+                Err(error) => self.not_found(&error),
+            }
+            context.waker().wake_by_ref();
+        }
+    }
+
+    fn start_lookup(&mut self) {
+        let routes = self.routes.load();
+        let deadline_ms = self.doubts.unrouted.back().map_or(0, |call| call.deadline_ms);
+        if self.lookups.is_due(if routes.ranges.is_empty() { 0 } else { LOOKUP_PAUSE_MS }, deadline_ms) {
+            let mut nodes = routes.informants.clone();
+            nodes.rotate_left(self.informant % routes.informants.len());
+            routes.search.asked(now_ms());
+            self.lookups.start(deadline_ms, look_up(self.address.clone(), nodes));
+            self.needs_lookup = false;
+        }
+    }
+
+    fn adopt(&mut self, Layout { primaries, informants }: Layout) {
+        let search = self.routes.load().search.clone();
+        search.answered(now_ms(), false);
+        let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
+        self.routes.store(Arc::new(Routes { ranges, informants, search }));
+        let mut calls = mem::take(&mut self.doubts.unrouted);
+        self.servers.retain_mut(|server| {
+            calls.append(&mut server.waiting);
+            !server.is_idle() || primaries.iter().any(|(_, node)| *node == server.peer.node)
+        });
+        self.route(calls);
+    }
+
+    /// The known servers stay in use.
+    fn not_found(&mut self, error: &io::Error) {
+        self.routes.load().search.failed(now_ms(), error);
+        if error.kind() != io::ErrorKind::TimedOut {
+            fail(self.doubts.unrouted.drain(..), &StoreError::new(error));
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The calls for one server. Its connection is made at the first call, and replaced when it is lost or silent.
+
+use crate::address::Kind;
+use crate::attempts::{Attempts, lifetime_ms, silence};
+use crate::call::{Call, end_overdue};
+use crate::connection::Connection;
+use crate::pipeline::{Peer, Pipeline};
+use ratelimit_shared::{StoreError, now_ms};
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use std::task::Context;
+
+/// Signs that keys may be on another server now.
+#[derive(Default)]
+pub(crate) struct Doubts {
+    /// A connection has failed or was replaced.
+    pub(crate) is_troubled: bool,
+    /// Calls that name their next node.
+    pub(crate) redirected: Vec<Call>,
+    /// Calls that wait until the servers are looked up.
+    pub(crate) unrouted: VecDeque<Call>,
+}
+
+/// A connection that was silent. It is still read, so that the limiter learns what late answers took.
+struct Retired {
+    pipeline: Pipeline,
+    since_ms: u64,
+}
+
+pub(crate) struct Server {
+    pub(crate) peer: Arc<Peer>,
+    pub(crate) waiting: VecDeque<Call>,
+    connecting: Attempts<Connection>,
+    current: Option<Pipeline>,
+    retired: Vec<Retired>,
+}
+
+impl Server {
+    pub(crate) fn new(peer: Arc<Peer>) -> Server {
+        Server { peer, waiting: VecDeque::new(), connecting: Attempts::new(), current: None, retired: Vec::new() }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.waiting.is_empty() && self.retired.is_empty() && self.current.as_ref().is_none_or(Pipeline::is_idle)
+    }
+
+    /// Does all that can be done without waiting.
+    pub(crate) fn poll(&mut self, context: &mut Context<'_>, doubts: &mut Doubts) {
+        self.retired.retain_mut(|Retired { pipeline, .. }| {
+            if let Err(error) = pipeline.read(context, &mut doubts.redirected) {
+                pipeline.fail(&StoreError::new(error));
+            }
+            if pipeline.is_idle() {
+                pipeline.hand_back(&mut self.waiting);
+            }
+            !pipeline.is_idle()
+        });
+        if self.current.is_none() {
+            self.connect(context, doubts);
+        }
+        let Some(pipeline) = &mut self.current else { return };
+        // Reading comes first, so that nothing is written to a socket that the server has closed.
+        let result = pipeline.read(context, &mut doubts.redirected);
+        let result = result.and_then(|()| pipeline.write(context, &mut self.waiting));
+        let Some(mut pipeline) = self.current.take_if(|pipeline| result.is_err() || pipeline.is_stale()) else {
+            return;
+        };
+        pipeline.hand_back(&mut self.waiting);
+        match result {
+            Ok(()) => doubts.is_troubled = true,
+            Err(error) if pipeline.is_unproven() => pipeline.fail(&self.not_connected(&error, doubts)),
+            // Servers close idle connections. That is no failure.
+            Err(_) if pipeline.is_idle() => {}
+            Err(error) => pipeline.fail(&self.report(&error, doubts)),
+        }
+        context.waker().wake_by_ref();
+    }
+
+    /// Acts on the time that has passed.
+    pub(crate) fn tick(&mut self, now_ms: u64, doubts: &mut Doubts) {
+        if let Some(mut pipeline) = self.current.take_if(|pipeline| pipeline.is_silent(now_ms)) {
+            pipeline.hand_back(&mut self.waiting);
+            self.retired.push(Retired { pipeline, since_ms: now_ms });
+            doubts.is_troubled = true;
+        }
+        for Retired { pipeline, since_ms } in &mut self.retired {
+            let lifetime_ms = lifetime_ms(pipeline.deadlines().max().unwrap_or(0));
+            if now_ms.saturating_sub(*since_ms) >= lifetime_ms {
+                pipeline.fail(&StoreError::new(silence(lifetime_ms)));
+            }
+        }
+        end_overdue(&mut self.waiting, now_ms);
+    }
+
+    fn connect(&mut self, context: &mut Context<'_>, doubts: &mut Doubts) {
+        if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
+            doubts.is_troubled |= self.connecting.is_running();
+            self.peer.health.asked(now_ms());
+            let peer = self.peer.clone();
+            self.connecting
+                .start(call.deadline_ms, async move { Connection::to_server(&peer.address, &peer.node).await });
+        }
+        while let Some(result) = self.connecting.poll(context) {
+            match result {
+                Ok(connection) => self.current = Some(Pipeline::new(self.peer.clone(), connection)),
+                Err(error) => drop(self.not_connected(&error, doubts)),
+            }
+        }
+    }
+
+    fn not_connected(&mut self, cause: &io::Error, doubts: &mut Doubts) -> StoreError {
+        let error = self.report(cause, doubts);
+        // After a timeout the waiting calls are younger than the try, and have their own deadlines.
+        if cause.kind() != io::ErrorKind::TimedOut {
+            for call in self.waiting.drain(..) {
+                if self.peer.address.kind != Kind::Server && call.returns == 0 {
+                    doubts.unrouted.push_back(call.returned(None));
+                } else {
+                    call.end(Err(error.clone()));
+                }
+            }
+        }
+        error
+    }
+
+    fn report(&self, cause: &io::Error, doubts: &mut Doubts) -> StoreError {
+        let error = match self.peer.address.kind {
+            Kind::Server => StoreError::new(cause),
+            Kind::Sentinel(_) | Kind::Cluster => StoreError::new(format!("{}: {cause}", self.peer.node)),
+        };
+        self.peer.health.failed(now_ms(), &error);
+        doubts.is_troubled = true;
+        error
+    }
+}

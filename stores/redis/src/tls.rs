@@ -1,0 +1,91 @@
+//! The settings of TLS. Its files are read for each connection, so renewed certificates are used.
+
+use crate::login::File;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use std::io;
+use std::sync::Arc;
+
+#[derive(Clone)]
+pub(crate) struct Tls {
+    pub(crate) is_insecure: bool,
+    /// The certificates that are trusted instead of those of the system.
+    pub(crate) authorities: Option<File>,
+    /// The client's certificate and key.
+    pub(crate) client: Option<(File, File)>,
+}
+
+/// Reads the files. It blocks.
+pub(crate) fn configure(tls: &Tls) -> io::Result<ClientConfig> {
+    let provider = provider();
+    let algorithms = provider.signature_verification_algorithms;
+    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let builder = builder.map_err(io::Error::other)?;
+    let builder = if tls.is_insecure {
+        builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(algorithms)))
+    } else {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(match &tls.authorities {
+            Some(file) => certificates(file)?,
+            None => rustls_native_certs::load_native_certs().certs,
+        });
+        builder.with_root_certificates(roots)
+    };
+    let Some((certificate, key)) = &tls.client else { return Ok(builder.with_no_client_auth()) };
+    let private = PrivateKeyDer::from_pem_slice(&key.read()?).map_err(|_| key.wrong("has no private key as PEM"))?;
+    let config = builder.with_client_auth_cert(certificates(certificate)?, private);
+    config.map_err(|error| key.wrong(&format!("cannot be used with the certificate: {error}")))
+}
+
+/// Returns the program's provider of cryptography, if it has chosen one.
+#[allow(deprecated, reason = "the other provider of rustls takes minutes to build and needs CMake on some systems")]
+fn provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+fn certificates(file: &File) -> io::Result<Vec<CertificateDer<'static>>> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file.read()?).collect();
+    found.ok().filter(|found| !found.is_empty()).ok_or_else(|| file.wrong("has no certificate as PEM"))
+}
+
+/// For `ssl_cert_reqs=none`. It does not even read the certificate, because rustls refuses those of X.509 version 1.
+#[derive(Debug)]
+struct AnyCertificate(WebPkiSupportedAlgorithms);
+
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_schemes()
+    }
+}
