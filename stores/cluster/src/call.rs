@@ -74,4 +74,6 @@ pub(crate) enum Reply {
     Cleared,
     /// The process leaves the cluster and takes no more calls, or the policies are not valid.
     Refused(&'static str),
+    /// The deadline passed before a decider could be asked.
+    NotSent,
 }

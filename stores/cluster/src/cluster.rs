@@ -1,42 +1,49 @@
 //! A process in a cluster, as a store for limiters.
 
-use crate::call::{Call, Limit, Operation, Reply, StoredKey};
+use crate::call::Limit;
 use crate::config::ClusterConfig;
-use crate::net::{Hub, Service, Settings};
-use crate::node::{CallId, NodeId};
-use ratelimit_core::{Decision, KeyRef, Policy};
-use ratelimit_shared::{Answer, Counts, OpenError, Store, StoreError};
-use ring::rand::{SecureRandom, SystemRandom};
+use crate::counts::ClusterCounts;
+use crate::joined::Joined;
+use crate::net::lock;
+use ratelimit_core::Policy;
+use ratelimit_core::driver::Health;
+use ratelimit_shared::{Applied, Counts, OpenError, PerProcess, Store, StoreError, runtime};
 use std::fmt;
-use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tokio::net::TcpListener;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
-use tokio::time::timeout;
-
-/// A dropped cluster leaves in order if that takes no longer.
-const DROP_DEADLINE: Duration = Duration::from_secs(2);
 
 /// A process in a cluster. Its limiters share their counts with those of the other processes.
 ///
 /// A process joins once, and uses the cluster for all its limiters. Copies are the same cluster. When the last copy and the
 /// last limiter are dropped, the process leaves in the background; [`leave`](Cluster::leave) also waits for that.
+///
+/// The child of a fork joins at its first call, as a new process.
 #[derive(Clone)]
-pub struct Cluster(Arc<Joined>);
+pub struct Cluster(Arc<Inherited>);
 
-struct Joined {
-    hub: Arc<Hub>,
-    service: Arc<Service>,
-    runtime: Handle,
-    address: SocketAddr,
+/// What the child of a fork takes from its parent.
+struct Inherited {
+    config: ClusterConfig,
+    ip: IpAddr,
+    /// The port of this process; in a child that has not joined yet, that of its parent.
+    port: AtomicU16,
+    has_left: AtomicBool,
+    own: PerProcess<Own>,
+}
+
+/// What each process has for itself.
+#[derive(Default)]
+struct Own {
+    health: Arc<Health>,
+    joined: Mutex<Option<Arc<Joined>>>,
 }
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("address", &self.0.address).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("address", &self.last_address()).finish_non_exhaustive()
     }
 }
 
@@ -46,191 +53,69 @@ impl Cluster {
     ///
     /// # Errors
     /// If a value of the configuration is wrong, the address to listen on cannot be used, or there is no tokio runtime.
-    pub fn join(config: ClusterConfig) -> Result<Cluster, OpenError> {
-        let (listen, announce, tls) = config.check()?;
-        let runtime = match config.runtime {
-            Some(runtime) => runtime,
-            None => Handle::try_current().map_err(|_| {
-                OpenError::Address("join needs a tokio runtime; call it from one, or set the option runtime".into())
-            })?,
-        };
-        let failed = |error: io::Error| OpenError::Address(format!("cannot listen on {listen}: {error}"));
-        let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?;
-        let hub = Arc::new(Hub::new(new_id().map_err(failed)?, config.max_identities));
-        let settings = Settings {
-            cluster: config.name,
-            addresses: config.addresses,
-            tls,
-            insecure: config.insecure,
-            announce,
-            port: address.port(),
-            taken: taken.then_some(listen),
-        };
-        let service = Service::start(hub.clone(), settings, listener, runtime.clone());
-        Ok(Cluster(Arc::new(Joined { hub, service, runtime, address })))
+    pub fn join(mut config: ClusterConfig) -> Result<Cluster, OpenError> {
+        let runtime = config.runtime.take().or_else(|| Handle::try_current().ok());
+        let health = Arc::<Health>::default();
+        let joined = Joined::start(&config, runtime, health.clone(), None)?;
+        let (ip, port, own) = (joined.address.ip(), joined.address.port().into(), PerProcess::new());
+        own.get(|| Own { health, joined: Mutex::new(Some(Arc::new(joined))) });
+        Ok(Cluster(Arc::new(Inherited { config, ip, port, has_left: AtomicBool::new(false), own })))
     }
 
     /// Returns the address on which this process listens.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
-        self.0.address
+        self.joined().map_or_else(|_| self.last_address(), |joined| joined.address)
     }
 
-    /// Leaves the cluster: gives the counts of this process to the others, then closes its connections. Returns whether
-    /// that was done before the deadline. If not, up to one limit for each key may be granted again. Later calls fail.
+    /// Leaves the cluster: gives the counts of this process to the others, then closes its connections. Later calls fail.
+    ///
+    /// Returns true if another process confirmed the counts before the deadline, or no other one stays. Otherwise up to
+    /// one limit for each key may be granted again.
     pub async fn leave(&self, deadline: Duration) -> bool {
-        self.0.leave(deadline).await
-    }
-}
-
-impl Joined {
-    async fn leave(&self, deadline: Duration) -> bool {
-        leave(&self.hub, &self.service, deadline).await
-    }
-}
-
-async fn leave(hub: &Hub, service: &Service, deadline: Duration) -> bool {
-    let mut left = hub.left.subscribe();
-    hub.leave();
-    let in_order = timeout(deadline, left.wait_for(|left| *left)).await.is_ok();
-    service.stop().await;
-    in_order
-}
-
-impl Drop for Joined {
-    fn drop(&mut self) {
-        let (hub, service) = (self.hub.clone(), self.service.clone());
-        self.runtime.spawn(async move { leave(&hub, &service, DROP_DEADLINE).await });
-    }
-}
-
-/// Listens on the address, or on a free port if another process has it. Returns whether that is so.
-fn bind(address: SocketAddr, runtime: &Handle) -> io::Result<(TcpListener, bool)> {
-    let (listener, taken) = match std::net::TcpListener::bind(address) {
-        Err(error) if error.kind() == ErrorKind::AddrInUse => {
-            (std::net::TcpListener::bind(SocketAddr::new(address.ip(), 0))?, true)
+        self.0.has_left.store(true, Ordering::Relaxed);
+        let joined = lock(&self.0.own.get(Own::default).joined).clone();
+        match joined {
+            Some(joined) => joined.service.clone().leave(deadline).await,
+            None => true,
         }
-        listener => (listener?, false),
-    };
-    listener.set_nonblocking(true)?;
-    let _entered = runtime.enter();
-    Ok((TcpListener::from_std(listener)?, taken))
-}
+    }
 
-fn new_id() -> io::Result<NodeId> {
-    let mut random = [0; 8];
-    SystemRandom::new().fill(&mut random).map_err(|_| io::Error::other("the system gives no random numbers"))?;
-    let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let started_ms = u64::try_from(started.as_millis()).unwrap_or(u64::MAX);
-    Ok(NodeId { started_ms, random: u64::from_le_bytes(random) })
+    /// Returns this process as a member. The child of a fork joins now.
+    pub(crate) fn joined(&self) -> Result<Arc<Joined>, StoreError> {
+        let Inherited { config, port, has_left, own, .. } = &*self.0;
+        let own = own.get(Own::default);
+        let mut joined = lock(&own.joined);
+        if let Some(joined) = &*joined {
+            return Ok(joined.clone());
+        }
+        if has_left.load(Ordering::Relaxed) {
+            return Err(StoreError::new("this process has left the cluster"));
+        }
+        let (runtime, parent_port) = (runtime().handle().clone(), port.load(Ordering::Relaxed));
+        let child = Joined::start(config, Some(runtime), own.health.clone(), Some(parent_port))
+            .map_err(|error| StoreError::new(format!("cannot join the cluster after a fork: {error}")))?;
+        port.store(child.address.port(), Ordering::Relaxed);
+        Ok(joined.insert(Arc::new(child)).clone())
+    }
+
+    pub(crate) fn health(&self) -> Arc<Health> {
+        self.0.own.get(Own::default).health.clone()
+    }
+
+    fn last_address(&self) -> SocketAddr {
+        SocketAddr::new(self.0.ip, self.0.port.load(Ordering::Relaxed))
+    }
 }
 
 impl Store for Cluster {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
         let limit = Limit::new(name, policies);
         limit.records()?;
-        Ok(Arc::new(ClusterCounts { cluster: self.clone(), limit }))
-    }
-}
-
-/// The counts of one limiter.
-#[derive(Debug)]
-struct ClusterCounts {
-    cluster: Cluster,
-    limit: Limit,
-}
-
-impl ClusterCounts {
-    /// Starts a call, and reads the expected reply.
-    fn call<T: 'static>(
-        &self,
-        operation: Operation,
-        now_ms: Option<u64>,
-        read: impl FnOnce(Reply) -> Option<T> + Send + 'static,
-    ) -> Answer<T> {
-        let call = Call { limit: self.limit.clone(), now_ms, operation };
-        let waiting = Waiting::start(self.cluster.0.hub.clone(), call);
-        Box::pin(async move {
-            match waiting.reply().await? {
-                Reply::Refused(reason) => Err(StoreError::new(reason)),
-                reply => read(reply).ok_or_else(|| StoreError::new("the cluster gave an answer to another call")),
-            }
-        })
-    }
-}
-
-impl Counts for ClusterCounts {
-    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
-        let key = StoredKey::new(key);
-        let operation = if take { Operation::Take { key, cost } } else { Operation::Peek { key, cost } };
-        self.call(operation, now_ms, |reply| match reply {
-            Reply::Decision(decision) => Some(decision),
-            _ => None,
-        })
+        Ok(Arc::new(Applied(ClusterCounts { cluster: self.clone(), limit })))
     }
 
-    fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> Answer<u32> {
-        let cost = if decision.is_allowed() { decision.cost } else { 0 };
-        let operation = Operation::Refund { key: StoredKey::new(key), cost, at_ms: decision.at_ms };
-        self.call(operation, now_ms, |reply| match reply {
-            Reply::Refunded(permits) => Some(permits),
-            _ => None,
-        })
-    }
-
-    fn reset(&self, key: KeyRef<'_>) -> Answer<bool> {
-        self.call(Operation::Reset { key: StoredKey::new(key) }, None, |reply| match reply {
-            Reply::Reset(was_stored) => Some(was_stored),
-            _ => None,
-        })
-    }
-
-    fn clear(&self) -> Answer<()> {
-        self.call(Operation::Clear, None, |reply| matches!(reply, Reply::Cleared).then_some(()))
-    }
-}
-
-/// A call under way. If it is dropped, permits that it took or will take are given back.
-struct Waiting {
-    hub: Arc<Hub>,
-    id: CallId,
-    receiver: Option<oneshot::Receiver<Reply>>,
-    /// What to give back: the limiter, its time, the key and the permits.
-    taken: Option<(Limit, Option<u64>, StoredKey, u32)>,
-}
-
-impl Waiting {
-    fn start(hub: Arc<Hub>, call: Call) -> Waiting {
-        let taken = match &call.operation {
-            Operation::Take { key, cost } => Some((call.limit.clone(), call.now_ms, key.clone(), *cost)),
-            _ => None,
-        };
-        let (id, receiver) = hub.call(call);
-        Waiting { hub, id, receiver: Some(receiver), taken }
-    }
-
-    async fn reply(mut self) -> Result<Reply, StoreError> {
-        let Some(receiver) = &mut self.receiver else { return Err(StoreError::new("the call has ended")) };
-        let reply = receiver.await;
-        self.receiver = None;
-        reply.map_err(|_| StoreError::new("this process has left the cluster"))
-    }
-}
-
-impl Drop for Waiting {
-    fn drop(&mut self) {
-        let Some(mut receiver) = self.receiver.take() else { return };
-        if self.hub.gone(self.id) {
-            return;
-        }
-        // The answer had arrived, but the caller did not take it.
-        if let (Ok(Reply::Decision(decision)), Some((limit, now_ms, key, cost))) =
-            (receiver.try_recv(), self.taken.take())
-            && decision.is_allowed()
-        {
-            let operation = Operation::Refund { key, cost, at_ms: decision.at_ms };
-            drop(self.hub.call(Call { limit, now_ms, operation }));
-        }
+    fn describe(&self) -> String {
+        format!("cluster://{}?listen={}", self.0.config.addresses.join(","), self.last_address())
     }
 }

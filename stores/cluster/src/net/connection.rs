@@ -1,5 +1,6 @@
 //! One TCP connection, encrypted or not. Any thread can send; one task reads.
 
+use crate::net::fork::NotInherited;
 use crate::net::frame::Frame;
 use socket2::SockRef;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
@@ -20,6 +21,7 @@ const STEP: usize = 256 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Connection {
+    _not_inherited: NotInherited,
     socket: OwnedWriteHalf,
     is_encrypted: bool,
     /// Frames that are not written yet. Their order is the order of `send`.
@@ -50,6 +52,7 @@ impl Connection {
     pub(crate) fn new(socket: TcpStream, tls: Option<rustls::Connection>) -> (Connection, Incoming) {
         let (incoming, socket) = socket.into_split();
         let connection = Connection {
+            _not_inherited: NotInherited::new(socket.as_ref()),
             socket,
             is_encrypted: tls.is_some(),
             frames: Mutex::default(),

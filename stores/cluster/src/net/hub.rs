@@ -10,6 +10,8 @@ use crate::net::introduction::{Introduced, Introduction};
 use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
 use crate::node::{CallId, Input, NodeId, Now};
+use ratelimit_core::driver::Health;
+use ratelimit_shared::process_id;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -22,6 +24,7 @@ const FEW_CALLS: usize = 3;
 
 pub(crate) struct Hub {
     pub(crate) id: NodeId,
+    process: u32,
     state: Mutex<State>,
     /// An address has to be dialled.
     pub(crate) search: Notify,
@@ -29,8 +32,8 @@ pub(crate) struct Hub {
     pub(crate) freed: Notify,
     /// The next tick is earlier than it was.
     pub(crate) earlier: Notify,
-    /// Whether the process has left the cluster.
-    pub(crate) left: watch::Sender<bool>,
+    /// Is set when the process has left the cluster: whether its counts were kept.
+    pub(crate) left: watch::Sender<Option<bool>>,
 }
 
 /// A connection that the task of the service reads.
@@ -44,16 +47,22 @@ pub(crate) struct Joined {
 }
 
 impl Hub {
-    pub(crate) fn new(id: NodeId, max_identities: u64) -> Hub {
+    pub(crate) fn new(id: NodeId, max_identities: u64, health: Arc<Health>) -> Hub {
         let (search, freed, earlier) = (Notify::new(), Notify::new(), Notify::new());
         Hub {
             id,
-            state: Mutex::new(State::new(id, max_identities)),
+            process: process_id(),
+            state: Mutex::new(State::new(id, max_identities, health)),
             search,
             freed,
             earlier,
-            left: watch::Sender::new(false),
+            left: watch::Sender::new(None),
         }
+    }
+
+    /// Returns whether this is the copy in the child of a fork, which must not be used.
+    pub(crate) fn is_inherited(&self) -> bool {
+        self.process != process_id()
     }
 
     /// Returns how foca knows this process.
@@ -69,6 +78,8 @@ impl Hub {
             state.start_again(pause_ms, now);
         }
         let result = f(&mut state, now);
+        let is_preparing = state.node.is_preparing();
+        state.calls.report(is_preparing, now.mono_ms);
         let written = std::mem::take(&mut state.written);
         let is_earlier = state.wake_at_ms() < state.tick_ms;
         let (has_left, searches) = (state.has_left, state.searches);
@@ -80,8 +91,8 @@ impl Hub {
         if searches {
             self.search.notify_one();
         }
-        if has_left && !*self.left.borrow() {
-            self.left.send_replace(true);
+        if has_left {
+            self.end_leaving(true);
         }
         for connection in written {
             if collect { connection.flush_later() } else { connection.flush() }
@@ -89,14 +100,12 @@ impl Hub {
         result
     }
 
-    /// Starts a call. Its reply comes through the receiver.
-    pub(crate) fn call(&self, call: Call) -> (CallId, oneshot::Receiver<Reply>) {
+    /// Starts a call, which is sent within `wait_ms` or not at all. Its reply comes through the receiver.
+    pub(crate) fn call(&self, call: Call, wait_ms: u64) -> (CallId, oneshot::Receiver<Reply>) {
         let (sender, receiver) = oneshot::channel();
         let id = self.enter(|state, now| {
-            state.last_call += 1;
-            let id = state.last_call;
-            state.calls.insert(id, sender);
-            state.step(Input::Call(id, call), now);
+            let id = state.calls.add(sender);
+            state.step(Input::Call(id, call, now.mono_ms.saturating_add(wait_ms)), now);
             id
         });
         (id, receiver)
@@ -105,7 +114,7 @@ impl Hub {
     /// The caller does not wait any more. Returns false if there is a reply already.
     pub(crate) fn gone(&self, id: CallId) -> bool {
         self.enter(|state, now| {
-            let is_waiting = state.calls.remove(&id).is_some();
+            let is_waiting = state.calls.remove(id);
             if is_waiting {
                 state.step(Input::Gone(id), now);
             }
@@ -128,12 +137,16 @@ impl Hub {
         self.enter(|state, now| state.step(Input::Leave, now));
     }
 
+    /// Sets `left`. Returns false if it was set before.
+    pub(crate) fn end_leaving(&self, in_order: bool) -> bool {
+        self.left.send_if_modified(|left| left.is_none() && left.replace(in_order).is_none())
+    }
+
     /// Tells the others that this process is gone, and closes all connections.
     pub(crate) fn close(&self) {
         self.enter(|state, now| {
             let events = state.members.leave(now.mono_ms);
             state.events(events, now);
-            state.calls.clear();
         });
         for (_, attached) in lock(&self.state).attached.drain() {
             attached.connection.flush();

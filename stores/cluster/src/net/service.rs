@@ -1,6 +1,7 @@
 //! The tasks of a process: it listens, dials the others, reads what they send and keeps time.
 
 use crate::net::connection::lock;
+use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
 use crate::net::introduction::{Introduction, Refusal, introduce};
@@ -46,12 +47,14 @@ pub(crate) struct Settings {
     pub(crate) port: u16,
     /// The address that the user gave, if another process has it.
     pub(crate) taken: Option<SocketAddr>,
+    /// Where the parent listens, in the child of a fork.
+    pub(crate) parent: Option<SocketAddr>,
 }
 
 pub(crate) struct Service {
-    hub: Arc<Hub>,
+    pub(crate) hub: Arc<Hub>,
     settings: Settings,
-    runtime: Handle,
+    pub(crate) runtime: Handle,
     tasks: Mutex<JoinSet<()>>,
     /// Changes when the process stops listening.
     closed: watch::Sender<bool>,
@@ -60,11 +63,11 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    /// Starts the tasks. They run until `stop`.
+    /// Starts the tasks. They run until `leave`.
     pub(crate) fn start(hub: Arc<Hub>, settings: Settings, listener: TcpListener, runtime: Handle) -> Arc<Service> {
         let (tasks, closed, start) = (Mutex::default(), watch::Sender::new(false), Instant::now());
         let service = Arc::new(Service { hub, settings, runtime, tasks, closed, start, warned_ms: AtomicU64::new(0) });
-        service.spawn(service.clone().listen(listener));
+        service.spawn(service.clone().listen((NotInherited::new(&listener), listener)));
         service.spawn(service.clone().search());
         service.spawn(service.clone().keep_time());
         if let Some(taken) = service.settings.taken {
@@ -73,12 +76,25 @@ impl Service {
         service
     }
 
-    /// Ends all connections and tasks. The port is free before the others notice that this process is gone.
-    pub(crate) async fn stop(&self) {
+    /// Gives the counts to another process, then ends all connections and tasks. Returns whether no counts were lost.
+    pub(crate) async fn leave(self: Arc<Self>, deadline: Duration) -> bool {
+        let mut left = self.hub.left.subscribe();
+        self.hub.leave();
+        let _ = timeout(deadline, left.wait_for(Option::is_some)).await;
+        if self.hub.end_leaving(false) {
+            log::warn!(
+                "ratelimit cluster {}: no other process confirmed the counts of this one within {} ms; \
+                 its permits can be granted again",
+                self.settings.cluster,
+                deadline.as_millis()
+            );
+        }
+        // The port is free before the others notice that this process is gone.
         self.closed.send_replace(true);
         self.closed.closed().await;
         self.hub.close();
         lock(&self.tasks).abort_all();
+        *self.hub.left.borrow() == Some(true)
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
@@ -95,12 +111,12 @@ impl Service {
         }
     }
 
-    async fn listen(self: Arc<Self>, listener: TcpListener) {
+    async fn listen(self: Arc<Self>, listener: (NotInherited, TcpListener)) {
         let mut strangers: VecDeque<AbortHandle> = VecDeque::new();
         let mut closed = self.closed.subscribe();
         loop {
             let accepted = tokio::select! {
-                accepted = listener.accept() => accepted,
+                accepted = listener.1.accept() => accepted,
                 _ = closed.wait_for(|closed| *closed) => {
                     drop(listener);
                     return;
@@ -134,7 +150,7 @@ impl Service {
                 Err(_) => MAX_BIND_WAIT.min(wait * 2),
             };
             if let Ok(listener) = TcpListener::bind(address).await {
-                return self.listen(listener).await;
+                return self.listen((NotInherited::new(&listener), listener)).await;
             }
         }
     }
@@ -197,9 +213,9 @@ impl Service {
             });
         }
         let (mut addresses, mut all) = (Vec::new(), true);
-        if let Some(taken) = self.settings.taken {
-            let ip = if taken.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { taken.ip() };
-            addresses.push(SocketAddr::new(ip, taken.port()));
+        for near in self.settings.taken.into_iter().chain(self.settings.parent) {
+            let ip = if near.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { near.ip() };
+            addresses.push(SocketAddr::new(ip, near.port()));
         }
         while let Some(lookup) = lookups.join_next().await {
             match lookup {

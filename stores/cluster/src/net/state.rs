@@ -1,13 +1,14 @@
 //! What follows from the events of a process: steps of its node, frames for others, and new events.
 
-use crate::call::Reply;
+use crate::net::callers::Callers;
 use crate::net::clock::Clock;
 use crate::net::connection::Connection;
 use crate::net::frame::{Frame, Link, Relay, Relayed};
 use crate::net::members::{Event, Members};
 use crate::net::routes::{Change, Route, Routes};
 use crate::net::targets::Targets;
-use crate::node::{CallId, Input, Message, Node, NodeId, Now, Output};
+use crate::node::{Input, Message, Node, NodeId, Now, Output};
+use ratelimit_core::driver::Health;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,8 +26,7 @@ pub(super) struct State {
     pub(super) routes: Routes,
     pub(super) targets: Targets,
     pub(super) attached: HashMap<NodeId, Attached>,
-    pub(super) calls: HashMap<CallId, oneshot::Sender<Reply>>,
-    pub(super) last_call: CallId,
+    pub(super) calls: Callers,
     pub(super) last_number: u64,
     pub(super) tick_ms: u64,
     pub(super) clock: Clock,
@@ -51,7 +51,7 @@ pub(super) struct Attached {
 }
 
 impl State {
-    pub(super) fn new(id: NodeId, max_identities: u64) -> State {
+    pub(super) fn new(id: NodeId, max_identities: u64, health: Arc<Health>) -> State {
         let mut clock = Clock::start();
         State {
             id,
@@ -60,8 +60,7 @@ impl State {
             routes: Routes::new(id),
             targets: Targets::default(),
             attached: HashMap::new(),
-            calls: HashMap::new(),
-            last_call: 0,
+            calls: Callers::new(health),
             last_number: 0,
             tick_ms: 0,
             clock,
@@ -103,12 +102,7 @@ impl State {
         for output in self.node.step(input, now) {
             match output {
                 Output::Send(to, message) => self.send(to, message),
-                Output::Reply(call, reply) => {
-                    if let Some(caller) = self.calls.remove(&call) {
-                        // A caller that has just gone gives back what it finds.
-                        let _ = caller.send(reply);
-                    }
-                }
+                Output::Reply(call, reply) => self.calls.reply(call, reply),
                 Output::Search => self.searches = true,
                 Output::Left => self.has_left = true,
             }

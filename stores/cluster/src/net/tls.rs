@@ -21,7 +21,7 @@ const MIN_SECRET: usize = 32;
 pub(crate) const PROOF: usize = 32;
 
 /// The certificate of a process, its private key and the authority that signs the cluster's certificates, as PEM text.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Certificates {
     pub(crate) cert: Vec<u8>,
     pub(crate) key: Vec<u8>,

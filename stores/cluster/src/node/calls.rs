@@ -5,54 +5,77 @@ use super::{CallId, Mode, Node, Output};
 use crate::book::Change;
 use crate::call::{Call, Limit, Operation, Reply, StoredKey};
 
+/// Most calls that are under way to the decider, or decided in one step. More would delay the signs of life, so that a
+/// burst looked like a pause.
+const AT_ONCE: usize = 2_048;
+
 /// A call that has no answer yet.
 #[derive(Debug)]
 pub(super) struct Pending {
     call: Call,
-    /// Whether the decider of this session was asked.
-    pub(super) is_asked: bool,
+    /// After this time in `mono_ms` it is not sent.
+    until_ms: u64,
     /// Whether the caller is gone. The decider may still grant the permits.
     pub(super) is_gone: bool,
 }
 
 impl Node {
-    pub(super) fn call(&mut self, id: CallId, call: Call) {
+    pub(super) fn call(&mut self, id: CallId, call: Call, until_ms: u64) {
         if self.is_leaving {
             return self.outputs.push(Output::Reply(id, Reply::Refused("this process leaves the cluster")));
         }
-        self.calls.insert(id, Pending { call, is_asked: false, is_gone: false });
-        self.ask(id);
+        self.backlog.insert(id, Pending { call, until_ms, is_gone: false });
     }
 
     pub(super) fn drop_call(&mut self, id: CallId) {
-        if self.calls.get(&id).is_some_and(|pending| !pending.is_asked) {
-            self.calls.remove(&id);
-        } else if let Some(pending) = self.calls.get_mut(&id) {
+        self.backlog.remove(&id);
+        if let Some(pending) = self.asked.get_mut(&id) {
             pending.is_gone = true;
         }
     }
 
-    /// Asks for each call that waits for a decider.
-    pub(super) fn ask_all(&mut self) {
-        let waiting: Vec<_> = self.calls.iter().filter(|(_, pending)| !pending.is_asked).map(|(id, _)| *id).collect();
-        waiting.into_iter().for_each(|id| self.ask(id));
+    /// Ends the calls that are too late, or decides some of those that have waited.
+    pub(super) fn work_off_backlog(&mut self) {
+        if self.mode == Mode::Deciding {
+            return (0..AT_ONCE.min(self.backlog.len())).for_each(|_| self.decide_next());
+        }
+        self.backlog.retain(|id, pending| {
+            let is_late = pending.until_ms < self.now.mono_ms;
+            self.outputs.extend(is_late.then_some(Output::Reply(*id, Reply::NotSent)));
+            !is_late
+        });
     }
 
-    fn ask(&mut self, id: CallId) {
+    /// Passes the oldest calls to the decider, if there is one.
+    pub(super) fn ask_next(&mut self) {
         match self.mode {
             Mode::Following(decider, session) => {
-                let Some(pending) = self.calls.get_mut(&id) else { return };
-                pending.is_asked = true;
-                let call = pending.call.clone();
-                self.send(decider, session, Body::Ask { ask: id, call });
+                while self.asked.len() < AT_ONCE && !self.backlog.is_empty() {
+                    let Some((id, pending)) = self.take_oldest() else { continue };
+                    self.send(decider, session, Body::Ask { ask: id, call: pending.call.clone() });
+                    self.asked.insert(id, pending);
+                }
             }
-            Mode::Deciding => {
-                let Some(pending) = self.calls.remove(&id) else { return };
-                let (answer, _) = self.decide(self.id, &pending.call);
-                self.outputs.push(Output::Reply(id, reply(&answer)));
-            }
+            Mode::Deciding => self.decide_next(),
             Mode::Waiting | Mode::Left => {}
         }
+    }
+
+    fn decide_next(&mut self) {
+        if let Some((id, pending)) = self.take_oldest() {
+            let (answer, _) = self.decide(self.id, &pending.call);
+            self.outputs.push(Output::Reply(id, reply(&answer)));
+        }
+    }
+
+    /// Removes the oldest call from the backlog. If it is too late, it ends here.
+    fn take_oldest(&mut self) -> Option<(CallId, Pending)> {
+        let (id, pending) = self.backlog.pop_first()?;
+        if pending.until_ms < self.now.mono_ms {
+            self.outputs.push(Output::Reply(id, Reply::NotSent));
+            return None;
+        }
+        Some((id, pending))
     }
 
     /// Answers a question of a follower.
@@ -107,9 +130,10 @@ impl Node {
 
     /// Uses what the decider sent in this session.
     pub(super) fn hear_decider(&mut self, body: Body) {
+        self.is_served = true;
         match body {
             Body::Grant { ask, decision, change } => {
-                let Some(Pending { call, is_gone, .. }) = self.calls.remove(&ask) else { return };
+                let Some(Pending { call, is_gone, .. }) = self.asked.remove(&ask) else { return };
                 let Operation::Take { key, .. } = call.operation else { return };
                 if is_gone {
                     return self.undo(call.limit, key, change);
@@ -118,7 +142,7 @@ impl Node {
                 self.outputs.push(Output::Reply(ask, Reply::Decision(decision.0)));
             }
             Body::Answer { ask, answer } => {
-                let Some(Pending { call, is_gone, .. }) = self.calls.remove(&ask) else { return };
+                let Some(Pending { call, is_gone, .. }) = self.asked.remove(&ask) else { return };
                 if let (Answer::Refunded(_, change), Operation::Refund { key, .. }) = (&answer, &call.operation) {
                     self.books.subtract(self.id, &call.limit, key, change);
                 }

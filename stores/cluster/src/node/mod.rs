@@ -31,7 +31,7 @@ pub(crate) struct Now {
     pub(crate) mono_ms: u64,
 }
 
-/// Names a call of this process. The caller of `step` chooses it, and never uses it again.
+/// Names a call of this process. The caller of `step` chooses it, each time a larger one.
 pub(crate) type CallId = u64;
 
 /// What happens to a process.
@@ -49,8 +49,8 @@ pub(crate) enum Input {
     /// A connection ended. Messages that were under way may be lost.
     Closed(NodeId),
     Received(NodeId, Message),
-    /// A caller asks.
-    Call(CallId, Call),
+    /// A caller asks. After this time in `mono_ms` the call is not sent.
+    Call(CallId, Call, u64),
     /// A caller does not wait any more. If the permits were taken, they are given back.
     Gone(CallId),
     /// It is time: see [`Node::wake_at_ms`].
@@ -94,7 +94,11 @@ pub(crate) struct Node {
     has_searched: bool,
     peers: Peers,
     books: Books,
-    calls: BTreeMap<CallId, Pending>,
+    /// Calls for which no decider was asked in this session, and those for which one was.
+    backlog: BTreeMap<CallId, Pending>,
+    asked: BTreeMap<CallId, Pending>,
+    /// Whether the decider has answered in this session. Before that it may still collect counts.
+    is_served: bool,
     /// Messages of followers that came before this process decides.
     early: Vec<(NodeId, Message)>,
     /// The time of this step.
@@ -115,7 +119,9 @@ impl Node {
             has_searched: false,
             peers: Peers::default(),
             books: Books::new(max_identities),
-            calls: BTreeMap::new(),
+            backlog: BTreeMap::new(),
+            asked: BTreeMap::new(),
+            is_served: false,
             early: Vec::new(),
             now,
             repeat_at_ms: now.mono_ms,
@@ -146,19 +152,29 @@ impl Node {
                 self.lose(peer);
             }
             Input::Received(peer, message) => self.receive(peer, message),
-            Input::Call(id, call) => self.call(id, call),
+            Input::Call(id, call, until_ms) => self.call(id, call, until_ms),
             Input::Gone(id) => self.drop_call(id),
-            Input::Tick => {}
+            Input::Tick => self.work_off_backlog(),
             Input::Leave => self.leave(),
         }
         self.decide_if_complete();
+        self.ask_next();
         self.repeat_if_due();
         std::mem::take(&mut self.outputs)
     }
 
     /// Returns the time in `mono_ms` at which the next [`Input::Tick`] is due.
     pub(crate) fn wake_at_ms(&self) -> u64 {
-        self.repeat_at_ms.min(self.now.mono_ms + TICK_MS)
+        let has_work = self.mode == Mode::Deciding && !self.backlog.is_empty();
+        self.repeat_at_ms.min(self.now.mono_ms + if has_work { 0 } else { TICK_MS })
+    }
+
+    /// Returns whether calls wait because the cluster searches, changes its decider or collects counts.
+    pub(crate) fn is_preparing(&self) -> bool {
+        match self.mode {
+            Mode::Waiting | Mode::Following(..) => !self.is_served && !self.is_leaving,
+            Mode::Deciding | Mode::Left => false,
+        }
     }
 
     fn send(&mut self, to: NodeId, session: Session, body: Body) {

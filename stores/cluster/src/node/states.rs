@@ -23,8 +23,8 @@ impl Node {
         (self.mode, self.session) = (Mode::Waiting, self.session + 1);
         self.early.clear();
         self.forget_others();
-        self.calls.retain(|_, pending| !pending.is_gone);
-        self.calls.values_mut().for_each(|pending| pending.is_asked = false);
+        self.is_served = false;
+        self.backlog.extend(std::mem::take(&mut self.asked).into_iter().filter(|(_, pending)| !pending.is_gone));
         // At the end of this step Hello is sent, if the process still waits.
         self.repeat_at_ms = self.now.mono_ms;
     }
@@ -210,7 +210,6 @@ impl Node {
     fn follow(&mut self, decider: NodeId, session: Session) {
         self.mode = Mode::Following(decider, session);
         self.forget_others();
-        self.ask_all();
     }
 
     /// Decides from now on, if each reachable process has answered.
@@ -226,7 +225,6 @@ impl Node {
         for (from, message) in std::mem::take(&mut self.early) {
             self.receive(from, message);
         }
-        self.ask_all();
     }
 
     pub(super) fn leave(&mut self) {
@@ -234,10 +232,10 @@ impl Node {
             return;
         }
         self.is_leaving = true;
-        for id in std::mem::take(&mut self.calls).into_keys() {
+        self.enter_waiting();
+        for id in std::mem::take(&mut self.backlog).into_keys() {
             self.outputs.push(Output::Reply(id, Reply::Refused("this process leaves the cluster")));
         }
-        self.enter_waiting();
     }
 
     fn finish(&mut self) {

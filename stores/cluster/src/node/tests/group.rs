@@ -57,7 +57,7 @@ impl Group {
     pub(super) fn call(&mut self, number: usize, limit: &Limit, now_ms: Option<u64>, operation: Operation) -> Reply {
         self.next_call += 1;
         let call = Call { limit: limit.clone(), now_ms, operation };
-        self.step(number, Input::Call(self.next_call, call));
+        self.step(number, Input::Call(self.next_call, call, u64::MAX));
         let (id, reply) = self.replies.pop().expect("a call is answered at once");
         assert_eq!((id, self.replies.len()), (self.next_call, 0));
         reply

@@ -105,7 +105,10 @@ impl Both {
         let key = StoredKey::new("ada".as_key());
         let operation = if take { Operation::Take { key, cost: 1 } } else { Operation::Peek { key, cost: 1 } };
         self.processes[process].call = Some(self.calls);
-        self.input(process, Input::Call(self.calls, Call { limit: self.limit.clone(), now_ms: None, operation }))
+        self.input(
+            process,
+            Input::Call(self.calls, Call { limit: self.limit.clone(), now_ms: None, operation }, u64::MAX),
+        )
     }
 
     /// Removes the message under way that the model means.

@@ -335,7 +335,10 @@ impl Network {
             let deadline_ms = if self.now_ms < self.quiet_from_ms { DEADLINE_MS } else { 20 * DEADLINE_MS };
             self.schedule(deadline_ms, Event::Deadline(process, id));
             let operation = Operation::Take { key: StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), cost: 1 };
-            self.input(process, Input::Call(id, Call { limit: self.limits[at].clone(), now_ms: None, operation }));
+            self.input(
+                process,
+                Input::Call(id, Call { limit: self.limits[at].clone(), now_ms: None, operation }, u64::MAX),
+            );
         }
         let after_ms = 20 + self.random.below(200);
         self.schedule(after_ms, Event::Call(process));

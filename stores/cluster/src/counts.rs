@@ -1,0 +1,108 @@
+//! The counts of one limiter: its operations become calls of the cluster.
+
+use crate::call::{Call, Limit, Operation, Reply, StoredKey};
+use crate::cluster::Cluster;
+use crate::net::Hub;
+use crate::node::CallId;
+use ratelimit_core::KeyRef;
+use ratelimit_core::driver::{self, Health};
+use ratelimit_shared::{Answer, Apply, StoreError, Times, now_ms};
+use std::future::ready;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// `clear` waits so long for a decider, or for the deadline if that is longer.
+const CLEAR_MS: u64 = 10_000;
+
+#[derive(Debug)]
+pub(crate) struct ClusterCounts {
+    pub(crate) cluster: Cluster,
+    pub(crate) limit: Limit,
+}
+
+impl Apply for ClusterCounts {
+    fn apply(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Answer<driver::Reply> {
+        let hub = match self.cluster.joined() {
+            Ok(joined) => joined.service.hub.clone(),
+            Err(error) => return Box::pin(ready(Err(error))),
+        };
+        let Some(mut wait_ms) = times.send_until_ms.checked_sub(now_ms()) else {
+            return Box::pin(ready(Err(StoreError::not_sent())));
+        };
+        let wants_count = matches!(operation, driver::Operation::Remaining(_));
+        let operation = match operation.map(|key| StoredKey::new(*key)) {
+            driver::Operation::Decide { key, cost, take: true } => Operation::Take { key, cost },
+            driver::Operation::Decide { key, cost, take: false } => Operation::Peek { key, cost },
+            driver::Operation::Remaining(key) => Operation::Peek { key, cost: 1 },
+            driver::Operation::Refund { key, decision } => {
+                let cost = if decision.is_allowed() { decision.cost } else { 0 };
+                Operation::Refund { key, cost, at_ms: decision.at_ms }
+            }
+            driver::Operation::Reset(key) => Operation::Reset { key },
+            driver::Operation::Clear => {
+                wait_ms = wait_ms.min(CLEAR_MS.max(times.deadline_ms));
+                Operation::Clear
+            }
+            // The decider sweeps by itself, and does not tell how many keys it has.
+            driver::Operation::Sweep | driver::Operation::Len => return Box::pin(ready(Ok(driver::Reply::Count(0)))),
+        };
+        let waiting = Waiting::start(hub, Call { limit: self.limit.clone(), now_ms: times.at_ms, operation }, wait_ms);
+        Box::pin(async move {
+            let reply = waiting.reply().await?;
+            Ok(if wants_count { driver::Reply::Count(reply.count()) } else { reply })
+        })
+    }
+
+    fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.cluster.health()
+    }
+}
+
+/// A call under way. If it is dropped, permits that it took or will take are given back. Other operations go on.
+struct Waiting {
+    hub: Arc<Hub>,
+    id: CallId,
+    receiver: oneshot::Receiver<Reply>,
+    /// What to give back: the limiter, its time, the key and the permits.
+    taken: Option<(Limit, Option<u64>, StoredKey, u32)>,
+}
+
+impl Waiting {
+    fn start(hub: Arc<Hub>, call: Call, wait_ms: u64) -> Waiting {
+        let taken = match &call.operation {
+            Operation::Take { key, cost } => Some((call.limit.clone(), call.now_ms, key.clone(), *cost)),
+            _ => None,
+        };
+        let (id, receiver) = hub.call(call, wait_ms);
+        Waiting { hub, id, receiver, taken }
+    }
+
+    async fn reply(mut self) -> Result<driver::Reply, StoreError> {
+        let reply = (&mut self.receiver).await;
+        self.taken = None;
+        match reply.map_err(|_| StoreError::new("this process has left the cluster"))? {
+            Reply::Decision(decision) => Ok(driver::Reply::Decision(decision)),
+            Reply::Refunded(permits) => Ok(driver::Reply::Count(permits.into())),
+            Reply::Reset(was_stored) => Ok(driver::Reply::Count(was_stored.into())),
+            Reply::Cleared => Ok(driver::Reply::Done),
+            Reply::Refused(reason) => Err(StoreError::new(reason)),
+            Reply::NotSent => Err(StoreError::not_sent()),
+        }
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        let Some((limit, now_ms, key, cost)) = self.taken.take() else { return };
+        if self.hub.is_inherited() || self.hub.gone(self.id) {
+            return;
+        }
+        // The answer had arrived, but the caller did not take it.
+        if let Ok(Reply::Decision(decision)) = self.receiver.try_recv()
+            && decision.is_allowed()
+        {
+            let operation = Operation::Refund { key, cost, at_ms: decision.at_ms };
+            drop(self.hub.call(Call { limit, now_ms, operation }, u64::MAX));
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! One process in one cluster, from joining until it has left.
+
+use crate::config::ClusterConfig;
+use crate::net::{Hub, Service, Settings, lock};
+use crate::node::NodeId;
+use ratelimit_core::driver::Health;
+use ratelimit_shared::{OpenError, PerProcess};
+use ring::rand::{SecureRandom, SystemRandom};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, Weak, mpsc};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+
+/// A dropped cluster leaves in order if that takes no longer.
+const DROP_DEADLINE: Duration = Duration::from_secs(5);
+/// Time to close the connections after a deadline.
+const CLOSING: Duration = Duration::from_secs(1);
+
+/// The clusters of this process, also those that were dropped and are still leaving.
+static SERVICES: PerProcess<Mutex<Vec<Weak<Service>>>> = PerProcess::new();
+
+pub(crate) struct Joined {
+    pub(crate) service: Arc<Service>,
+    pub(crate) address: SocketAddr,
+}
+
+impl Joined {
+    /// Listens and starts the search. The child of a fork also dials the port of its parent.
+    pub(crate) fn start(
+        config: &ClusterConfig,
+        runtime: Option<Handle>,
+        health: Arc<Health>,
+        parent_port: Option<u16>,
+    ) -> Result<Joined, OpenError> {
+        let (listen, announce, tls) = config.check()?;
+        let runtime = runtime.ok_or_else(|| {
+            OpenError::Address("join needs a tokio runtime; call it from one, or set the option runtime".into())
+        })?;
+        let failed = |error: io::Error| OpenError::Address(format!("cannot listen on {listen}: {error}"));
+        let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?;
+        let hub = Arc::new(Hub::new(new_id().map_err(failed)?, config.max_identities, health));
+        let settings = Settings {
+            cluster: config.name.clone(),
+            addresses: config.addresses.clone(),
+            tls,
+            insecure: config.insecure,
+            announce,
+            port: address.port(),
+            taken: taken.then_some(listen),
+            parent: parent_port.map(|port| SocketAddr::new(listen.ip(), port)),
+        };
+        let service = Service::start(hub, settings, listener, runtime);
+        let services = SERVICES.get(Mutex::default);
+        let mut services = lock(&services);
+        services.retain(|service| service.strong_count() > 0);
+        services.push(Arc::downgrade(&service));
+        Ok(Joined { service, address })
+    }
+}
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        self.service.runtime.spawn(self.service.clone().leave(DROP_DEADLINE));
+    }
+}
+
+/// Leaves every cluster that this process has joined, and blocks until then. Returns whether no counts were lost.
+///
+/// It is for the exit of a program. It must not run on a thread of a cluster's runtime.
+#[doc(hidden)]
+pub fn leave_all(deadline: Duration) -> bool {
+    let services = std::mem::take(&mut *lock(&SERVICES.get(Mutex::default)));
+    let (sender, results) = mpsc::channel();
+    let services: Vec<_> = services.iter().filter_map(Weak::upgrade).collect();
+    for service in &services {
+        let (sender, left) = (sender.clone(), service.clone().leave(deadline));
+        service.runtime.spawn(async move { sender.send(left.await) });
+    }
+    drop(sender);
+    let results = std::iter::from_fn(|| results.recv_timeout(deadline.saturating_add(CLOSING)).ok());
+    results.filter(|in_order| *in_order).count() == services.len()
+}
+
+/// Listens on the address, or on a free port if another process has it. Returns whether that is so.
+fn bind(address: SocketAddr, runtime: &Handle) -> io::Result<(TcpListener, bool)> {
+    let (listener, taken) = match std::net::TcpListener::bind(address) {
+        Err(error) if error.kind() == ErrorKind::AddrInUse => {
+            (std::net::TcpListener::bind(SocketAddr::new(address.ip(), 0))?, true)
+        }
+        listener => (listener?, false),
+    };
+    listener.set_nonblocking(true)?;
+    let _entered = runtime.enter();
+    Ok((TcpListener::from_std(listener)?, taken))
+}
+
+fn new_id() -> io::Result<NodeId> {
+    let mut random = [0; 8];
+    SystemRandom::new().fill(&mut random).map_err(|_| io::Error::other("the system gives no random numbers"))?;
+    let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let started_ms = u64::try_from(started.as_millis()).unwrap_or(u64::MAX);
+    Ok(NodeId { started_ms, random: u64::from_le_bytes(random) })
+}

@@ -1,0 +1,71 @@
+//! The calls of this process that have no reply yet, and what limiters are told about the state of the cluster.
+
+use crate::call::Reply;
+use crate::node::CallId;
+use ratelimit_core::driver::Health;
+use ratelimit_shared::now_ms;
+use std::collections::HashMap;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// A decider that is silent for so long is about to be replaced. So the cluster is busy, and has not failed.
+const REPLACED_MS: u64 = 500;
+
+pub(super) struct Callers {
+    waiting: HashMap<CallId, oneshot::Sender<Reply>>,
+    last: CallId,
+    health: Arc<Health>,
+    /// Whether a decider has answered since the last report.
+    has_answer: bool,
+    /// What was reported last.
+    silent_since_ms: Option<u64>,
+    is_busy: bool,
+}
+
+impl Callers {
+    pub(super) fn new(health: Arc<Health>) -> Callers {
+        health.set_busy(true);
+        Callers { waiting: HashMap::new(), last: 0, health, has_answer: false, silent_since_ms: None, is_busy: true }
+    }
+
+    pub(super) fn add(&mut self, caller: oneshot::Sender<Reply>) -> CallId {
+        self.last += 1;
+        self.waiting.insert(self.last, caller);
+        self.last
+    }
+
+    /// Returns whether the caller was still waiting.
+    pub(super) fn remove(&mut self, id: CallId) -> bool {
+        self.waiting.remove(&id).is_some()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    pub(super) fn reply(&mut self, id: CallId, reply: Reply) {
+        self.has_answer |= !matches!(reply, Reply::NotSent | Reply::Refused(_));
+        if let Some(caller) = self.waiting.remove(&id) {
+            // A caller that has just gone gives back what it finds.
+            let _ = caller.send(reply);
+        }
+    }
+
+    /// Tells the limiters what has changed since the last report.
+    pub(super) fn report(&mut self, is_preparing: bool, mono_ms: u64) {
+        let expects_more = !self.waiting.is_empty();
+        let has_answer = std::mem::take(&mut self.has_answer);
+        let was_silent = self.silent_since_ms.is_some();
+        self.silent_since_ms = expects_more.then(|| self.silent_since_ms.filter(|_| !has_answer).unwrap_or(mono_ms));
+        let is_busy = is_preparing || self.silent_since_ms.is_some_and(|since_ms| mono_ms - since_ms >= REPLACED_MS);
+        // A new decider ends the skipping, as an answer does.
+        if has_answer || (self.is_busy && !is_busy) {
+            self.health.answered(now_ms(), expects_more);
+        } else if expects_more && !was_silent {
+            self.health.asked(now_ms());
+        }
+        if std::mem::replace(&mut self.is_busy, is_busy) != is_busy {
+            self.health.set_busy(is_busy);
+        }
+    }
+}

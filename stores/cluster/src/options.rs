@@ -1,0 +1,135 @@
+//! The options of a cluster by name, as addresses and other languages give them.
+
+use crate::config::ClusterConfig;
+use percent_encoding::percent_decode_str;
+use ratelimit_shared::OpenError;
+
+const NAMES: &str = "listen, name, announce, secret, secret_file, cert, cert_file, key, key_file, ca, ca_file, \
+                     insecure or max_identities";
+const EXAMPLE: &str = "cluster://app-0:7946,app-1:7946?listen=0.0.0.0:7946&secret_file=/run/secret";
+
+impl ClusterConfig {
+    /// Reads an address such as `cluster://app-0:7946,app-1:7946?listen=0.0.0.0:7946&secret_file=/run/secret`. The options
+    /// are those of [`set`](ClusterConfig::set). In a value, write `%26` for `&` and `%25` for `%`.
+    ///
+    /// # Errors
+    /// If the address has another form, or `set` fails. The message does not show a secret.
+    pub fn from_address(address: &str) -> Result<ClusterConfig, OpenError> {
+        let wrong = |what: &str| OpenError::Address(format!("the address of the cluster {what}; write {EXAMPLE:?}"));
+        let parts = address.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("cluster"));
+        let (_, rest) = parts.ok_or_else(|| wrong("does not start with cluster://"))?;
+        let (hosts, options) = rest.split_once('?').unwrap_or((rest, ""));
+        let hosts = percent_decode_str(hosts.trim_end_matches('/')).decode_utf8_lossy();
+        if hosts.contains(['@', '=', '&', '/', '#']) {
+            return Err(wrong("has more than names and ports before the ?"));
+        }
+        let mut config = ClusterConfig::new(hosts.split(',').map(str::trim).filter(|host| !host.is_empty()));
+        let mut follows_secret = false;
+        for option in options.split('&').filter(|option| !option.is_empty()) {
+            let (name, value) = option.split_once('=').ok_or_else(|| wrong("has an option without = and a value"))?;
+            // It can be the rest of a secret that contains an &.
+            if follows_secret && !NAMES.split([',', ' ']).any(|known| known == name) {
+                return Err(unknown("an option after the secret"));
+            }
+            if ["secret=", "key="].iter().any(|secret| value.contains(secret)) {
+                return Err(wrong("has options without an & between them"));
+            }
+            config.set(name, &percent_decode_str(value).collect::<Vec<_>>())?;
+            follows_secret = matches!(name, "secret" | "key");
+        }
+        Ok(config)
+    }
+
+    /// Sets an option by its name: `listen`, `name`, `announce`, `secret`, `cert`, `key`, `ca`, `insecure` (`true` or
+    /// `false`) or `max_identities`. `secret_file`, `cert_file`, `key_file` and `ca_file` read the value from a file now.
+    /// Line breaks at the end of the file are no part of it.
+    ///
+    /// # Errors
+    /// If the name is unknown, the value has the wrong form or a file cannot be read. `join` checks the rest.
+    pub fn set(&mut self, name: &str, value: &[u8]) -> Result<(), OpenError> {
+        let wrong =
+            |right: &str| OpenError::Address(format!("{name} is {:?}; write {right}", String::from_utf8_lossy(value)));
+        let text = || std::str::from_utf8(value).map_err(|_| wrong("text in UTF-8"));
+        match name {
+            "listen" => self.listen = text()?.into(),
+            "name" => self.name = text()?.into(),
+            "announce" => self.announce = Some(text()?.into()),
+            "secret" => self.secret = Some(value.into()),
+            "cert" => self.certificates.get_or_insert_default().cert = value.into(),
+            "key" => self.certificates.get_or_insert_default().key = value.into(),
+            "ca" => self.certificates.get_or_insert_default().ca = value.into(),
+            "secret_file" | "cert_file" | "key_file" | "ca_file" => {
+                let mut content = std::fs::read(text()?)
+                    .map_err(|error| wrong(&format!("the path of a file that this process can read: {error}")))?;
+                while matches!(content.last(), Some(b'\n' | b'\r')) {
+                    content.pop();
+                }
+                self.set(name.trim_end_matches("_file"), &content)?;
+            }
+            "insecure" => {
+                self.insecure = match &value.to_ascii_lowercase()[..] {
+                    b"true" | b"1" => true,
+                    b"false" | b"0" => false,
+                    _ => return Err(wrong("true or false")),
+                };
+            }
+            "max_identities" => {
+                self.max_identities = text()?.parse().map_err(|_| wrong("a whole number, such as 100000"))?;
+            }
+            _ => return Err(unknown(&format!("the option {name:?}"))),
+        }
+        Ok(())
+    }
+}
+
+fn unknown(option: &str) -> OpenError {
+    OpenError::Address(format!("{option} is unknown; for a cluster write {NAMES}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ClusterConfig;
+
+    #[test]
+    fn an_address_sets_every_option() {
+        let address = "cluster://a:1,[::1]:2/?listen=0.0.0.0:3&name=my%20shop&announce=192.0.2.1:4&secret=a+%26%ff==\
+                       &insecure=true&max_identities=5&cert=c&key=k&ca=a";
+        let config = ClusterConfig::from_address(address).unwrap();
+        assert_eq!(config.addresses, ["a:1", "[::1]:2"]);
+        assert_eq!([config.listen, config.name, config.announce.unwrap()], ["0.0.0.0:3", "my shop", "192.0.2.1:4"]);
+        assert_eq!(config.secret.unwrap(), b"a+&\xff==");
+        assert_eq!((config.insecure, config.max_identities), (true, 5));
+        let files = config.certificates.unwrap();
+        assert_eq!([files.cert, files.key, files.ca], [b"c", b"k", b"a"]);
+        assert!(ClusterConfig::from_address("cluster://").unwrap().addresses.is_empty());
+    }
+
+    #[test]
+    fn a_secret_in_a_file_is_the_same_without_its_line_break() {
+        let path = std::env::temp_dir().join(format!("ratelimit-secret-{}", std::process::id()));
+        std::fs::write(&path, "hidden \r\n").unwrap();
+        let config = ClusterConfig::from_address(&format!("cluster://?secret_file={}", path.display()));
+        std::fs::remove_file(path).unwrap();
+        assert_eq!(config.unwrap().secret.unwrap(), b"hidden ");
+    }
+
+    #[test]
+    fn an_error_says_what_to_write_and_shows_no_secret() {
+        for (address, part) in [
+            ("clutser://a:1?secret=hidden", "does not start with cluster://"),
+            ("cluster://:hidden@a:1", "more than names and ports"),
+            ("cluster://a:1&secret=hidden", "more than names and ports"),
+            ("cluster://?secert=hidden", "the option \"secert\" is unknown; for a cluster write listen, name"),
+            ("cluster://?secret=a&hidden", "without = and a value"),
+            ("cluster://?secret=a&hidden=", "an option after the secret is unknown"),
+            ("cluster://?listen=a:1?secret=hidden", "without an & between them"),
+            ("cluster://?secret=hidden&insecure=maybe", "insecure is \"maybe\"; write true or false"),
+            ("cluster://?max_identities=-1", "max_identities is \"-1\"; write a whole number"),
+            ("cluster://?name=%ff", "write text in UTF-8"),
+            ("cluster://?ca_file=missing.pem", "ca_file is \"missing.pem\"; write the path of a file"),
+        ] {
+            let error = ClusterConfig::from_address(address).unwrap_err().to_string();
+            assert!(error.contains(part) && !error.contains("hidden"), "{error}");
+        }
+    }
+}
