@@ -1,7 +1,9 @@
 """The forms of a limiter that raise: a guard for a block, and a decorator for a function."""
 
+import ast
 import functools
 import inspect
+import re
 from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
@@ -36,6 +38,8 @@ class RateLimited(Exception):
     """
 
     def __init__(self, decision: Decision, key: "Key") -> None:
+        if isinstance(decision, str):
+            decision = decision_from(decision)
         super().__init__(decision, key)
         self.decision = decision
         self.key = key
@@ -43,14 +47,24 @@ class RateLimited(Exception):
     @property
     def retry_after(self) -> float | None:
         """The seconds to wait until the same call can succeed, or None if waiting does not help."""
-        return self.decision.retry_after
+        return getattr(self.decision, "retry_after", None)
 
     def __str__(self) -> str:
+        if isinstance(self.decision, str):
+            return self.decision
         wait = self.retry_after
         # Not rounded: a call that comes a moment too early is refused again.
         seconds = "" if wait is None else f"{wait:.3f}".rstrip("0").rstrip(".")
         advice = f"try again in {seconds} s" if seconds else "waiting does not help"
         return f"{self.decision.kind}: the limit is {self.decision.limit}, {advice}"
+
+
+def decision_from(text: str) -> Any:
+    """Reads the `repr` of a decision, with which Celery makes an exception again from JSON. Other text stays text."""
+    try:
+        return Decision(**{name: ast.literal_eval(value) for name, value in re.findall(r"(\w+)=('?\w+'?)", text)})
+    except (SyntaxError, TypeError, ValueError):
+        return text
 
 
 class Guard:

@@ -210,3 +210,14 @@ def test_two_functions_with_the_same_name_count_separately() -> None:
     for one in (first, index):
         with pytest.raises(RateLimited):
             one()
+
+
+@pytest.mark.parametrize("cost", [1, 2])
+def test_a_refusal_is_made_again_from_the_text_that_a_task_queue_stores(cost: int) -> None:
+    limiter = Limiter("sliding 1/day")
+    limiter.check("ada")
+    refused = RateLimited(limiter.check("ada", cost), "ada")
+    # Celery writes the repr of each argument that JSON cannot hold.
+    again = RateLimited(repr(refused.args[0]), refused.args[1])
+    assert (again.decision, again.retry_after, str(again)) == (refused.decision, refused.retry_after, str(refused))
+    assert str(RateLimited("other text", "ada")) == "other text"
