@@ -1,4 +1,4 @@
-"""For tests of code with limits: a clock that moves only when you move it.
+"""For tests of code with limits: a clock that moves only when you move it, and switches for web limits.
 
 >>> from ratelimit import Limiter
 >>> from ratelimit.testing import ManualClock
@@ -10,9 +10,34 @@
 >>> limiter.allow("ada")
 True
 
-pytest finds the fixture `manual_clock` automatically: a clock at 0, new for each test.
+pytest finds the fixtures `manual_clock`, `no_rate_limits` and `fresh_rate_limits` automatically.
 """
 
-from .._ratelimit import ManualClock
+from collections.abc import Iterator
+from contextlib import contextmanager
 
-__all__ = ["ManualClock"]
+from .._ratelimit import ManualClock
+from ..web._limiters import in_use, only_counts
+from ..web._report import report_once
+from ..web.limit import switched_off
+
+__all__ = ["ManualClock", "clear_limits", "limits_off"]
+
+
+@contextmanager
+def limits_off() -> Iterator[None]:
+    """Turns all limits of `ratelimit.web` off in all threads, for a `with` block or a decorated plain function."""
+    switched_off.append(None)
+    try:
+        yield
+    finally:
+        switched_off.pop()
+
+
+def clear_limits() -> None:
+    """Forgets the counts of all limits of `ratelimit.web` that this process has, also those in a store."""
+    for limiter in list(in_use):
+        if only_counts(limiter):
+            report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")
+        else:
+            limiter.clear()

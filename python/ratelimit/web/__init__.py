@@ -17,7 +17,19 @@ This module imports no framework.
 
 from .._guard import RateLimited
 from .asgi import RateLimitMiddleware
+from .exchange import decisions
 from .keys import by, by_header, by_ip, client
 from .limit import RateLimit
+from .routes import exempt
 
-__all__ = ["RateLimit", "RateLimitMiddleware", "RateLimited", "by", "by_header", "by_ip", "client"]
+__all__ = [
+    "RateLimit",
+    "RateLimitMiddleware",
+    "RateLimited",
+    "by",
+    "by_header",
+    "by_ip",
+    "client",
+    "decisions",
+    "exempt",
+]

@@ -1,12 +1,10 @@
 """A request as the limits see it, whichever interface it came by."""
 
-import sys
-import threading
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine, Mapping
-from typing import Any, TypeVar
+from collections.abc import Mapping, MutableMapping
+from typing import Any
 
-T = TypeVar("T")
+from .routes import NO_ROUTE, Route
 
 
 class Header:
@@ -17,7 +15,8 @@ class Header:
     def __init__(self, name: str) -> None:
         self.name = name.lower()
         self.asgi = self.name.encode("latin-1", "backslashreplace")
-        self.wsgi = "HTTP_" + self.name.upper().replace("-", "_")
+        prefix = "" if self.name in ("content-type", "content-length") else "HTTP_"
+        self.wsgi = prefix + self.name.upper().replace("-", "_")
 
 
 ACCEPT = Header("accept")
@@ -28,12 +27,13 @@ REQUESTED_METHOD = Header("access-control-request-method")
 class Request(ABC):
     """Gives the limits what they need of a request."""
 
-    __slots__ = ()
+    __slots__ = ("_route", "can_wait", "method")
 
-    @property
-    @abstractmethod
-    def method(self) -> str:
-        """The method, in capitals."""
+    method: str
+    """The method, in capitals."""
+    can_wait: bool
+    """Whether an event loop runs the limits. Else they block their thread."""
+    _route: Route | None
 
     @abstractmethod
     def peer(self) -> str | None:
@@ -47,6 +47,16 @@ class Request(ABC):
     def given(self) -> Any:
         """Returns the request as the framework has it, for the application's own functions."""
 
+    def route(self) -> Route:
+        """Returns the route that will answer the request."""
+        if self._route is None:
+            self._route = self.find_route()
+        return self._route
+
+    def find_route(self) -> Route:
+        """Asks the framework for the route."""
+        return NO_ROUTE
+
     def is_preflight(self) -> bool:
         """Says whether a browser asks for permission to send the real request (CORS)."""
         return self.method == "OPTIONS" and bool(self.lines(ORIGIN)) and bool(self.lines(REQUESTED_METHOD))
@@ -57,13 +67,12 @@ class EnvironRequest(Request):
 
     __slots__ = ("_environ", "_given")
 
-    def __init__(self, environ: Mapping[str, Any], given: Any) -> None:
+    def __init__(self, environ: Mapping[str, Any], given: Any, can_wait: bool = False) -> None:
         self._environ = environ
         self._given = given
-
-    @property
-    def method(self) -> str:
-        return str(self._environ.get("REQUEST_METHOD", ""))
+        self._route = None
+        self.method = environ.get("REQUEST_METHOD", "")
+        self.can_wait = can_wait
 
     def peer(self) -> str | None:
         return self._environ.get("REMOTE_ADDR")
@@ -76,40 +85,42 @@ class EnvironRequest(Request):
         return self._given
 
 
-class Blocked(threading.local):
-    """The event loop that stands still while `run` runs in its thread."""
+class ScopeRequest(Request):
+    """Reads a request from an ASGI scope."""
 
-    loop: object = None
+    __slots__ = ("_given", "_scope")
 
+    def __init__(self, scope: MutableMapping[str, Any], given: Any = None) -> None:
+        self._scope = scope
+        self._given = given
+        self._route = None
+        self.method = scope.get("method", "GET")
+        self.can_wait = True
 
-blocked = Blocked()
+    def peer(self) -> str | None:
+        client = self._scope.get("client")
+        return client[0] if client else None
 
+    def lines(self, header: Header) -> list[bytes]:
+        wanted = header.asgi
+        return [value for name, value in self._scope["headers"] if name == wanted]
 
-def run(steps: Coroutine[Any, Any, T]) -> T:
-    """Runs a coroutine that has nothing to wait for, without an event loop."""
-    before, blocked.loop = blocked.loop, running_loop()
-    try:
-        steps.send(None)
-    except StopIteration as done:
-        result: T = done.value
-        return result
-    finally:
-        blocked.loop = before
-    steps.close()
-    raise TypeError("a function of this limit awaits something, but a synchronous server cannot wait for it")
-
-
-def can_wait() -> bool:
-    """Says whether an event loop runs the current coroutine, and not `run`."""
-    loop = running_loop()
-    return loop is not None and loop is not blocked.loop
+    def given(self) -> Any:
+        return self._given
 
 
-def running_loop() -> object:
-    """Returns what stands for the event loop of this thread, None if there is none."""
-    # A program that has loaded neither has no event loop.
-    if "asyncio" not in sys.modules and "trio" not in sys.modules:
-        return None
-    from .._tasks import running
+def carrier(given: Any) -> MutableMapping[str, Any]:
+    """Returns the ASGI scope or the WSGI environ of any framework's request. Middleware around it see the same."""
+    for name in ("scope", "META", "environ", "env"):
+        if isinstance(held := getattr(given, name, None), dict):
+            return held
+    if isinstance(given, dict):
+        return given
+    raise TypeError(f"request is {type(given).__name__}, must be the framework's request, a scope or an environ")
 
-    return running()
+
+def request_of(given: Any) -> Request:
+    """Reads any framework's request."""
+    # Middleware of Django correct the address in META, also under ASGI.
+    held = getattr(given, "META", None) or carrier(given)
+    return ScopeRequest(held, given) if "headers" in held else EnvironRequest(held, given)

@@ -1,4 +1,4 @@
-"""Finds out whether the server runs several worker processes, each of which counts for itself."""
+"""Finds settings of the server that weaken limits: several worker processes, and trust in every proxy."""
 
 import functools
 import os
@@ -16,7 +16,11 @@ OPTION = re.compile(r"(?:-w|--workers)(?:=?(\d+))?")
 
 SPLIT_OVER_WORKERS = (
     "split_over_workers: this server has {0} worker processes and each counts for itself, so a client can use each "
-    "limit {0} times. Use Limiter(..., name=..., path=...), which all workers share"
+    "limit {0} times. Give the limit a name and a store that all workers share, such as store='file:///dev/shm/app'"
+)
+SPOOFABLE_ADDRESS = (
+    "spoofable_address: Uvicorn believes X-Forwarded-For from everybody, so each client can choose its address. Write "
+    "by_ip(trusted_proxies=1) with the number of your proxies"
 )
 
 
@@ -38,3 +42,12 @@ def look_at_workers() -> None:
     count = count_workers(sys.argv, os.environ)
     if count > 1:
         report_once(SPLIT_OVER_WORKERS.format(count))
+
+
+@functools.cache
+def look_at_trust() -> None:
+    """Warns if the server passes on any address that a client claims."""
+    option = re.search(r"--forwarded-allow-ips[= ](\S+)", " ".join(sys.argv))
+    trusted = option[1] if option else os.environ.get("FORWARDED_ALLOW_IPS")
+    if trusted == "*" and "uvicorn" in sys.modules and "--no-proxy-headers" not in sys.argv:
+        report_once(SPOOFABLE_ADDRESS)

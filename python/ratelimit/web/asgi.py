@@ -1,22 +1,26 @@
 """The middleware for ASGI applications: Starlette, FastAPI, Litestar, Quart, Django's ASGI handler and others."""
 
 import functools
+import sys
+import traceback
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
-from ._request import Header, Request
+from ._report import report_if_dropped, report_once
+from ._request import ScopeRequest
 from .exchange import NAME, Exchange, Refusal
 from .limit import RateLimit, limit_of
 from .options import Options
+from .routes import NO_ROUTE, Marks, Route
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from .._limiter import Limiter
     from .._shared import SharedLimiter
-    from .limit import Policies
+    from ._limiters import Policies
 
 Scope: TypeAlias = MutableMapping[str, Any]
 Message: TypeAlias = MutableMapping[str, Any]
@@ -26,44 +30,83 @@ App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 REFUSED_HANDSHAKE = 403
 """What a server answers if a websocket is closed before it is accepted."""
+NOT_GIVEN: Any = object()
+LIMIT_IS_NONE = "missing_limit: limit is None, so the application has no limit. Give one, or leave the argument out"
+NO_ROUTES = (
+    "ignored_option: per_route has no effect, and all requests count together, because the middleware sees no routes "
+    "of Starlette or FastAPI. Use app.add_middleware, or put the route into the key"
+)
 
 
-class AsgiRequest(Request):
-    """Reads a request from an ASGI scope."""
+class Body(list[Message]):
+    """The messages that a function of the limit has read. The application gets them again."""
 
-    __slots__ = ("_given", "_scope")
+    __slots__ = ("receive",)
+    receive: Receive
 
-    def __init__(self, scope: Scope, given: Any = None) -> None:
-        self._scope = scope
-        self._given = given
+    async def record(self) -> Message:
+        self.append(await self.receive())
+        return self[-1]
 
-    @property
-    def method(self) -> str:
-        return str(self._scope.get("method", "GET"))
+    async def replay(self) -> Message:
+        return self.pop(0) if self else await self.receive()
 
-    def peer(self) -> str | None:
-        client = self._scope.get("client")
-        return client[0] if client else None
 
-    def lines(self, header: Header) -> list[bytes]:
-        wanted = header.asgi
-        return [value for name, value in self._scope["headers"] if name == wanted]
+class AsgiRequest(ScopeRequest):
+    """A request in a middleware, or in a route that has Starlette's request already."""
+
+    middleware: "RateLimitMiddleware | None" = None
+    receive: Receive
+    body: Body | None = None
 
     def given(self) -> Any:
         """Returns Starlette's request if Starlette is installed, else the scope."""
         if self._given is None:
-            self._given = request_classes()[self._scope["type"]](self._scope)
+            requests = starlette_requests()
+            if requests is None:
+                self._given = self._scope
+            elif self._scope["type"] == "http":
+                self.body = body = Body()
+                body.receive = self.receive
+                self._given = requests.Request(self._scope, body.record)
+            else:
+                self._given = with_method(requests.HTTPConnection(self._scope))
         return self._given
+
+    def find_route(self) -> Route:
+        support, middleware = starlette_support(), self.middleware
+        route: Route | None = support and support.find_route(self._scope, middleware and middleware.app)
+        if route is None and middleware and middleware.limit and middleware.limit._rule.per_route:
+            report_once(NO_ROUTES)
+        return route or NO_ROUTE
+
+
+def with_method(websocket: Any) -> Any:
+    """Gives a websocket the method of its handshake, so that a function of the request can read it."""
+    websocket.method = "GET"
+    return websocket
 
 
 @functools.cache
-def request_classes() -> dict[str, Callable[[Scope], Any]]:
-    """Returns what makes the application's view of a scope, by the type of the scope."""
+def starlette_requests() -> Any:
+    """Returns Starlette's module of requests, None if it is not installed."""
     try:
         from starlette import requests
     except ImportError:
-        return {"http": lambda scope: scope, "websocket": lambda scope: scope}
-    return {"http": requests.Request, "websocket": requests.HTTPConnection}
+        return None
+    return requests
+
+
+def starlette_support() -> Any:
+    """Returns our module for Starlette, None if the program has no routes of Starlette."""
+    return load_starlette_support() if "starlette.routing" in sys.modules else None
+
+
+@functools.cache
+def load_starlette_support() -> Any:
+    from . import _starlette
+
+    return _starlette
 
 
 class RateLimitMiddleware:
@@ -81,13 +124,36 @@ class RateLimitMiddleware:
     def __init__(
         self,
         app: App,
-        limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[[Any], Any] | None" = None,
+        limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[[Any], Any] | None" = NOT_GIVEN,
         **options: "Unpack[Options]",
     ) -> None:
         self.app = app
-        self.limit = limit_of(limit, options)
+        self.limit = None
+        self._error: Exception | None = None
+        self._on_first_use = None
+        if limit is None and not options:
+            report_once(LIMIT_IS_NONE)
+        try:
+            self.limit = limit_of(None if limit is NOT_GIVEN else limit, options)
+        except Exception as error:
+            # Starlette makes its middleware at the server's first call. To a server an exception there means only
+            # that the application has no lifespan, and it would start.
+            if not any(frame.name == "build_middleware_stack" for frame in traceback.extract_stack()):
+                raise
+            self._error = error
+        if self.limit is not None:
+            self.limit._mark(self)
+            self._on_first_use = report_if_dropped(self, "app = limit.asgi(app), or use app.add_middleware")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if on_first_use := self._on_first_use:
+            self._on_first_use = None
+            on_first_use()
+        if self._error is not None:
+            if scope["type"] == "lifespan":
+                await receive()
+                await send({"type": "lifespan.startup.failed", "message": f"RateLimitMiddleware: {self._error}"})
+            raise self._error.with_traceback(None)
         if scope["type"] not in ("http", "websocket"):
             await self.app(scope, receive, send)
         elif NAME in scope:
@@ -100,17 +166,35 @@ class RateLimitMiddleware:
             except (RateLimited, RateLimitException) as raised:
                 if exchange.is_answered:
                     raise
-                refusal = await exchange.refuse_raised(raised, AsgiRequest(scope))
-                await respond(refusal, scope, receive, sender)
+                refusal = await exchange.refuse_raised(raised, ScopeRequest(scope))
+                await respond(self._with_handler(refusal, exchange, scope), scope, receive, sender)
             finally:
                 scope.pop(NAME, None)
 
     async def _pass_on(self, exchange: Exchange, scope: Scope, receive: Receive, send: Send) -> None:
-        refusal = await self.limit.decide(AsgiRequest(scope), exchange) if self.limit else None
+        app, refusal = self.app, None
+        if self.limit is not None:
+            request = AsgiRequest(scope)
+            request.middleware, request.receive = self, receive
+            # A middleware of one route runs after routing.
+            is_default = Marks.exist and not hasattr(scope.get("route"), "endpoint")
+            try:
+                refusal = await self.limit.decide(request, exchange, is_default)
+            except Exception as raised:
+                support = starlette_support()
+                if not (answer := support and support.answer_to(raised, scope, app)):
+                    raise
+                app = answer
+            if request.body:
+                receive = request.body.replay
         if refusal is None:
-            await self.app(scope, receive, send)
+            await app(scope, receive, send)
         else:
-            await respond(refusal, scope, receive, send)
+            await respond(self._with_handler(refusal, exchange, scope), scope, receive, send)
+
+    def _with_handler(self, refusal: Refusal, exchange: Exchange, scope: Scope) -> Refusal:
+        support = starlette_support()
+        return support.with_handler(refusal, exchange, scope, self.app) if support else refusal
 
 
 def add_fields(exchange: Exchange, send: Send) -> Send:
@@ -120,10 +204,10 @@ def add_fields(exchange: Exchange, send: Send) -> Send:
     async def send_with_fields(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            fields = await exchange.answer(message.get("status", 101))
+            fields = await exchange.answer(message.get("status", 101), True)
             message = {**message, "headers": exchange.merge(fields, message.get("headers", ()))}
         elif kind == "websocket.close" and not exchange.is_answered:
-            await exchange.answer(REFUSED_HANDSHAKE)
+            await exchange.answer(REFUSED_HANDSHAKE, True)
         await send(message)
 
     return send_with_fields
@@ -131,15 +215,16 @@ def add_fields(exchange: Exchange, send: Send) -> Send:
 
 async def respond(refusal: Refusal, scope: Scope, receive: Receive, send: Send) -> None:
     """Sends a refusal. Its fields are added on the way."""
-    if refusal.own is not None:
-        await refusal.own(scope, receive, send)
-        return
     prefix = ""
     if scope["type"] == "websocket":
         if "websocket.http.response" not in scope.get("extensions", ()):
             await send({"type": "websocket.close", "code": 1008, "reason": "too many requests"})
             return
         prefix = "websocket."
+    if callable(refusal.own):
+        await refusal.own_response()(scope, receive, send)
+        return
+    refusal = refusal.with_own_body()
     headers = [
         (b"content-type", refusal.content_type.encode()),
         (b"content-length", str(len(refusal.body)).encode()),

@@ -1,23 +1,69 @@
 """The middleware for Django, and the limit of a single view."""
 
 import functools
-from collections.abc import Callable, MutableMapping
-from inspect import isawaitable
+from collections.abc import Callable
+from inspect import isawaitable, unwrap
 from typing import Any, ParamSpec, TypeVar, cast
 
-from asgiref.sync import iscoroutinefunction, markcoroutinefunction
+from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, HttpResponseBase
+from django.urls import Resolver404, get_resolver
+from django.views.static import serve
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
-from ._request import EnvironRequest, run
+from ._function import run
+from ._report import report_once
+from ._request import EnvironRequest, Header, ScopeRequest, carrier
 from .exchange import NAME, Exchange, Refusal, as_text
 from .limit import RateLimit, limit_of
+from .routes import NO_ROUTE, Route, is_view_marked
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+UNUSED_SETTING = (
+    'missing_middleware: the setting RATELIMIT has no effect. Add "ratelimit.web.django.RateLimitMiddleware" to '
+    "MIDDLEWARE"
+)
+
+
+class DjangoRequest(EnvironRequest):
+    """A request of Django or of the REST framework."""
+
+    __slots__ = ()
+
+    def lines(self, header: Header) -> list[bytes]:
+        joined = EnvironRequest.lines(self, header)
+        if joined and b"," in joined[0] and hasattr(self._given, "scope"):
+            # ASGI has the lines apart. They count unless a middleware has changed the header.
+            apart = ScopeRequest(self._given.scope).lines(header)
+            if b",".join(apart) == joined[0]:
+                return apart
+        return joined
+
+    def find_route(self) -> Route:
+        request = self._given
+        urls = getattr(request, "urlconf", None) or getattr(settings, "ROOT_URLCONF", None)
+        try:
+            match = request.resolver_match or (urls and get_resolver(urls).resolve(request.path_info))
+        except Resolver404:
+            match = None
+        if not match:
+            return NO_ROUTE
+        view = match.func
+        # A view set of the REST framework has `cls`, and an action for each method.
+        view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
+        method = getattr(view, "actions", {}).get(self.method.lower(), self.method)
+        throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
+        limits = [getattr(made, "__self__", None) for made in throttles] if isinstance(throttles, (list, tuple)) else []
+        is_replaced = any(isinstance(limit, RateLimit) and limit._is_replacing for limit in limits)
+        is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
+        # i18n_patterns puts the language before the route, and each language would count apart.
+        name = match.route.removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
+        return Route(f"/{name}", is_replaced or is_view_marked(view, view_class, method), is_static)
 
 
 class RateLimitMiddleware:
@@ -37,11 +83,15 @@ class RateLimitMiddleware:
         self.is_async = iscoroutinefunction(get_response)
         if self.is_async:
             markcoroutinefunction(self)
-        elif self.limit is not None:
-            self.limit.need_plain_functions("Django under WSGI")
+        self._has_views = False
 
     def __call__(self, request: HttpRequest) -> Any:
-        steps = answer(request, self.limit, self.get_response)
+        if not self._has_views:
+            # Django imports the views after the middleware of the first request. Whether one is exempt is needed now.
+            if hasattr(settings, "ROOT_URLCONF"):
+                _ = get_resolver().url_patterns
+            self._has_views = True
+        steps = answer(request, self.limit, self.get_response, self.is_async, is_default=True)
         return steps if self.is_async else run(steps)
 
     def process_exception(self, request: HttpRequest, raised: Exception) -> Any:
@@ -56,6 +106,8 @@ def limit_of_settings() -> RateLimit | None:
     """Reads the setting RATELIMIT."""
     given = getattr(settings, "RATELIMIT", None)
     options = dict(given) if isinstance(given, dict) else {"limit": given}
+    if hasattr(settings, "RATELIMIT") and not given:
+        report_once(f"missing_limit: RATELIMIT is {given!r}, so the site has no limit. Give one, or remove the setting")
     try:
         return limit_of(options.pop("limit", None), cast(Any, options))
     except (TypeError, ValueError) as error:
@@ -65,22 +117,38 @@ def limit_of_settings() -> RateLimit | None:
 def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
     """Limits one view. See `RateLimit.django`."""
     is_async = iscoroutinefunction(view)
-    if not is_async:
-        limit.need_plain_functions("a synchronous view")
+    # In a class with async methods `dispatch` is a plain function that returns a coroutine.
+    is_dispatch = getattr(view, "__name__", "") == "dispatch"
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
         # A method of a view class has its object before the request.
         request = next(value for value in args if hasattr(value, "META"))
-        steps = answer(cast(HttpRequest, request), limit, lambda _: view(*args, **options))
-        return steps if is_async else run(steps)
+        can_wait = is_async or (is_dispatch and is_of_async_class(view, args[0]))
+        steps = answer(cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, is_default=False)
+        return steps if can_wait else run(steps)
 
+    limit._mark(limited)
     if is_async:
         markcoroutinefunction(limited)
     return cast(Callable[P, R], limited)
 
 
-async def answer(request: HttpRequest, limit: RateLimit | None, get_response: Callable[[HttpRequest], Any]) -> Any:
+def is_of_async_class(dispatch: Any, first: object) -> bool:
+    """Finds the object of a `dispatch`: its first argument, unless `method_decorator` has bound it already."""
+    bound = unwrap(dispatch, stop=lambda function: isinstance(function, functools.partial))
+    owner = getattr(getattr(bound, "func", bound), "__self__", first)
+    return bool(getattr(owner, "view_is_async", False))
+
+
+async def answer(
+    request: HttpRequest,
+    limit: RateLimit | None,
+    get_response: Callable[[HttpRequest], Any],
+    can_wait: bool,
+    *,
+    is_default: bool,
+) -> Any:
     """Decides about a request and returns its response. Without an event loop `get_response` is a plain function."""
     held = carrier(request)
     exchange = held.get(NAME)
@@ -88,23 +156,37 @@ async def answer(request: HttpRequest, limit: RateLimit | None, get_response: Ca
     if exchange is None:
         exchange = held[NAME] = Exchange()
         exchange.has_sender = True
-    refusal = await limit.decide(EnvironRequest(request.META, request), exchange) if limit else None
-    response = get_response(request) if refusal is None else response_of(refusal)
-    if isawaitable(response):
-        response = await response
+        if not is_default:
+            check_setting_is_used()
+    refusal = (
+        await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default) if limit else None
+    )
+    if refusal is None:
+        response = get_response(request)
+        if not isinstance(response, HttpResponseBase) and isawaitable(response):
+            response = await response
+    else:
+        response = response_of(refusal)
+        # Django renders the template of a view's response only.
+        if is_default and hasattr(response, "render"):
+            response = await sync_to_async(response.render)() if can_wait else response.render()
     if is_outermost:
-        fields = as_text(await exchange.answer(response.status_code))
+        fields = as_text(await exchange.answer(response.status_code, can_wait))
         for name, value in exchange.merge(fields, response.items()):
             response[name] = value
     return response
 
 
-def carrier(request: HttpRequest) -> MutableMapping[str, Any]:
-    """Returns what holds the exchange: the ASGI scope or the WSGI environ, which middleware around Django see too."""
-    return getattr(request, "scope", None) or request.META
+@functools.cache
+def check_setting_is_used() -> None:
+    """Reports a limit in the settings. Is called for a request that has not passed the middleware."""
+    is_listed = any("ratelimit" in name.lower() for name in settings.MIDDLEWARE)
+    if getattr(settings, "RATELIMIT", None) is not None and not is_listed:
+        report_once(UNUSED_SETTING)
 
 
 def response_of(refusal: Refusal) -> Any:
-    if refusal.own is not None:
-        return refusal.own
+    if isinstance(refusal.own, HttpResponseBase):
+        return refusal.own_response()
+    refusal = refusal.with_own_body()
     return HttpResponse(refusal.body, status=refusal.status, content_type=refusal.content_type)

@@ -1,11 +1,16 @@
 """The throttle for views of the Django REST framework."""
 
+from typing import Any
+
+from rest_framework.exceptions import PermissionDenied, Throttled
 from rest_framework.request import Request
+from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
+from ._function import run
 from ._report import report_once
-from ._request import EnvironRequest, run
-from .django import carrier
+from ._request import carrier
+from .django import DjangoRequest, response_of
 from .exchange import NAME, Exchange
 from .limit import RateLimit
 
@@ -22,18 +27,33 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         self._limit = limit
         self._wait: float | None = None
 
-    def allow_request(self, request: Request, view: object) -> bool:  # noqa: ARG002
+    def allow_request(self, request: Request, view: Any) -> bool:
         """Decides about a request."""
         held = carrier(request._request)
         exchange = held.get(NAME)
         if exchange is None:
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
-        refusal = run(self._limit.decide(EnvironRequest(request.META, request), exchange))
-        if refusal is not None:
-            waits = [value for name, value in exchange.fields or () if name == b"retry-after"]
-            self._wait = float(waits[0]) if waits else None
-        return refusal is None
+        # The framework asks all throttles, also after one has refused.
+        if exchange.fields is not None:
+            return False
+        is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
+        refusal = run(self._limit.decide(DjangoRequest(request._request.META, request), exchange, is_default))
+        if refusal is None:
+            return True
+        wait = dict[bytes, bytes](exchange.fields or ()).get(b"retry-after")
+        self._wait = float(wait) if wait else None
+        if refusal.own is not None:
+            # A throttle cannot return a response. The view is made for this request, and handles the refusal next.
+            response = response_of(refusal)
+            view.handle_exception = lambda _: response
+        elif refusal.status == 403:
+            raise PermissionDenied
+        elif refusal.status != 429:
+            saturated = Throttled(self._wait)
+            saturated.status_code = refusal.status
+            raise saturated
+        return False
 
     def wait(self) -> float | None:  # pyright: ignore[reportIncompatibleMethodOverride]
         """Returns the seconds after which the request succeeds."""

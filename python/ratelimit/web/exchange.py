@@ -1,16 +1,19 @@
 """What the limits decided about one request, and what its response contains because of them."""
 
+import json
 import math
-from collections.abc import Callable, Iterable
-from typing import Any, AnyStr, NamedTuple
+from collections.abc import Iterable
+from typing import Any, AnyStr, NamedTuple, TypeAlias
 
 from .._guard import RateLimited
-from .._limiter import Key, Limiter
+from .._limiter import Key
 from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from .._shared import SharedLimiter
 from ..exception import RateLimitException
+from ._function import Function
+from ._limiters import AnyLimiter, only_counts
 from ._report import report_once
-from ._request import ACCEPT, Request, can_wait
+from ._request import ACCEPT, Request, carrier
 
 NAME = "ratelimit"
 """Where a request holds its exchange: this key of an ASGI scope or a WSGI environ."""
@@ -22,31 +25,8 @@ LISTS = {"ratelimit-policy", "ratelimit", b"ratelimit-policy", b"ratelimit"}
 OTHERS = ("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-ratelimit-saturated", "retry-after")
 NAMES = {*LISTS, *OTHERS, *(name.encode() for name in OTHERS)}
 
-
-async def ask(limiter: Limiter | SharedLimiter, key: Key, cost: int) -> Decision:
-    """Asks a limiter. All web limits do it here."""
-    if isinstance(limiter, SharedLimiter) and can_wait():
-        return await limiter.acheck(key, cost)
-    return limiter.check(key) if cost == 1 else limiter.check(key, cost)
-
-
-async def give_back(limiter: Limiter | SharedLimiter, key: Key, decision: Decision) -> None:
-    """Gives back what a limiter took. All web limits do it here."""
-    if isinstance(limiter, SharedLimiter) and limiter.only_counts:
-        return
-    if isinstance(limiter, SharedLimiter) and can_wait():
-        await limiter.arefund(key, decision)
-    else:
-        limiter.refund(key, decision)
-
-
-class Charge(NamedTuple):
-    """What one limit took for the request."""
-
-    limiter: Limiter | SharedLimiter
-    key: Key
-    decision: Decision
-    refund_if: Callable[[int], Any] | None
+Charge: TypeAlias = tuple[object, AnyLimiter, Key, Decision, Function | None]
+"""What one limit took for the request: the RateLimit, its limiter, the key, the decision, and its `refund_if`."""
 
 
 class Refusal(NamedTuple):
@@ -57,16 +37,44 @@ class Refusal(NamedTuple):
     body: bytes
     own: Any = None
     """The response that `on_denied` returned, in place of the other three."""
+    decision: Any = None
+    key: Any = None
+
+    def with_own_body(self) -> "Refusal":
+        """Reads an answer of `on_denied` that is no response of the framework, but text, bytes or data for JSON."""
+        own = self.own
+        if isinstance(own, (str, bytes)):
+            body = own.encode() if isinstance(own, str) else own
+            return self._replace(content_type="text/plain; charset=utf-8", body=body)
+        if isinstance(own, (dict, list)):
+            return self._replace(content_type="application/json", body=json.dumps(own).encode())
+        if own is not None:
+            report_once(
+                f"wrong_result: on_denied returned {type(own).__name__}, so the usual refusal is sent. Return a "
+                "response, text, a dict or None"
+            )
+        return self
+
+    def own_response(self) -> Any:
+        """Returns the response of `on_denied`; reports it if its status was left out."""
+        if getattr(self.own, "status_code", None) == 200:
+            report_once("wrong_result: on_denied returned a response with status 200. Give it the status 429")
+        return self.own
 
 
 class Exchange:
     """Collects the decisions about one request. The outermost limit makes it, those within it add to it."""
 
-    __slots__ = ("attached", "charges", "fields", "has_sender", "is_answered")
+    __slots__ = ("attached", "charges", "decisions", "fields", "has_default", "has_sender", "is_answered", "refunded")
 
     def __init__(self) -> None:
         self.attached: list[tuple[_Terms, Decision | None]] = []
         self.charges: list[Charge] = []
+        self.decisions: list[Decision] = []
+        self.refunded: tuple[object, ...] = ()
+        """The limits whose `refund` the handler has called."""
+        self.has_default = False
+        """Whether a limit of the whole application applies."""
         self.fields: list[Field] | None = None
         """The fields of a refusal; None if no limit refused the request."""
         self.has_sender = False
@@ -75,25 +83,28 @@ class Exchange:
 
     async def refuse_raised(self, raised: Exception, request: Request) -> Refusal:
         """Refuses a request whose handler raised a refusal. Its limit is not public, only the time to wait is."""
-        self.attached.append((UNNAMED, decision_of(raised)))
-        return await self.refuse(request)
+        decision = decision_of(raised)
+        self.attached.append((UNNAMED, decision))
+        return await self.refuse(request, decision, getattr(raised, "key", None))
 
-    async def refuse(self, request: Request) -> Refusal:
+    async def refuse(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Refusal:
         """Returns what the request is answered with, and gives back what the limits around the refusing one took."""
-        for charge in self.charges:
-            await give_back(charge.limiter, charge.key, charge.decision)
+        while self.charges:
+            await give_back(self.charges.pop(), request.can_wait)
         accept = request.lines(ACCEPT)
         self.fields, refusal = self._respond(accept)
-        return Refusal(*(refusal or _missing_key_refusal(accept)))
+        return Refusal(*(refusal or _missing_key_refusal(accept)), None, decision, key)
 
-    async def answer(self, status: int) -> list[Field]:
+    async def answer(self, status: int, can_wait: bool) -> list[Field]:
         """Returns the fields of the response, which has this status; gives back what the request does not cost."""
         self.is_answered = True
         if self.fields is not None:
             return self.fields
-        for charge in self.charges:
-            if charge.refund_if is not None and charge.refund_if(status):
-                await give_back(charge.limiter, charge.key, charge.decision)
+        # Each is given back once, also if a WSGI application starts its response again.
+        while self.charges:
+            owner, _, _, _, refund_if = charge = self.charges.pop(0)
+            if owner in self.refunded or (refund_if is not None and await is_free(refund_if, status, can_wait)):
+                await give_back(charge, can_wait)
         return self._respond([])[0] if self.attached else []
 
     def merge(self, fields: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
@@ -103,11 +114,15 @@ class Exchange:
         RateLimit stay then, after ours. Of the others one set is right: ours in a refusal, else the application's.
         """
         headers = list(headers)
+        for name, _ in headers:
+            if name.lower() in NAMES:
+                return self._merge_with_theirs(fields, headers)
+        return fields + headers
+
+    def _merge_with_theirs(self, fields: list[tuple[AnyStr, AnyStr]], headers: list[tuple[AnyStr, AnyStr]]) -> Any:
         theirs: list[tuple[AnyStr, AnyStr]] = [
             (name.lower(), value) for name, value in headers if name.lower() in NAMES
         ]
-        if not theirs:
-            return fields + headers
         if self.fields is None:
             if any(name not in LISTS for name, _ in theirs):
                 fields = [field for field in fields if field[0] in LISTS]
@@ -120,6 +135,38 @@ class Exchange:
         if warning is not None:
             report_once(warning)
         return fields, refusal
+
+
+def decisions(request: object) -> list[Decision]:
+    """Returns the decisions of the limits that were asked about a request, the outermost first.
+
+    That of a dry run can be a refusal. `request` is the framework's request, an ASGI scope or a WSGI environ.
+    """
+    exchange = carrier(request).get(NAME)
+    return list(exchange.decisions) if exchange else []
+
+
+async def is_free(refund_if: Function, status: int, can_wait: bool) -> bool:
+    """Asks `refund_if`. The handler has done its work, so an error here must not take the response away."""
+    try:
+        if answer := await refund_if.call(can_wait, status):
+            refund_if.check_true(answer)
+            return True
+    except Exception as error:
+        advice = "so nothing is refunded. It gets the status as an integer, and must return True or False"
+        report_once(f"refund_failed: {refund_if} raised {type(error).__name__}, {advice}", error)
+    return False
+
+
+async def give_back(charge: Charge, can_wait: bool) -> None:
+    """Gives back what a limiter took. All web limits do it here."""
+    _, limiter, key, decision, _ = charge
+    if only_counts(limiter):
+        return
+    if can_wait and isinstance(limiter, SharedLimiter):
+        await limiter.arefund(key, decision)
+    else:
+        limiter.refund(key, decision)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

@@ -1,16 +1,18 @@
 """Limits on single routes of FastAPI, and the exception handler for Starlette and FastAPI."""
 
 import functools
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, cast
 
-from fastapi import Depends, FastAPI, HTTPException, routing
+from anyio import from_thread
+from fastapi import Depends, FastAPI
 from starlette.requests import HTTPConnection
 
 from .._guard import RateLimited
 from ._report import report_once
-from .asgi import AsgiRequest, Receive, Scope, Send, add_fields, respond
-from .exchange import NAME, Exchange, Refusal, as_text
+from ._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
+from .asgi import AsgiRequest, Receive, Scope, Send, add_fields, respond, with_method
+from .exchange import NAME, Exchange, Refusal
 from .limit import RateLimit
 
 HANDLERS = "starlette.exception_handlers"
@@ -22,12 +24,11 @@ MISSING_MIDDLEWARE = (
 )
 
 
-class RefusedRequest(RateLimited, HTTPException):
-    """Ends a request that a limit on its route refused."""
+class AnsweredRequest(RateLimited):
+    """Ends a refused request whose response is chosen already. No handler of the application gets it."""
 
-    def __init__(self, refusal: Refusal, exchange: Exchange) -> None:
-        headers = None if exchange.has_sender else dict(as_text(exchange.fields or []))
-        HTTPException.__init__(self, refusal.status, "Too Many Requests", headers)
+    def __init__(self, refusal: Refusal) -> None:
+        super().__init__(refusal.decision, refusal.key)
         self.refusal = refusal
 
 
@@ -50,14 +51,17 @@ async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
     RateLimitMiddleware does so too. Without it, write `app.add_exception_handler(RateLimited, rate_limited)`.
     """
     exchange = connection.scope.setdefault(NAME, Exchange())
-    if isinstance(raised, RefusedRequest):
+    if isinstance(raised, (RefusedRequest, AnsweredRequest)):
         return RefusalResponse(raised.refusal, exchange)
-    return RefusalResponse(await exchange.refuse_raised(raised, AsgiRequest(connection.scope, connection)), exchange)
+    refusal = await exchange.refuse_raised(raised, AsgiRequest(connection.scope, connection))
+    return RefusalResponse(with_handler(refusal, exchange, connection.scope), exchange)
 
 
-def dependency(limit: RateLimit) -> Any:
-    """Returns the dependency that limits a route. See `RateLimit.fastapi`."""
+def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
+    """Returns the function that is `limit.fastapi`."""
     document_refusals()
+    # A dependency cannot tell whether it belongs to one route or to many, but only many need to be counted apart.
+    is_default = limit._rule.per_route
 
     async def check_limit(connection: HTTPConnection) -> None:
         scope = connection.scope
@@ -65,14 +69,26 @@ def dependency(limit: RateLimit) -> Any:
         if exchange is None:
             exchange = scope[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
-        refusal = await limit.decide(AsgiRequest(scope, connection), exchange)
+        given = connection if scope["type"] == "http" else with_method(connection)
+        refusal = await limit.decide(AsgiRequest(scope, given), exchange, is_default)
         if refusal is not None:
-            scope.get(HANDLERS, ({},))[0].setdefault(RateLimited, rate_limited)
-            raise RefusedRequest(refusal, exchange)
+            refusal = with_handler(refusal, exchange, scope)
+            handlers = scope.get(HANDLERS, ({},))[0]
+            handlers.setdefault(RateLimited, rate_limited)
+            handlers.setdefault(AnsweredRequest, rate_limited)
+            raise RefusedRequest(refusal, exchange) if refusal.own is None else AnsweredRequest(refusal)
 
-    check_limit.is_rate_limit = True  # type: ignore[attr-defined]
-    # Not cached: a limit that is attached twice counts twice.
-    return Depends(check_limit, use_cache=False)
+    def make(connection: HTTPConnection = None) -> Any:  # type: ignore[assignment]  # FastAPI knows this type only.
+        if connection is None:
+            # Not cached: a limit that is attached twice counts twice.
+            return Depends(check_limit, use_cache=False)
+        # It was given as Depends(limit.fastapi), so FastAPI calls it for each request, in a thread.
+        return from_thread.run(check_limit, connection)
+
+    for function in (check_limit, make):
+        vars(function)["is_rate_limit"] = True
+        limit._mark(function)
+    return cast(Callable[[], Any], make)
 
 
 @functools.cache
@@ -93,18 +109,10 @@ def document_refusals() -> None:
 
 
 def add_refusals(paths: Mapping[str, Any], routes: Iterable[Any]) -> None:
-    # Older versions of FastAPI copy the routes of included routers, and have no function to find them.
-    find_all = getattr(routing, "iter_route_contexts", iter)
-    for route in find_all(routes):
-        if is_limited(getattr(route, "dependant", None)):
-            for method in route.methods:
+    for route in single_routes(routes):
+        if any(hasattr(call, "is_rate_limit") for call in dependencies_of(getattr(route, "dependant", None))):
+            # A websocket has no methods.
+            for method in getattr(route, "methods", None) or ():
                 operation = paths.get(route.path_format, {}).get(method.lower())
                 if operation is not None:
                     operation["responses"].setdefault("429", DOCUMENTED)
-
-
-def is_limited(dependant: Any) -> bool:
-    """Says whether a route, or something that it depends on, has a limit."""
-    if dependant is None:
-        return False
-    return hasattr(dependant.call, "is_rate_limit") or any(map(is_limited, dependant.dependencies))

@@ -1,27 +1,95 @@
 """Limits on Flask applications, blueprints and single views."""
 
 import functools
-from collections.abc import Callable
+import inspect
+import math
+import weakref
+from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar, cast
 
-from flask import Blueprint, Flask, Response, after_this_request, current_app, request
+from flask import Blueprint, Flask, Response, after_this_request, current_app, request, request_started
+from werkzeug.exceptions import TooManyRequests
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
-from ._request import EnvironRequest, run
-from .exchange import NAME, Exchange, Refusal, as_text
+from ._function import run
+from ._report import report_once
+from ._request import EnvironRequest
+from .exchange import NAME, NAMES, Exchange, Refusal, as_text
 from .limit import RateLimit
+from .routes import NO_ROUTE, Route, is_marked, is_view_marked
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDictionary()
+"""For each function that was given to `limit.flask`, the function with the limit."""
+checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
+
+
+class FlaskRequest(EnvironRequest):
+    """The current request."""
+
+    __slots__ = ("group",)
+    group: Flask | Blueprint | None
+    """What the limit is attached to. Only a blueprint within it can be exempt from the limit."""
+
+    def find_route(self) -> Route:
+        endpoint = request.endpoint
+        if endpoint is None:
+            return NO_ROUTE
+        view = current_app.view_functions.get(endpoint)
+        is_exempt = is_view_marked(view, getattr(view, "view_class", None), self.method)
+        # The innermost blueprint is the first.
+        for name in request.blueprints if "." in endpoint else ():
+            blueprint = current_app.blueprints.get(name)
+            if blueprint is self.group:
+                break
+            is_exempt = is_exempt or is_marked(blueprint)
+        is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
+        return Route(endpoint, is_exempt, is_static)
+
+
+class RefusedRequest(TooManyRequests):
+    """What the application's handler for 429 gets. `retry_after` is in whole seconds."""
+
+    def __init__(self, refusal: Refusal) -> None:
+        wait = refusal.decision.retry_after
+        description = str(RateLimited(refusal.decision, refusal.key))
+        super().__init__(description, retry_after=None if wait is None else max(1, math.ceil(wait)))
+        self.refusal = refusal
+        self.decision = refusal.decision
+        self.key = refusal.key
 
 
 def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
     """Limits all requests to an application or a blueprint. See `RateLimit.init_app`."""
     limit.need_plain_functions("Flask")
-    app.before_request(functools.partial(check, limit))
+    app.before_request(functools.partial(check, limit, app))
     for raised in (RateLimited, RateLimitException):
-        app.register_error_handler(raised, rate_limited)
+        if raised not in app.error_handler_spec[None][None]:
+            app.register_error_handler(raised, rate_limited)
+    if isinstance(app, Blueprint):
+        limit._mark(app)
+        app.record_once(lambda state: catch_refusals(state.app))
+    else:
+        catch_refusals(app)
+
+
+def catch_refusals(app: Any) -> None:
+    """Gives a view's RateLimited to Flask's own handlers. Extensions such as Flask-RESTful would answer it with 500."""
+    dispatch = app.dispatch_request
+    if hasattr(dispatch, "catches_refusals"):
+        return
+
+    def dispatch_request(*context: Any) -> Any:
+        try:
+            return dispatch(*context)
+        except (RateLimited, RateLimitException) as raised:
+            return type(app).handle_user_exception(app, *context, raised)
+
+    vars(dispatch_request)["catches_refusals"] = True
+    app.dispatch_request = dispatch_request
 
 
 def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
@@ -33,13 +101,37 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         refused = check(limit)
         return current_app.ensure_sync(view)(*args, **options) if refused is None else refused
 
+    limit._mark(limited)
+    for function in layers(view):
+        wrappers[function] = weakref.ref(limited)
+        request_started.connect(check_order)
     return cast(Callable[P, R], limited)
 
 
-def check(limit: RateLimit) -> Response | None:
-    """Decides about the current request; returns the response to a refused one."""
-    exchange, asked = current()
-    refusal = run(limit.decide(asked, exchange))
+def check_order(app: Flask) -> None:
+    """Reports views whose route was made before they got their limit, at the application's first request."""
+    if app in checked_apps:
+        return
+    checked_apps.add(app)
+    routed = {function for view in app.view_functions.values() for function in layers(view)}
+    for endpoint, view in app.view_functions.items():
+        if inspect.isfunction(view) and view in wrappers and wrappers[view]() not in routed:
+            report_once(f"not_attached: a limit of the view {endpoint} is off. Write @limit.flask below the route")
+
+
+def layers(view: Any) -> Iterator[Any]:
+    """Lists a function, and those that its decorators wrap."""
+    while inspect.isfunction(view):
+        yield view
+        view = getattr(view, "__wrapped__", None)
+
+
+def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Response | None:
+    """Decides about the current request by the limit of a view or of a `group`; returns the response to a refusal."""
+    exchange, asked = current(group)
+    if limit._override_defaults and group is not None and asked.route().is_exempt:
+        return None
+    refusal = run(limit.decide(asked, exchange, group is not None))
     return None if refusal is None else response_of(refusal)
 
 
@@ -48,11 +140,13 @@ def rate_limited(raised: Exception) -> Response:
 
     `RateLimit.init_app` registers it. Without that write `app.register_error_handler(RateLimited, rate_limited)`.
     """
+    if isinstance(raised, RefusedRequest):
+        return usual_response(raised.refusal)
     exchange, asked = current()
     return response_of(run(exchange.refuse_raised(raised, asked)))
 
 
-def current() -> tuple[Exchange, EnvironRequest]:
+def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRequest]:
     """Returns the exchange of the current request, and the request as the limits see it."""
     environ = request.environ
     exchange = environ.get(NAME)
@@ -60,17 +154,43 @@ def current() -> tuple[Exchange, EnvironRequest]:
         exchange = environ[NAME] = Exchange()
         exchange.has_sender = True
         after_this_request(functools.partial(add_fields, exchange))
-    return exchange, EnvironRequest(environ, request)
+    asked = FlaskRequest(environ, request)
+    asked.group = group
+    return exchange, asked
 
 
 def add_fields(exchange: Exchange, response: Response) -> Response:
-    headers = exchange.merge(as_text(run(exchange.answer(response.status_code))), response.headers)
-    response.headers.clear()
-    response.headers.extend(headers)
+    fields = as_text(run(exchange.answer(response.status_code, False)))
+    if any(name.lower() in NAMES for name, _ in response.headers):
+        fields = exchange.merge(fields, response.headers)
+        response.headers.clear()
+    for name, value in fields:
+        response.headers.add(name, value)
     return response
 
 
 def response_of(refusal: Refusal) -> Response:
-    if refusal.own is not None:
-        return current_app.make_response(refusal.own)
+    """Returns the response of `on_denied`, else that of the handler for 429, else ours."""
+    own = refusal.own
+    if own is None and refusal.status == 429 and (handler := handler_for_429()):
+        own = current_app.ensure_sync(handler)(RefusedRequest(refusal))
+    if not (callable(own) or isinstance(own, (str, bytes, dict, list, tuple, Iterator))):
+        return usual_response(refusal.with_own_body())
+    response = current_app.make_response(cast(Any, own))
+    has_status = isinstance(own, tuple) and isinstance(own[1], (int, str))
+    if response.status_code == 200 and not has_status:
+        response.status_code = refusal.status
+    return response
+
+
+def handler_for_429() -> Any:
+    """Returns the innermost handler that is registered for 429 itself. Flask's own search finds general ones too."""
+    handlers = current_app.error_handler_spec
+    for name in (*request.blueprints, None):
+        if handler := handlers[name][429].get(TooManyRequests):
+            return handler
+    return None
+
+
+def usual_response(refusal: Refusal) -> Response:
     return Response(refusal.body, refusal.status, content_type=refusal.content_type)

@@ -3,14 +3,15 @@
 import functools
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from inspect import isawaitable
-from typing import Any, TypeAlias, cast
+from typing import Any, TypeAlias, overload
 
-from .._limiter import Key, Part
-from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key
+from .._limiter import Key
+from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_header_warning
 from .._store import is_async
+from ._function import Function
 from ._report import report_once
-from ._request import Header, Request
+from ._request import Header, Request, request_of
+from ._workers import look_at_trust
 
 TrustedProxies: TypeAlias = int | str | Iterable[str]
 """How many proxies stand before the server, or their networks: `1`, `"10.0.0.0/8"`, `["10.0.0.0/8", "192.0.2.7"]`."""
@@ -26,36 +27,56 @@ class KeySource(ABC):
     """Finds the key of a request; None if it has none."""
 
     is_async = False
-    header_name = ""
-    """The header whose absence is worth a warning, if there is one."""
+    """Whether a function of the application is async."""
+    is_awaited = False
+    """Whether `find` returns a coroutine."""
 
     @abstractmethod
-    def find(self, request: Request) -> Key | Awaitable[Key | None] | None:
+    def find(self, request: Request) -> Any:
         """Returns the key, or something to await for it."""
+
+    def missing_warning(self) -> str:
+        """Returns the text for the log if a request without a key is not limited."""
+        return (
+            f'missing_key: {self} gave no key, so a request is not limited. Write on_missing_key="deny" to refuse such '
+            'requests, or on_missing_key="allow" if that is intended'
+        )
 
 
 class ByIp(KeySource):
     """Counts by the client's address. See `by_ip`."""
 
-    def __init__(self, trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> None:
+    def __init__(
+        self, trusted_proxies: TrustedProxies = 0, forwarding_field: str = "x-forwarded-for", ipv6_prefix: int = 64
+    ) -> None:
         self._clients = clients(trusted_proxies, forwarding_field, ipv6_prefix)
         self._field = Header(forwarding_field)
+        self._relies_on_peer = not (isinstance(trusted_proxies, int) and trusted_proxies > 0)
 
+    @overload
+    def __call__(self, request: object, /) -> str: ...
+    @overload
     def __call__(
         self,
+        /,
         *,
         trusted_proxies: TrustedProxies = 0,
         forwarding_field: str = "x-forwarded-for",
         ipv6_prefix: int = 64,
-    ) -> "ByIp":
-        """Returns the key source with these options: `by_ip(trusted_proxies=1)`."""
-        return ByIp(trusted_proxies, forwarding_field, ipv6_prefix)
+    ) -> "ByIp": ...
+    def __call__(self, request: object = None, /, **options: Any) -> "ByIp | str":
+        """Returns the key source with options, `by_ip(trusted_proxies=1)`, or a request's key, `by_ip(request)`."""
+        if request is None:
+            return ByIp(**options)
+        return (ByIp(**options) if options else self).find(request_of(request))
 
     def find(self, request: Request) -> str:
         peer, lines = request.peer(), request.lines(self._field)
         key, is_untrusted = self._clients.key(peer, lines)
         if is_untrusted:
             report_once(_UNTRUSTED_FIELD)
+        elif lines and self._relies_on_peer:
+            look_at_trust()
         if key == UNKNOWN and not peer:
             report_once(UNKNOWN_PEER)
         return key
@@ -70,15 +91,17 @@ def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix:
     return _Clients(trusted_proxies, forwarding_field, ipv6_prefix)
 
 
-by_ip = ByIp(0, "x-forwarded-for", 64)
+by_ip = ByIp()
 """Counts by the client's address: IPv4 as it is, IPv6 by its first 64 bits (`ipv6_prefix`, 32 to 128).
 
 Use it as it is, or call it for one with options. Behind proxies give `trusted_proxies`: how many there are, or their
-networks. The client is then the rightmost address in `forwarding_field` that is not a trusted proxy's.
+networks. The client is then the rightmost address in `forwarding_field` that is not a trusted proxy's. Called with a
+request it returns the address, for a key function of your own.
 
 >>> from ratelimit.web import RateLimit, by_ip
 >>> behind_one_proxy = RateLimit("100/minute", key=by_ip(trusted_proxies=1))
 >>> behind_a_network = RateLimit("100/minute", key=by_ip(trusted_proxies=["10.0.0.0/8"], ipv6_prefix=56))
+>>> by_user_or_address = RateLimit("100/minute", key=lambda request: request.state.user or by_ip(request))
 """
 
 
@@ -90,6 +113,12 @@ class ByHeader(KeySource):
             raise TypeError(f"by_header got {name!r}, must be the name of a header")
         self.header_name = name
         self._header = Header(name)
+
+    def __str__(self) -> str:
+        return f"the header {self.header_name}"
+
+    def missing_warning(self) -> str:
+        return _missing_header_warning(self.header_name)
 
     def find(self, request: Request) -> bytes | None:
         return _header_key(request.lines(self._header))
@@ -110,18 +139,23 @@ def by_header(name: str) -> KeySource:
 class ByFunction(KeySource):
     """Counts by what a function returns. See `by`."""
 
+    is_awaited = True
+
     def __init__(self, function: Callable[[Any], Any]) -> None:
         if not callable(function):
             raise TypeError(f"key is {type(function).__name__}, must be by_ip, by_header(name), a function or a list")
         self.is_async = is_async(function)
-        self._function = function
+        self._function = Function("key", function)
+
+    def __str__(self) -> str:
+        return str(self._function)
 
     def find(self, request: Request) -> Any:
-        return self._function(request.given())
+        return self._function.call(request.can_wait, request.given())
 
 
 def by(function: Callable[[Any], Key | Awaitable[Key | None] | None]) -> KeySource:
-    """Counts by what a function of the request returns: text, bytes or a tuple of these; None for no limit.
+    """Counts by what a function of the request returns: text, bytes, an integer or a tuple of these; None for no limit.
 
     The function may be async where the server is. It gets the framework's own request.
 
@@ -134,21 +168,23 @@ def by(function: Callable[[Any], Key | Awaitable[Key | None] | None]) -> KeySour
 class ByAll(KeySource):
     """Joins several keys into one; if one is missing, there is none."""
 
+    is_awaited = True
+
     def __init__(self, sources: Sequence[KeySource]) -> None:
         self._sources = sources
         self.is_async = any(source.is_async for source in sources)
-        self.header_name = next((source.header_name for source in sources if source.header_name), "")
+
+    def __str__(self) -> str:
+        return " or ".join(str(source) for source in self._sources if not isinstance(source, ByIp))
 
     async def find(self, request: Request) -> Key | None:
-        parts: list[Part] = []
+        parts = []
         for source in self._sources:
-            part = source.find(request)
-            if isawaitable(part):
-                part = await part
+            part = await source.find(request) if source.is_awaited else source.find(request)
             if part is None:
                 return None
             # A tuple is refused by the limiter, as part of a key.
-            parts.append(cast(Part, part))
+            parts.append(part)
         return tuple(parts)
 
 

@@ -1,32 +1,23 @@
 """A limit for requests: made once, attached wherever it should hold."""
 
-import logging
-from collections.abc import Awaitable, Callable, Iterable, Sequence
-from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeAlias, TypeVar
-from weakref import WeakKeyDictionary
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
 
 from .._limiter import Limiter
-from .._ratelimit import (
-    DEFAULT_MAX_IDENTITIES,
-    Decision,
-    ManualClock,
-    Policy,
-    _denies_missing_key,
-    _missing_header_warning,
-    _Terms,
-)
 from .._shared import SharedLimiter
 from .._store import is_async
-from ._report import report_made, report_once
-from ._request import Request
-from ._workers import look_at_workers
-from .exchange import Charge, Exchange, Refusal, ask
-from .keys import AnyKey, by_ip, source_of
-from .options import Fields, Options, RefundIf, check_types, refunds_of
+from ._function import Function
+from ._limiters import Limiters, Policies, only_counts
+from ._report import report_once
+from ._request import Request, carrier
+from ._rule import Rule
+from .exchange import NAME, Exchange, Refusal
+from .options import Options, check_options
+from .routes import MARK, Marks
 
 if TYPE_CHECKING:
     from flask import Blueprint, Flask
+    from typing_extensions import Unpack
 
     from . import wsgi
     from .asgi import RateLimitMiddleware
@@ -35,14 +26,15 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R")
 
-Policies: TypeAlias = str | Policy | Iterable[Policy]
 Choice: TypeAlias = "Policies | Limiter | SharedLimiter | RateLimit | None"
 
-logger = logging.getLogger("ratelimit")
+NOT_REPLACED = (
+    "ignored_option: override_defaults has no effect, because the default limit cannot see this limit. Attach it "
+    "directly to the view, or write @exempt there"
+)
 
-
-Attached: TypeAlias = tuple[Limiter | SharedLimiter, _Terms]
-"""A limiter, and how it answers over HTTP."""
+switched_off: list[object] = []
+"""Has an item for each block of `ratelimit.testing.limits_off` that runs."""
 
 
 class RateLimit:
@@ -52,7 +44,7 @@ class RateLimit:
     one of these, for limits by plan; None is no limit. Wherever the same RateLimit is attached, it counts together.
 
     - `key`: who is limited: `by_ip` (the default), `by_header(name)`, a function of the request, or a list of these.
-    - `cost`: the permits that a request takes, or a function that returns them.
+    - `cost`: the permits that a request takes, or a function that returns them; 0 from it is a free request.
     - `name`: what clients see as the name of the limit, instead of `"default"`; `names` has one for each policy.
     - `refund_if`: which requests cost nothing: a function of the response's status, or statuses: `range(200, 400)`.
     - `skip`: a function that says which requests are not limited.
@@ -62,6 +54,11 @@ class RateLimit:
     - `dry_run`: decide, count and log, but let every request pass.
     - `fields`: `"standard"`, `"legacy"` for the X-RateLimit fields too, or `"off"`.
     - `saturated_status`: 429 or 503, for new clients while the limiter holds `max_identities` keys.
+    - `enabled`: False turns the limit off. It is an attribute too.
+    - `per_route`: count for each route apart, and not for static files.
+    - `override_defaults`: on a route, this limit applies instead of those of the application.
+    - `store`, `on_store_error`, `deadline_ms`: as for `ratelimit.shared`, to count in many processes. It needs `name`.
+    - `max_identities`, `clock`: as for `Limiter`.
 
     Functions get the framework's request, and may be async where the server is.
 
@@ -75,57 +72,49 @@ class RateLimit:
     def __init__(
         self,
         limit: "Policies | Limiter | SharedLimiter | Callable[[Any], Choice | Awaitable[Choice]]",
-        *,
-        key: AnyKey = by_ip,
-        cost: int | Callable[[Any], int | Awaitable[int]] = 1,
-        name: str | None = None,
-        names: Sequence[str] = (),
-        refund_if: RefundIf | None = None,
-        skip: Callable[[Any], bool | Awaitable[bool]] | None = None,
-        on_denied: Callable[[Any, Decision], Any] | None = None,
-        on_missing_key: Literal["allow", "deny"] = "allow",
-        count_preflight: bool = False,
-        dry_run: bool = False,
-        fields: Fields = "standard",
-        saturated_status: Literal[429, 503] = 429,
-        max_identities: int = DEFAULT_MAX_IDENTITIES,
-        clock: ManualClock | None = None,
+        **options: "Unpack[Options]",
     ) -> None:
-        named = {"cost": cost, "name": name, "names": names, "skip": skip, "on_denied": on_denied}
-        check_types({**named, "on_missing_key": on_missing_key, "fields": fields})
-        self._key = source_of(key)
-        self._cost = cost
-        self._name = name
-        self._names = names
-        self._refund_if = refunds_of(refund_if)
-        self._skip = skip
-        self._on_denied = on_denied
-        self._denies_missing_key = _denies_missing_key(on_missing_key)
-        self._counts_preflight = count_preflight
-        self._dry_run = dry_run
-        self._fields = fields
-        self._saturated_status = saturated_status
-        self._options: dict[str, Any] = {"max_identities": max_identities, "clock": clock}
-        self._choose = limit if callable(limit) else None
-        self._by_text: dict[str, Attached] = {}
-        self._terms: WeakKeyDictionary[Limiter | SharedLimiter, _Terms] = WeakKeyDictionary()
-        if isinstance(limit, (Limiter, SharedLimiter)) and (max_identities != DEFAULT_MAX_IDENTITIES or clock):
-            raise TypeError("limit is a Limiter already, so give max_identities and clock to it")
-        self._attached = None if callable(limit) else self._attach(limit)
-        if isinstance(cost, int):
+        check_options(options)
+        self.enabled = options.get("enabled", True)
+        self._override_defaults = options.get("override_defaults", False)
+        limiters = Limiters(options)
+        if isinstance(limit, (Limiter, SharedLimiter)):
+            if limiters.options:
+                given = "store" if "store" in limiters.options else "max_identities and clock"
+                raise TypeError(f"limit is a Limiter already, so give {given} to it")
+            self._rule = Rule(limit, limiters, options)
+        elif callable(limit):
+            self._rule = Rule(Function("limit", limit), limiters, options)
+            self._rule.check_plan_options()
+        else:
+            self._rule = Rule(limiters.make(limit), limiters, options)
+        if isinstance(cost := options.get("cost"), int):
             # Raises what a check with this cost would raise.
             Limiter("1/day").peek("any", cost)
+        if self._override_defaults:
+            Marks.exist = True
 
     def __repr__(self) -> str:
-        return f"RateLimit({self._choose or self.limiter!r})"
+        limit = self._rule.limit
+        return f"RateLimit({limit.function if isinstance(limit, Function) else limit!r})"
 
     @property
     def limiter(self) -> "Limiter | Any | None":
         """The limiter, to look at its counts or to reset a key; None if a function chooses it.
 
-        It is the `SharedLimiter` if one was given.
+        It is a `SharedLimiter` if one was given, or a `store`.
         """
-        return self._attached[0] if self._attached else None
+        return None if isinstance(self._rule.limit, Function) else self._rule.limit
+
+    def refund(self, request: object) -> None:
+        """Makes this request free, from its handler. The permits come back when the response begins.
+
+        It is for outcomes that the status does not show, such as a login that redirects whether it failed or not.
+        """
+        if exchange := carrier(request).get(NAME):
+            exchange.refunded += (self,)
+            if any(owner is self and only_counts(limiter) for owner, limiter, *_ in exchange.charges):
+                report_once("ignored_option: refund has no effect, because the store only counts. Use another store")
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
         """Limits an ASGI application: returns it with this limit before it."""
@@ -139,14 +128,15 @@ class RateLimit:
 
         return WsgiMiddleware(app, self)
 
-    def fastapi(self) -> Any:
+    @property
+    def fastapi(self) -> Callable[[], Any]:
         """Limits one route of FastAPI, or a router: `dependencies=[limit.fastapi()]`. OpenAPI lists status 429.
 
         Add the RateLimitMiddleware too, with or without a limit of its own: it adds the fields and asks `refund_if`.
         """
-        from .fastapi import dependency
+        from .fastapi import dependency_maker
 
-        return dependency(self)
+        return dependency_maker(self)
 
     def flask(self, view: Callable[P, R]) -> Callable[P, R]:
         """Limits one view of Flask, as the decorator below its route: `@limit.flask`."""
@@ -174,94 +164,43 @@ class RateLimit:
 
     def need_plain_functions(self, where: str) -> None:
         """Raises a TypeError if a function of this limit is async: `where` no event loop runs."""
-        functions = {"limit": self._choose, "cost": self._cost, "skip": self._skip, "on_denied": self._on_denied}
-        names = [name for name, function in functions.items() if is_async(function)]
-        names += ["key"] if self._key.is_async else []
+        functions = {"limit": self._rule.limit.function} if isinstance(self._rule.limit, Function) else {}
+        given = {**functions, **self._rule.options}
+        names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
+        names += ["key"] if self._rule.key.is_async else []
         if names:
             raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
 
-    def _attach(self, limit: "Policies | Limiter | SharedLimiter") -> Attached:
-        limiter = limit if isinstance(limit, (Limiter, SharedLimiter)) else Limiter(limit, **self._options)
-        report_made(limiter)
-        names, count, name = list(self._names), len(limiter.policies), self._name
-        if isinstance(limiter, SharedLimiter):
-            name = name or limiter.name
-            if limiter.only_counts and (self._refund_if is not None or self._cost != 1):
-                name = "cost" if self._refund_if is None else "refund_if"
-                raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
-        if name is not None and not names:
-            names = [name] if count == 1 else [f"{name}-{index}" for index in range(count)]
-        return limiter, _Terms(limiter.policies, names, self._fields, self._saturated_status)
+    def decide(
+        self, request: Request, exchange: Exchange, is_default: bool = False
+    ) -> Coroutine[Any, Any, Refusal | None]:
+        """Decides about a request and notes it in the exchange; returns what to answer if it is refused.
 
-    async def _chosen(self, request: Request) -> Attached | None:
-        """Asks the function that chooses the limit."""
-        chosen = self._choose and await answer_of(self._choose, request)
-        if isinstance(chosen, RateLimit):
-            return chosen._attached
-        if isinstance(chosen, str):
-            # The same text is the same limiter, also if two threads ask for it first.
-            return self._by_text.get(chosen) or self._by_text.setdefault(chosen, self._attach(chosen))
-        if isinstance(chosen, (Limiter, SharedLimiter)):
-            if chosen not in self._terms:
-                self._terms[chosen] = self._attach(chosen)[1]
-            return chosen, self._terms[chosen]
-        if chosen is None:
-            return None
-        raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
+        `is_default` says that the limit is attached to many routes, of which some can be exempt.
+        """
+        rule = self._rule
+        if switched_off or not self.enabled:
+            return rule.let_pass(exchange)
+        if self._override_defaults:
+            if exchange.has_default and self._is_replacing:
+                report_once(NOT_REPLACED)
+        elif is_default:
+            if Marks.exist and request.route().is_exempt:
+                return rule.let_pass(exchange)
+            exchange.has_default = True
+        if rule.per_route and request.route().is_static:
+            return rule.let_pass(exchange)
+        return rule.decide(request, exchange, self)
 
-    async def decide(self, request: Request, exchange: Exchange) -> Refusal | None:
-        """Decides about a request and notes it in the exchange; returns what to answer if it is refused."""
-        if (self._skip is not None or request.method == "OPTIONS") and await self._is_exempt(request):
-            if self._attached:
-                exchange.attached.append((self._attached[1], None))
-            return None
-        attached = self._attached or await self._chosen(request)
-        if attached is None:
-            return None
-        limiter, terms = attached
-        if not limiter._is_shared:
-            look_at_workers()
-        key = self._key.find(request)
-        if type(key) is not str and isawaitable(key):
-            key = await key
-        if key is None:
-            exchange.attached.append((terms, None))
-            return await self._decide_without_key(request, exchange)
-        cost = self._cost if isinstance(self._cost, int) else await answer_of(self._cost, request)
-        decision = await ask(limiter, key, cost)
-        exchange.attached.append((terms, None if self._dry_run else decision))
-        if decision:
-            exchange.charges.append(Charge(limiter, key, decision, self._refund_if))
-            return None
-        if self._dry_run:
-            # Without the key, which may be a secret.
-            logger.info("dry_run: a request would have been refused: %s, policy %d", decision.kind, decision.policy)
-            return None
-        refusal = await exchange.refuse(request)
-        if self._on_denied is None:
-            return refusal
-        return refusal._replace(own=await answer_of(self._on_denied, request, decision))
+    @property
+    def _is_replacing(self) -> bool:
+        """A limit that refuses nothing leaves the default in place."""
+        return self._override_defaults and self.enabled and not self._rule.dry_run
 
-    async def _is_exempt(self, request: Request) -> bool:
-        """Says whether the request is not limited, whatever its key is."""
-        if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
-            return True
-        return self._skip is not None and bool(await answer_of(self._skip, request))
-
-    async def _decide_without_key(self, request: Request, exchange: Exchange) -> Refusal | None:
-        if self._denies_missing_key:
-            if not self._dry_run:
-                return await exchange.refuse(request)
-            logger.info("dry_run: a request would have been refused: it has no key")
-        elif name := self._key.header_name:
-            report_once(_missing_header_warning(name))
-        return None
-
-
-async def answer_of(function: Callable[..., Any], request: Request, *more: Any) -> Any:
-    """Calls a function of the application, plain or async."""
-    answer = function(request.given(), *more)
-    return await answer if isawaitable(answer) else answer
+    def _mark(self, view: object) -> None:
+        """Notes on a view that this limit replaces the default ones, if it does."""
+        if self._override_defaults:
+            vars(view).setdefault(MARK, self)
 
 
 def limit_of(

@@ -1,9 +1,11 @@
 """The options of a limit, and what is wrong with them."""
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Literal, TypeAlias, TypedDict
 
+from .._cluster import Cluster
 from .._ratelimit import Decision, ManualClock, _Statuses
+from ._report import report_once
 from .keys import AnyKey
 
 Fields: TypeAlias = Literal["standard", "legacy", "off"]
@@ -28,10 +30,29 @@ class Options(TypedDict, total=False):
     saturated_status: Literal[429, 503]
     max_identities: int
     clock: ManualClock | None
+    enabled: bool
+    per_route: bool
+    override_defaults: bool
+    store: str | Cluster | Callable[[str, int, int], Any] | None
+    on_store_error: Literal["allow", "deny", "local"]
+    deadline_ms: int
 
 
-def check_types(options: dict[str, Any]) -> None:
-    """Raises a TypeError for an option of the wrong type."""
+def check_options(options: Mapping[str, Any]) -> None:
+    """Raises a TypeError for an unknown option or one of the wrong type, and reports those that may be a mistake."""
+    for name in options:
+        if name not in Options.__annotations__:
+            raise TypeError(f"unknown option {name}; expected one of {', '.join(Options.__annotations__)}")
+    check_types(options)
+    for name in ("dry_run", "count_preflight"):
+        if options.get(name) and options[name] != 1:
+            report_once(f"wrong_option: {name} is {options[name]!r}, which counts as True. Write True or False")
+    if options.get("name") and options.get("names") and options.get("store") is None:
+        report_once(f"ignored_option: name is {options['name']!r}, but clients see names. Give only one of the two")
+
+
+def check_types(options: Mapping[str, Any]) -> None:
+    switch = (lambda given: isinstance(given, bool), "True or False")
     function = "a function of the request"
     rules: dict[str, tuple[Callable[[Any], bool], str]] = {
         "cost": (lambda cost: isinstance(cost, int) or callable(cost), f"an integer or {function}"),
@@ -41,9 +62,12 @@ def check_types(options: dict[str, Any]) -> None:
         "on_denied": (is_function, "a function of the request and the decision"),
         "on_missing_key": (lambda word: isinstance(word, str), "'allow' or 'deny'"),
         "fields": (lambda word: isinstance(word, str), "'standard', 'legacy' or 'off'"),
+        "enabled": switch,
+        "per_route": switch,
+        "override_defaults": switch,
     }
     for name, (is_right, rule) in rules.items():
-        if not is_right(options[name]):
+        if name in options and not is_right(options[name]):
             raise TypeError(f"{name} is {options[name]!r}, must be {rule}")
 
 

@@ -5,7 +5,5 @@ from ratelimit.web import RateLimit, by_header
 SECRET_KEY = "for tests"
 ALLOWED_HOSTS = ["127.0.0.1"]
 ROOT_URLCONF = "django_urls"
-INSTALLED_APPS = ["rest_framework"]
 MIDDLEWARE = ["ratelimit.web.django.RateLimitMiddleware"]
 RATELIMIT = RateLimit("1000/day", key=by_header("x-client"), name="site")
-REST_FRAMEWORK = {"UNAUTHENTICATED_USER": None, "DEFAULT_AUTHENTICATION_CLASSES": []}

@@ -4,7 +4,7 @@ import logging
 import os
 from collections.abc import Iterator
 
-from flask import Blueprint, Flask, abort, make_response, request
+from flask import Blueprint, Flask, make_response
 from flask.typing import ResponseReturnValue
 
 import ratelimit
@@ -20,7 +20,6 @@ group = Blueprint("group", __name__, url_prefix="/group")
 RateLimit("1/day", key=by_client, name="group").init_app(group)
 
 twice = RateLimit("2/day", key=by_client, name="twice")
-failures = RateLimit("3/day", key=by_client, refund_if=lambda status: status < 400, name="failures")
 
 
 @app.get("/ready")
@@ -44,14 +43,6 @@ def ask_twice() -> ResponseReturnValue:
 @RateLimit("1/day", key=by_client, name="async").flask
 async def answer_async() -> str:
     return "hello"
-
-
-@app.post("/login")
-@failures.flask
-def log_in() -> str:
-    if request.args["password"] != "right":
-        abort(401)
-    return "welcome"
 
 
 @group.get("/one")

@@ -2,22 +2,38 @@
 
 import asyncio
 import io
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import reduce
 from typing import Any, NamedTuple
 
 import django
+import pytest
 from django.conf import settings
+from django.core.handlers.asgi import ASGIHandler
+from django.core.handlers.wsgi import WSGIHandler
 from django.http import HttpResponse
 from django.test import RequestFactory, override_settings
 from fastapi import FastAPI
 from flask import Flask
 
+from ratelimit._store import is_async
 from ratelimit.web import RateLimit
+from ratelimit.web._report import made, reported
 from ratelimit.web.django import RateLimitMiddleware
 
 if not settings.configured:
-    settings.configure(ALLOWED_HOSTS=["*"], USE_TZ=True)
+    pages = ("django.template.loaders.locmem.Loader", {"registration/login.html": "form", "429.html": "slow down"})
+    settings.configure(
+        ALLOWED_HOSTS=["*"],
+        USE_TZ=True,
+        SECRET_KEY="for tests",
+        # All threads use the same database.
+        DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "file:users?mode=memory&cache=shared"}},
+        INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes", "django.contrib.sessions"],
+        PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"],
+        TEMPLATES=[{"BACKEND": "django.template.backends.django.DjangoTemplates", "OPTIONS": {"loaders": [pages]}}],
+    )
     django.setup()
 
 Lines = Sequence[tuple[str, bytes]]
@@ -41,6 +57,8 @@ class Request(NamedTuple):
     peer: str | None = "192.0.2.1"
     lines: Lines = ()
     status: int | None = 200
+    body: Sequence[bytes] = (b"",)
+    """Its parts, as an ASGI server passes them on."""
 
 
 loop = asyncio.new_event_loop()
@@ -63,8 +81,13 @@ def ask_asgi(app: Any, request: Request, path: str = "/", method: str = "GET") -
         "headers": [(name.encode(), value) for name, value in request.lines],
     }
 
+    parts = list(request.body)
+
     async def receive() -> Any:
-        return {"type": "http.request", "body": b"", "more_body": False}
+        if not parts:
+            # The client stays connected.
+            await asyncio.wait_for(asyncio.Event().wait(), 60)
+        return {"type": "http.request", "body": parts.pop(0), "more_body": bool(parts)}
 
     async def send(message: Any) -> None:
         sent.append(message)
@@ -82,7 +105,8 @@ def asgi(limits: Sequence[RateLimit], request: Request) -> Answer:
         await send({"type": "http.response.start", "status": request.status})
         await send({"type": "http.response.body"})
 
-    return ask_asgi(reduce(lambda inner, limit: limit.asgi(inner), reversed(limits), app), request)
+    limited = reduce(lambda inner, limit: limit.asgi(inner), reversed(limits), app)
+    return ask_asgi(limited, request)
 
 
 def fastapi(limits: Sequence[RateLimit], request: Request) -> Answer:
@@ -166,6 +190,46 @@ def django_(limits: Sequence[RateLimit], request: Request) -> Answer:
         middleware = RateLimitMiddleware(limited)
     response = middleware(RequestFactory().generic("GET", "/", **environ_of(request)))
     return Answer(response.status_code, [(name.lower(), value) for name, value in response.items()], response.content)
+
+
+def call(app: Any, path: str = "/", method: str = "GET", **given: Any) -> Answer:
+    """Asks an ASGI or a WSGI application. `given` are the members of a Request."""
+    request = Request(**given)
+    if is_async(app):
+        return ask_asgi(app, request, path, method)
+    return ask_wsgi(app, environ_of(request) | {"PATH_INFO": path, "REQUEST_METHOD": method})
+
+
+def passed(app: Any, path: str = "/", method: str = "GET", times: int = 8, **given: Any) -> int:
+    """Returns how many equal requests get 200. All after them must be refused."""
+    statuses = [call(app, path, method, **given).status for _ in range(times)]
+    count = statuses.count(200)
+    assert statuses == [200] * count + [429] * (times - count)
+    return count
+
+
+@contextmanager
+def django_site(server: str, urls: Sequence[Any], **more: Any) -> Iterator[Any]:
+    """Gives a Django project with logins and our middleware, as an application for "asgi" or "wsgi"."""
+    middleware = [
+        "django.contrib.sessions.middleware.SessionMiddleware",
+        "django.contrib.auth.middleware.AuthenticationMiddleware",
+        "ratelimit.web.django.RateLimitMiddleware",
+    ]
+    with override_settings(
+        **{"ROOT_URLCONF": type("Urls", (), {"urlpatterns": urls}), "MIDDLEWARE": middleware, **more}
+    ):
+        yield ASGIHandler() if server == "asgi" else WSGIHandler()
+
+
+@contextmanager
+def warns(caplog: pytest.LogCaptureFixture, *codes: str) -> Iterator[None]:
+    """Checks that a block logs exactly these warnings."""
+    reported.clear()
+    made.clear()
+    caplog.clear()
+    yield
+    assert [record.ratelimit_warning for record in caplog.records if record.name == "ratelimit"] == list(codes)
 
 
 Interface = Callable[[Sequence[RateLimit], Request], Answer]

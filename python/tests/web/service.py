@@ -30,12 +30,11 @@ app.add_middleware(
     RateLimitMiddleware,
     limit="100000/day",
     name="site",
-    skip=lambda request: request.url.path in ("/ready", "/free"),
+    skip=lambda request: request.method == "GET" and request.url.path in ("/ready", "/free"),
 )
 
 exact = RateLimit("1000/day", name="exact")
-twice = RateLimit("2/day", key=by_header("x-client"), name="twice")
-failures = RateLimit("3/day", key=by_header("x-client"), refund_if=lambda status: status < 400, name="failures")
+twice = RateLimit("2/day", key=by_header("x-client"), name="twice", skip=lambda request: request.method == "PUT")
 
 
 async def session(request: Request) -> str | None:
@@ -68,13 +67,6 @@ async def count() -> str:
 async def ask_twice() -> PlainTextResponse:
     """Returns a response of its own."""
     return PlainTextResponse("hello", headers={"X-Own": "yes"})
-
-
-@app.post("/login", dependencies=[failures.fastapi()])
-async def log_in(password: str) -> str:
-    if password != "right":
-        raise HTTPException(401)
-    return "welcome"
 
 
 @app.get("/later", dependencies=[RateLimit("9/day", name="later").fastapi(), Depends(token)])

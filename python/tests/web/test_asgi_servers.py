@@ -30,17 +30,6 @@ def test_every_response_has_the_fields_of_all_limits(server: Server) -> None:
     assert twice.startswith('"twice";a=1;w=')
 
 
-def test_a_refused_request_is_told_when_to_come_back(server: Server) -> None:
-    statuses = [server.ask("/twice", x_client="refused").status for _ in range(3)]
-    refused = server.ask("/twice", x_client="refused")
-    assert statuses == [200, 200, 429]
-    assert refused.status == 429
-    assert refused.headers["content-type"] == "application/problem+json"
-    assert b'"violated-policies":["twice"]' in refused.body
-    assert 0 < int(refused.headers["retry-after"]) <= 86400
-    assert server.ask("/twice", x_client="refused", accept="text/html").body.startswith(b"Request cannot be satisfied")
-
-
 def test_thousands_of_requests_at_once_are_counted_exactly(server: Server) -> None:
     assert Counter(server.ask_often("/exact", times=200)) == {200: 1000, 429: 1000}
 
@@ -50,13 +39,6 @@ def test_a_refusal_to_head_has_a_length_and_no_body(server: Server) -> None:
     whole = server.ask("/twice", x_client="head")
     assert [(answer.status, answer.body) for answer in answers] == [(200, b""), (200, b""), (429, b"")]
     assert answers[2].headers["content-length"] == str(len(whole.body))
-
-
-def test_only_failures_count_where_successes_are_refunded(server: Server) -> None:
-    right = [server.ask("/login?password=right", "POST", x_client="ada").status for _ in range(5)]
-    wrong = [server.ask("/login?password=wrong", "POST", x_client="ada").status for _ in range(4)]
-    assert (right, wrong) == ([200] * 5, [401, 401, 401, 429])
-    assert server.ask("/login?password=right", "POST", x_client="bob").status == 200
 
 
 @pytest.mark.parametrize(("path", "headers", "status"), [

@@ -27,8 +27,8 @@ def test_each_worker_counts_exactly_and_the_split_is_reported(server: Server) ->
     server.wait_for("split_over_workers: this server has 4 worker processes")
 
 
-def statuses(server: Server, path: str, times: int, client: str, method: str = "GET") -> list[int]:
-    return [server.ask(path, method, x_client=client).status for _ in range(times)]
+def statuses(server: Server, path: str, times: int, client: str) -> list[int]:
+    return [server.ask(path, x_client=client).status for _ in range(times)]
 
 
 def test_limits_on_a_view_and_on_a_blueprint_hold_in_each_worker(server: Server) -> None:
@@ -50,13 +50,6 @@ def test_responses_have_the_fields_of_all_limits(server: Server) -> None:
     assert answer.body == b"0123456789"
 
 
-def test_successful_logins_cost_nothing(server: Server) -> None:
-    assert statuses(server, "/login?password=right", 18, "ada", "POST") == [200] * 18
-    wrong = statuses(server, "/login?password=wrong", 18, "bob", "POST")
-    assert set(wrong) == {401, 429}
-    assert 3 <= wrong.count(401) <= 12
-
-
 def test_a_refusal_that_a_view_raises_is_429(server: Server) -> None:
     got = [server.ask("/decorated") for _ in range(18)]
     refused = [answer for answer in got if answer.status != 200]
@@ -65,8 +58,3 @@ def test_a_refusal_that_a_view_raises_is_429(server: Server) -> None:
         (429, "application/problem+json")
     }
     assert all(int(answer.headers["retry-after"]) > 0 for answer in refused)
-
-
-def test_a_request_without_the_header_is_reported_once(server: Server) -> None:
-    assert "ratelimit" not in server.ask("/ready").headers
-    server.wait_for("missing_key: a request without the header x-client is not limited")

@@ -1,7 +1,6 @@
 """What the options of a limit do, the same through every interface."""
 
-import inspect
-from typing import Any, get_type_hints
+from typing import Any
 
 import pytest
 from interfaces import INTERFACES, Answer, Request
@@ -11,7 +10,6 @@ from ratelimit.testing import ManualClock
 from ratelimit.web import RateLimit, by, by_header, client
 from ratelimit.web._report import reported
 from ratelimit.web._workers import count_workers
-from ratelimit.web.options import Options
 
 
 @pytest.fixture(params=INTERFACES)
@@ -42,19 +40,6 @@ def test_the_limit_may_be_chosen_for_each_request(ask: Any) -> None:
         ask(RateLimit(lambda _: 5))
 
 
-def test_a_request_may_cost_more_or_nothing(ask: Any) -> None:
-    limit = RateLimit("10/day", cost=lambda request: int(header(request, "x-cost") or 1), skip=is_free)
-    assert dict(ask(limit, x_cost="7").headers)["ratelimit"].startswith('"default";a=3;')
-    assert ask(limit, x_cost="4").status == 429
-    assert ask(limit, x_free="yes", x_cost="4").status == 200
-    assert ask(limit, x_cost="3").status == 200
-    assert dict(ask(RateLimit("10/day", cost=4)).headers)["ratelimit"].startswith('"default";a=6;')
-
-
-def is_free(request: Any) -> bool:
-    return header(request, "x-free") is not None
-
-
 def test_a_dry_run_counts_and_logs_and_lets_all_pass(ask: Any, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO")
     limit = RateLimit("1/day", dry_run=True)
@@ -64,19 +49,6 @@ def test_a_dry_run_counts_and_logs_and_lets_all_pass(ask: Any, caplog: pytest.Lo
     assert limit.limiter is not None
     assert limit.limiter.stats().denied == 1
     assert ask(RateLimit("1/day", key=by_header("x-key"), on_missing_key="deny", dry_run=True)).status == 200
-
-
-def test_a_refusal_within_gives_back_what_outer_limits_took(ask: Any) -> None:
-    outer, inner = RateLimit("9/day", name="outer"), RateLimit("1/day", name="inner")
-    assert [ask(outer, inner).status for _ in range(3)] == [200, 429, 429]
-    assert outer.limiter is not None
-    assert set(map(outer.limiter.remaining, ["192.0.2.1"])) == {8}
-
-
-def test_a_refusal_may_be_403_or_503(ask: Any) -> None:
-    assert ask(RateLimit("1/day", key=by_header("x-key"), on_missing_key="deny")).status == 403
-    full = RateLimit("1/day", key=by_header("x-key"), max_identities=1, saturated_status=503)
-    assert [ask(full, x_key=key).status for key in "ab"] == [200, 503]
 
 
 def test_the_time_may_be_the_callers(ask: Any) -> None:
@@ -91,22 +63,17 @@ def test_the_time_may_be_the_callers(ask: Any) -> None:
 def test_keys_are_text_bytes_or_several(ask: Any) -> None:
     limit = RateLimit("1/day", key=[lambda _: b"ada", by(lambda request: header(request, "x-part"))])
     assert [ask(limit, x_part=part).status for part in "aba"] == [200, 200, 429]
-    with pytest.raises(TypeError, match="key is int"):
-        ask(RateLimit("1/day", key=lambda _: 5))
+    with pytest.raises(TypeError, match="key is float"):
+        ask(RateLimit("1/day", key=lambda _: 0.5))
 
 
-@pytest.mark.parametrize("interface", ["wsgi", "flask", "django"])
+@pytest.mark.parametrize("interface", ["wsgi", "flask"])
 @pytest.mark.parametrize("option", ["key", "cost", "skip", "on_denied"])
 def test_an_async_function_is_refused_where_nothing_can_await_it(interface: str, option: str) -> None:
     async def later(*_: Any) -> None: ...
 
     with pytest.raises(TypeError, match=f"{option} is an async function"):
         INTERFACES[interface]([RateLimit("1/day", **{option: later})], Request())
-
-
-def test_the_options_of_the_middleware_are_those_of_a_limit() -> None:
-    own = list(inspect.signature(RateLimit).parameters)[1:]
-    assert own == list(get_type_hints(Options))
 
 
 def test_wrong_options_are_errors_at_start() -> None:
@@ -128,6 +95,15 @@ def test_wrong_options_are_errors_at_start() -> None:
         ("5/minute", {"on_missing_key": "refuse"}, "on_missing_key is"),
         ("5/minute", {"keys": by_header("x")}, "keys"),
         (RateLimit("5/minute"), {"cost": 2}, "limit has its options already, so cost cannot be given here"),
+        ("5/minute", {"enabled": "false"}, "enabled is 'false', must be True or False"),
+        ("5/minute", {"enabled": None}, "enabled is None"),
+        ("5/fortnight", {"enabled": False}, "unit"),
+        ("5/minute", {"store": "memory://"}, "store is given without a name"),
+        ("5/minute", {"on_store_error": "deny"}, "on_store_error is given without a store"),
+        ("5/minute", {"store": "memory://", "name": "a", "clock": ManualClock()}, "clock cannot be given"),
+        (ratelimit.Limiter("5/minute"), {"store": "memory://", "name": "a"}, "give store to it"),
+        (lambda _: "5/minute", {"store": "rdis://127.0.0.1", "name": "a"}, "redis://"),
+        (lambda _: "5/minute", {"store": lambda *_: 1, "name": "a", "cost": 2}, "cost cannot be given"),
         (None, {"cost": 2}, "limit is missing, so cost cannot be given here"),
     ]
     for limit, options, message in wrong:

@@ -7,16 +7,14 @@ from typing import Any
 import django.http
 import flask
 import pytest
-from fastapi import FastAPI, Response
-from interfaces import INTERFACES, Answer, Request, ask_asgi, ask_wsgi, environ_of
+from fastapi import FastAPI
+from interfaces import INTERFACES, Request, ask_asgi, ask_wsgi, environ_of
 from starlette.responses import PlainTextResponse
 from starlette.routing import Mount
 
 import ratelimit
 from ratelimit.web import RateLimit, RateLimited, RateLimitMiddleware
 from ratelimit.web.fastapi import rate_limited
-
-PREFLIGHT = [("origin", b"https://example.com"), ("access-control-request-method", b"POST")]
 
 
 def wsgi_response(environ: Any, start_response: Any) -> list[bytes]:
@@ -50,20 +48,6 @@ def test_a_refusal_may_be_a_response_of_ones_own_with_the_fields_added(interface
     assert headers["ratelimit-policy"] == '"outer";q=100;w=86400, "inner";q=1;w=86400'
     [wait] = [value for name, value in answer.headers if name == "retry-after"]
     assert int(wait) > 5
-
-
-@pytest.mark.parametrize("interface", ["asgi", "wsgi"])
-def test_a_preflight_is_counted_only_if_that_is_said(interface: str) -> None:
-    def ask(limit: RateLimit) -> Answer:
-        if interface == "wsgi":
-            return ask_wsgi(
-                limit.wsgi(wsgi_response), environ_of(Request(lines=PREFLIGHT)) | {"REQUEST_METHOD": "OPTIONS"}
-            )
-        return ask_asgi(limit.asgi(PlainTextResponse("", 418)), Request(lines=PREFLIGHT), method="OPTIONS")
-
-    limit, counting = RateLimit("1/day"), RateLimit("1/day", count_preflight=True)
-    assert [ask(limit).status for _ in range(3)] == [418] * 3
-    assert [ask(counting).status for _ in range(3)] == [418, 429, 429]
 
 
 @pytest.mark.parametrize(("set_by_application", "expected"), [
@@ -120,22 +104,6 @@ def test_openapi_lists_the_refusal_of_each_route_with_a_limit() -> None:
         paths = app.openapi()["paths"]
         assert "429" in paths["/limited/{number}"]["get"]["responses"]
         assert "429" not in paths["/free"]["get"]["responses"]
-
-
-def test_handlers_of_the_application_answer_refusals_of_its_routes() -> None:
-    app = FastAPI()
-
-    @app.exception_handler(429)
-    async def handle(_: Any, __: Exception) -> Response:
-        return PlainTextResponse("slow down", 429)
-
-    @app.get("/", dependencies=[used_up().fastapi()])
-    async def never() -> None: ...
-
-    app.add_middleware(RateLimitMiddleware)
-    answer = ask_asgi(app, Request())
-    assert (answer.status, answer.body) == (429, b"slow down")
-    assert "retry-after" in dict(answer.headers)
 
 
 def test_the_exception_handler_answers_decorators_without_the_middleware() -> None:

@@ -52,3 +52,24 @@ def test_a_store_that_only_counts_has_no_costs_and_refunds(options: dict[str, An
     limiter = ratelimit.shared("2/day", name="own", store=lambda *hit: 1)
     with pytest.raises(ValueError, match="cannot be given, because the store of this limiter only counts"):
         RateLimit(limiter, **options)
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_the_texts_of_plans_count_in_the_store(interface: str, redis: Redis) -> None:
+    def worker(text: str) -> RateLimit:
+        return RateLimit(lambda _: text, name=f"plans-{interface}", store=redis.url, **PATIENT)
+
+    workers = [worker(text) for text in ("sliding 1/day", "sliding 1 per day", "sliding 2/day")]
+    assert [INTERFACES[interface]([limit], Request()).status for limit in workers] == [200, 429, 200]
+
+
+def test_plans_count_apart_in_a_store_of_your_own() -> None:
+    counts: dict[str, int] = {}
+
+    def increment(key: str, *_: int) -> int:
+        counts[key] = counts.get(key, 0) + 1
+        return counts[key]
+
+    plans = iter(["2/day", "1/day", "2/day", "2/day"])
+    limit = RateLimit(lambda _: next(plans), name="own", store=increment)
+    assert [INTERFACES["wsgi"]([limit], Request()).status for _ in range(4)] == [200, 200, 200, 429]

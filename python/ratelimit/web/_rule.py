@@ -1,0 +1,188 @@
+"""Decides about one request by one limit, whichever framework it is attached to."""
+
+import logging
+from typing import Any, TypeAlias, cast
+from weakref import WeakKeyDictionary
+
+from .._limiter import Limiter
+from .._ratelimit import Policy, _denies_missing_key, _Terms
+from .._shared import SharedLimiter
+from ._function import Function
+from ._limiters import AnyLimiter, Limiters, in_use, only_counts
+from ._report import report_made, report_once
+from ._request import Request
+from ._workers import look_at_workers
+from .exchange import Exchange, Refusal
+from .keys import by_ip, source_of
+from .options import Options, refunds_of
+
+logger = logging.getLogger("ratelimit")
+
+Attached: TypeAlias = tuple[AnyLimiter, _Terms]
+"""A limiter, and how it answers over HTTP."""
+
+NOT_INHERITED = ("name", "names", "skip")
+"""A limit that a plan function returns keeps its own names, and the outer `skip` was asked already."""
+
+
+class Rule:
+    """A limiter, or a function that chooses one, with the options that say how a request is counted."""
+
+    def __init__(self, limit: AnyLimiter | Function, limiters: Limiters, options: Options) -> None:
+        self.limit = limit
+        self.limiters = limiters
+        self.options = options
+        self.key = source_of(options.get("key", by_ip))
+        cost = options.get("cost", 1)
+        self._cost = cost if isinstance(cost, int) else Function("cost", cost)
+        self._skip = optional("skip", options.get("skip"))
+        self._on_denied = optional("on_denied", options.get("on_denied"))
+        self._refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
+        self._denies_missing_key = _denies_missing_key(options.get("on_missing_key", "allow"))
+        self._missing_key_warning = None if "on_missing_key" in options else self.key.missing_warning()
+        self._counts_preflight = options.get("count_preflight", False)
+        self.dry_run = options.get("dry_run", False)
+        self.per_route = options.get("per_route", False)
+        self._by_text: dict[object, Attached] = {}
+        self._by_limiter: WeakKeyDictionary[AnyLimiter, _Terms] = WeakKeyDictionary()
+        self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
+        self._attached = None if isinstance(limit, Function) else self._attach(limit)
+
+    async def decide(self, request: Request, exchange: Exchange, owner: object) -> Refusal | None:
+        """Notes the decision in the exchange, as that of `owner`; returns what to answer if the request is refused."""
+        can_wait = request.can_wait
+        if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
+            return await self.let_pass(exchange)
+        if self._skip is not None and (skipped := await self._skip.call(can_wait, request.given())):
+            self._skip.check_true(skipped)
+            return await self.let_pass(exchange)
+        attached = self._attached or self._read_plan(await cast(Function, self.limit).call(can_wait, request.given()))
+        if not isinstance(attached, tuple):
+            return None if attached is None else await attached.decide(request, exchange, owner)
+        limiter, terms = attached
+        if not limiter._is_shared:
+            look_at_workers()
+        key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
+        if key is None or (type(key) is tuple and None in key):
+            exchange.attached.append((terms, None))
+            return await self._decide_without_key(request, exchange)
+        if self.per_route:
+            key = (request.route().name, *key) if isinstance(key, tuple) else (request.route().name, key)
+        cost = self._cost if isinstance(self._cost, int) else await self._cost.call(can_wait, request.given())
+        if cost == 0 and type(cost) is int:
+            exchange.attached.append((terms, None))
+            return None
+        if can_wait and isinstance(limiter, SharedLimiter):
+            decision = await limiter.acheck(key, cost)
+        else:
+            decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
+        exchange.attached.append((terms, None if self.dry_run else decision))
+        exchange.decisions.append(decision)
+        if decision:
+            exchange.charges.append((owner, limiter, key, decision, self._refund_if))
+            return None
+        if self.dry_run:
+            # Without the key, which may be a secret.
+            logger.info("dry_run: a request would have been refused: %s, policy %d", decision.kind, decision.policy)
+            return None
+        refusal = await exchange.refuse(request, decision, key)
+        if self._on_denied is None:
+            return refusal
+        return refusal._replace(own=await self._on_denied.call(can_wait, request.given(), decision))
+
+    async def let_pass(self, exchange: Exchange) -> Refusal | None:
+        """Notes that the limit was not asked. The limits after it keep their names."""
+        if self._attached:
+            exchange.attached.append((self._attached[1], None))
+        return None
+
+    async def _decide_without_key(self, request: Request, exchange: Exchange) -> Refusal | None:
+        if self._denies_missing_key:
+            if not self.dry_run:
+                return await exchange.refuse(request)
+            logger.info("dry_run: a request would have been refused: it has no key")
+        elif self._missing_key_warning:
+            report_once(self._missing_key_warning)
+        return None
+
+    def _attach(self, limiter: AnyLimiter) -> Attached:
+        name = self.options.get("name")
+        if isinstance(limiter, SharedLimiter):
+            name = name or limiter.name
+        elif not limiter._is_shared:
+            report_made(limiter)
+        if only_counts(limiter):
+            self._need_no_refund()
+        in_use.add(limiter)
+        names, count = list(self.options.get("names", ())), len(limiter.policies)
+        if name is not None and not names:
+            names = [name] if count == 1 else [f"{name}-{index}" for index in range(count)]
+        return limiter, self._terms(limiter.policies, names)
+
+    def _terms(self, policies: Any, names: list[str]) -> _Terms:
+        options = self.options
+        return _Terms(policies, names, options.get("fields", "standard"), options.get("saturated_status", 429))
+
+    def _need_no_refund(self) -> None:
+        if self._refund_if is not None or self._cost != 1:
+            name = "cost" if self._refund_if is None else "refund_if"
+            raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
+
+    def check_plan_options(self) -> None:
+        """Finds at the start what would fail when the function first returns a text."""
+        name = self.options.get("name")
+        try:
+            if only_counts(self.limiters.make("1/day", "-probe")):
+                self._need_no_refund()
+            self._terms("1/day", [] if name is None else [name])
+        except (TypeError, ValueError) as error:
+            if "store" in self.limiters.options:
+                raise
+            # No error: the function may never return a text.
+            report_once(f"wrong_option: requests fail when {self.limit} returns a limit: {error}")
+
+    def _read_plan(self, chosen: Any) -> "Attached | Rule | None":
+        """Reads what the function that chooses the limit has returned."""
+        if chosen is None:
+            return None
+        if isinstance(chosen, (str, Policy, list, tuple)):
+            text = tuple(chosen) if isinstance(chosen, list) else chosen
+            return self._by_text.get(text) or self._by_text.setdefault(text, self._attach(self.limiters.of_plan(text)))
+        if isinstance(chosen, (Limiter, SharedLimiter)):
+            if chosen not in self._by_limiter:
+                if isinstance(chosen, Limiter):
+                    self._check_store_of(chosen)
+                self._by_limiter[chosen] = self._attach(chosen)[1]
+            return chosen, self._by_limiter[chosen]
+        rule = getattr(chosen, "_rule", None)
+        if not isinstance(rule, Rule):
+            raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
+        if not chosen.enabled:
+            return None
+        return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
+
+    def _complete(self, chosen: "Rule") -> "Rule":
+        """Returns a chosen limit with its own counts and options, and with ours where it was given none."""
+        for name in ("count_preflight", "override_defaults"):
+            if chosen.options.get(name) and not self.options.get(name):
+                report_once(
+                    f"ignored_option: {name} has no effect on a limit that {self.limit} returns. Give it to the "
+                    "RateLimit that has the function"
+                )
+        if "store" not in chosen.limiters.options:
+            self._check_store_of(chosen.limit)
+        inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
+        if not isinstance(chosen.limit, Function) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
+            report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
+        return Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options}))
+
+    def _check_store_of(self, chosen: AnyLimiter | Function) -> None:
+        if "store" in self.limiters.options and (isinstance(chosen, Function) or not chosen._is_shared):
+            report_once(
+                f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
+                "Give the store to that limit too, or return text"
+            )
+
+
+def optional(option: str, function: Any) -> Function | None:
+    return None if function is None else Function(option, function)

@@ -1,0 +1,123 @@
+"""What the ASGI middleware does only for Starlette and FastAPI: it finds routes, and calls exception handlers."""
+
+import sys
+from collections.abc import Iterable, Iterator
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any
+
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.middleware.exceptions import ExceptionMiddleware
+from starlette.routing import Match, Router
+from starlette.staticfiles import StaticFiles
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from .._guard import RateLimited
+from .exchange import Exchange, Refusal, as_text
+from .routes import NO_ROUTE, Route, is_marked, is_view_marked
+
+if TYPE_CHECKING:
+    from fastapi import HTTPException as FrameworkException
+else:
+    try:
+        from fastapi import HTTPException as FrameworkException
+    except ImportError:
+        FrameworkException = HTTPException
+
+
+class RefusedRequest(RateLimited, FrameworkException):
+    """Ends a request that a limit refused. `decision` and `key` are None if the request has no key."""
+
+    def __init__(self, refusal: Refusal, exchange: Exchange) -> None:
+        headers = dict(as_text(exchange.fields or []))
+        FrameworkException.__init__(self, refusal.status, HTTPStatus(refusal.status).phrase, headers)
+        self.refusal = refusal
+        self.decision = refusal.decision
+        self.key = refusal.key
+
+    def __str__(self) -> str:
+        return "the request has no key" if self.decision is None else super().__str__()
+
+
+def application_of(scope: Scope, wrapped: Any) -> Starlette | None:
+    """Returns the application that a middleware stands before or in."""
+    app = wrapped if isinstance(wrapped, Starlette) else scope.get("app")
+    return app if isinstance(app, Starlette) else None
+
+
+def with_handler(refusal: Refusal, exchange: Exchange, scope: Scope, wrapped: Any = None) -> Refusal:
+    """Has the application's handler for 429 answer a refusal, unless `on_denied` has answered it."""
+    app = application_of(scope, wrapped)
+    if refusal.own is None and refusal.status == 429 and app is not None and 429 in app.exception_handlers:
+        return refusal._replace(own=answer_to(RefusedRequest(refusal, exchange), scope, app))
+    return refusal
+
+
+def answer_to(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | None:
+    """Returns what answers an HTTPException as if a route had raised it; None for other exceptions."""
+    app = application_of(scope, wrapped)
+    if app is None or not isinstance(raised, HTTPException):
+        return None
+
+    async def fail(_scope: Scope, _receive: Receive, _send: Send) -> None:
+        raise raised
+
+    scope.setdefault("app", app)
+    return ExceptionMiddleware(fail, app.exception_handlers)
+
+
+def find_route(scope: Scope, wrapped: Any) -> Route | None:
+    """Returns the route of a request, before or after routing; None if the application is not Starlette's."""
+    top = scope.get("router") or application_of(scope, wrapped) or wrapped
+    if not isinstance(top, (Starlette, Router)):
+        return None
+    # Routing starts again at the outermost router, without what it has noted in the scope.
+    fresh = {**scope, "root_path": scope.get("app_root_path", scope.get("root_path", "")), "fastapi": {}}
+    return route_among(top.routes, fresh, "")
+
+
+def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
+    for route in single_routes(routes):
+        match, child_scope = route.matches(scope)
+        if match != Match.FULL:
+            continue
+        path = prefix + str(getattr(route, "path", None) or getattr(route, "host", ""))
+        apps = list(layers(getattr(route, "app", None)))
+        is_exempt = any(map(is_marked, apps))
+        # A Mount does not see the routes of an application that is wrapped in a middleware.
+        if inner := next((app.routes for app in apps if isinstance(app, (Starlette, Router))), None):
+            found = route_among(inner, {**scope, **child_scope}, path)
+            return found._replace(is_exempt=is_exempt or found.is_exempt)
+        view = getattr(route, "endpoint", None)
+        is_exempt = (
+            is_exempt
+            or is_view_marked(view, view if isinstance(view, type) else None, scope.get("method", "GET"))
+            or any(map(is_marked, dependencies_of(getattr(route, "dependant", None))))
+        )
+        name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
+        return Route(name, is_exempt, any(isinstance(app, StaticFiles) for app in apps))
+    return NO_ROUTE
+
+
+def single_routes(routes: Iterable[Any]) -> Iterator[Any]:
+    """Lists routes with those of included routers. Older versions of FastAPI copy these, and need no function."""
+    find_all = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)
+    for route in routes:
+        if hasattr(route, "path"):
+            yield route
+        else:
+            yield from find_all([route])
+
+
+def layers(app: Any) -> Iterator[Any]:
+    """Lists an ASGI application and, if it is a middleware, those within it."""
+    while app is not None:
+        yield app
+        app = getattr(app, "__dict__", {}).get("app")
+
+
+def dependencies_of(dependant: Any) -> Iterator[Any]:
+    """Lists the functions that FastAPI calls for a route."""
+    for dependency in dependant.dependencies if dependant else ():
+        yield dependency.call
+        yield from dependencies_of(dependency)
