@@ -22,6 +22,7 @@ class Framework(NamedTuple):
     """docs/http.md lists each trait among the differences.
 
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
+    - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.
     """
 
     command: Callable[[Path], Command]
@@ -53,10 +54,11 @@ def tomcat(folder: Path) -> Command:
 FRAMEWORKS = {
     # Python
     "starlette": python("starlette"),
+    "fastapi": python("fastapi"),
     "flask": python("flask", "joins_lines"),
     "django-wsgi": python("django-wsgi", "joins_lines"),
     "django-asgi": python("django-asgi"),
-    "drf": python("drf", "joins_lines"),
+    "drf": python("drf", "joins_lines", "writes_refusals"),
     # JavaScript
     "express": node("express"),
     "fastify": node("fastify"),

@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -94,6 +95,9 @@ def run_step(server: Server, row: Row, step: Step) -> Iterator[str]:
     response, body = ask(server, row, step)
     status = next((step.but[trait] for trait in server.traits if trait in step.but), step.status)
     yield from compare("status", response.status, status)
+    if "writes_refusals" in server.traits and (step.content_type or '"violated-policies"' in (step.body or "")):
+        start = '{"detail":'
+        step, body = replace(step, body=step.body and start, content_type="application/json"), body[: len(start)]
     yield from compare("body", REST_OF_HOUR.sub("#", body), step.body)
     # Tomcat writes the type without its space.
     content_type = re.sub("; ?", "; ", response.getheader("content-type", "")).lower()

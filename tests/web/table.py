@@ -6,6 +6,7 @@ BROKEN_STORE = "BROKEN_STORE"
 """Stands for the address of a store that hangs up."""
 
 JSON = "application/problem+json"
+TEXT = "text/plain; charset=utf-8"
 TITLES = {
     "quota-exceeded": "Request cannot be satisfied as assigned quota has been exceeded",
     "temporary-reduced-capacity": "Request cannot be satisfied due to temporary server capacity constraints",
@@ -64,7 +65,7 @@ RESPONSES = [
             Step(200, fields=shown(("site", 2, 1)), body="remaining=1"),
             Step(404, ["x-status: 404"], "POST", fields=shown(("site", 2, 0)), body="remaining=0"),
             Step(429, fields=shown(("site", 2, 0)) | WAIT, body=used_up("site"), content_type=JSON),
-            Step(429, ["accept: text/plain"], body=AS_TEXT, content_type="text/plain; charset=utf-8"),
+            Step(429, ["accept: text/plain"], body=AS_TEXT, content_type=TEXT, but={"writes_refusals": 406}),
             Step(429, method="HEAD", fields=shown(("site", 2, 0)) | WAIT, content_type=JSON),
         ],
     ),
