@@ -1015,7 +1015,7 @@ ratelimit_status ratelimit_http_client(const ratelimit_http_client_options *opti
                                        bool *untrusted_field);
 
 /**
- * Writes the key from a header: its value without spaces and tabs at both ends. Several lines are one value.
+ * Writes the key from a header: its first line that is not empty, without spaces and tabs at both ends.
  *
  * - `lines`: `line_count` lines of the header, in order; may be NULL if there are none.
  * - `buffer`: receives the key's bytes, without a NUL; NULL with a `capacity` of 0 to get the length only. The sum of

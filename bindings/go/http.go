@@ -41,11 +41,11 @@ func (o ClientOptions) Client(peer string, lines []string) (key string, isUntrus
 	return C.GoStringN(&client.key[0], C.int(client.length)), bool(client.untrusted_field), nil
 }
 
-// HeaderKey returns the key from a header with these values: without spaces and tabs at both ends. It is empty if the
-// request has no key.
+// HeaderKey returns the key from a header with these values: the first one that is not empty, without spaces and tabs
+// at both ends. It is empty if the request has no key.
 func HeaderKey(lines []string) string {
 	all := flatten(lines)
-	buffer := make([]byte, len(all.bytes)+2*len(lines)+1)
+	buffer := make([]byte, len(all.bytes)+1)
 	key := C.go_http_header_key(all.start(), first(all.lengths), C.size_t(len(lines)), pointer(first(buffer)),
 		C.size_t(len(buffer)))
 	must(0, take(key.error))

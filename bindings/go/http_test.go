@@ -26,7 +26,10 @@ type vectorQuestion struct {
 		Names           []string
 		Fields          *string
 		SaturatedStatus *uint32 `json:"saturated_status"`
-		Decision        *vectorDecision
+		Decision        *struct {
+			vectorDecision
+			Degraded bool
+		}
 	}
 	Accept   []vectorKey
 	RefundIf [][2]uint32 `json:"refund_if"`
@@ -181,6 +184,9 @@ func respondTo(t *testing.T, asked vectorQuestion) {
 		}
 		if given.Decision != nil {
 			decision := given.Decision.decision()
+			if given.Decision.Degraded {
+				decision.reserved = 1
+			}
 			limits[i].Decision = &decision
 		}
 	}

@@ -155,12 +155,13 @@ local function read_decision()
     retry_after_ms = decision.retry_after_ms ~= GREATEST and tonumber(decision.retry_after_ms) or nil,
     at_ms = tonumber(decision.at_ms),
     degraded = C.ratelimit_is_degraded(decision),
+    reserved = decision.reserved, -- For the library, in a refund or a response.
   }
 end
 
 local function write_decision(from, to)
   to.kind, to.policy, to.limit = kinds[from.kind], from.policy, from.limit
-  to.remaining, to.cost = from.remaining, from.cost
+  to.remaining, to.cost, to.reserved = from.remaining, from.cost, from.reserved or 0
   to.reset_after_ms, to.retry_after_ms, to.at_ms = from.reset_after_ms, from.retry_after_ms or GREATEST, from.at_ms
   return to
 end

@@ -46,7 +46,7 @@ class Told {
 const decisionOf = (given) => given && ({
   kind: given.kind, allowed: given.kind === "allowed", policy: given.policy, limit: given.limit,
   remaining: given.remaining, cost: given.cost, resetAfterMs: given.reset_after_ms, retryAfterMs: given.retry_after_ms,
-  atMs: given.at_ms,
+  atMs: given.at_ms, degraded: given.degraded,
 });
 
 /** Makes of a vector a route, a request and what has to come; `undefined` if HTTP has no such request. */

@@ -55,6 +55,7 @@ def cases():
 
 def http_schema():
     shared = schema()["$defs"]
+    shared["decision"]["properties"]["degraded"] = {"const": True, "description": "The store could not be used."}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "Vectors of limits over HTTP",

@@ -109,7 +109,7 @@ pub unsafe extern "C" fn ratelimit_http_client(
     })
 }
 
-/// Writes the key from a header: its value without spaces and tabs at both ends. Several lines are one value.
+/// Writes the key from a header: its first line that is not empty, without spaces and tabs at both ends.
 ///
 /// - `lines`: `line_count` lines of the header, in order; may be NULL if there are none.
 /// - `buffer`: receives the key's bytes, without a NUL; NULL with a `capacity` of 0 to get the length only. The sum of

@@ -74,7 +74,7 @@ fn item(quoted_name: &str, decision: &Decision) -> Vec<u8> {
 
 /// Returns whether the limiter knows what remains for the key: not if its table was full, and not if its store could not be
 /// used. The store's `on_store_error` then allows or denies with the same numbers for every key.
-fn is_known(decision: &Decision) -> bool {
+pub(super) fn is_known(decision: &Decision) -> bool {
     let fixed_ms = if decision.is_allowed() { 0 } else { 1_000 };
     let waits = (decision.reset_after_ms, decision.retry_after_ms);
     let is_without_store = decision.degraded && decision.remaining == 0 && waits == (fixed_ms, Some(fixed_ms));

@@ -5,30 +5,20 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Returns the key from a header's lines: the value's bytes without spaces and tabs at both ends; none if the header is
-/// missing or empty.
+/// Returns the key from a header's lines: the first one that is not empty, without spaces and tabs at both ends; none
+/// if there is no such line.
 ///
-/// Several lines are one value, joined with a comma and a space as in HTTP. Empty lines are left out.
+/// Further lines are ignored. Otherwise a client would get a new limit with each line that it adds to its key.
 ///
 /// ```
 /// use ratelimit_core::http::header_key;
 ///
-/// assert_eq!(header_key(&[b" secret "]).as_deref(), Some(&b"secret"[..]));
+/// assert_eq!(header_key(&[b" secret ", b"other"]).as_deref(), Some(&b"secret"[..]));
 /// assert_eq!(header_key(&[b" "]), None);
 /// ```
 #[must_use]
 pub fn header_key<'a>(lines: &[&'a [u8]]) -> Option<Cow<'a, [u8]>> {
-    let mut kept = lines.iter().map(|line| trim(line, b" \t")).filter(|line| !line.is_empty());
-    let first = kept.next()?;
-    let Some(second) = kept.next() else {
-        return Some(Cow::Borrowed(first));
-    };
-    let mut joined = first.to_vec();
-    for line in core::iter::once(second).chain(kept) {
-        joined.extend_from_slice(b", ");
-        joined.extend_from_slice(line);
-    }
-    Some(Cow::Owned(joined))
+    lines.iter().map(|line| trim(line, b" \t")).find(|line| !line.is_empty()).map(Cow::Borrowed)
 }
 
 /// Returns what to write to the log, once for each limit, if a request without this header is not limited because

@@ -1,7 +1,7 @@
 //! The response to a refused request.
 
 use super::accept::accepts_json;
-use super::fields::wait_seconds;
+use super::fields::{is_known, wait_seconds};
 use super::names::{escaped, unescaped};
 use super::terms::{Terms, of_policy};
 use crate::decimal::Decimal;
@@ -87,6 +87,9 @@ impl Terms {
         };
         let (status, problem, detail) = match decision.kind {
             Kind::Allowed => return None,
+            Kind::Denied if !is_known(decision) => {
+                (429, CAPACITY, ["The server cannot count requests now. ", &*again()].concat())
+            }
             Kind::Denied => (429, QUOTA, ["Policy ", &*unescaped(quoted), " is used up. ", &*again()].concat()),
             Kind::ExceedsLimit => {
                 let name = unescaped(quoted);

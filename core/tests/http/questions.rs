@@ -74,7 +74,7 @@ fn answer(question: &Question) -> (&'static str, Result<(), String>) {
 
 fn answer_to(limits: &[asked::Limit], accept: &[asked::Bytes]) -> Result<asked::Answer, Error> {
     let terms = limits.iter().map(terms).collect::<Result<Vec<_>, _>>()?;
-    let decisions: Vec<_> = limits.iter().map(|limit| limit.decision.as_ref().map(subject::given)).collect();
+    let decisions: Vec<_> = limits.iter().map(|limit| limit.decision.map(decision)).collect();
     let attached: Vec<_> = terms
         .iter()
         .zip(&decisions)
@@ -93,6 +93,12 @@ fn answer_to(limits: &[asked::Limit], accept: &[asked::Bytes]) -> Result<asked::
     syntax::judge(&sent);
     let fields = sent.into_iter().map(|(name, value)| (name.to_owned(), value.into_owned())).collect();
     Ok(asked::Answer { fields, refusal: refusal.map(plain), warning })
+}
+
+fn decision(given: asked::Decided) -> ratelimit_core::Decision {
+    let mut decision = subject::given(&given.decision);
+    decision.degraded = given.degraded;
+    decision
 }
 
 fn terms(limit: &asked::Limit) -> Result<Terms, Error> {

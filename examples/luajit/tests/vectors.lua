@@ -58,7 +58,7 @@ local function decision(written)
   if written == null then
     return nil
   end
-  local made = {}
+  local made = { reserved = written.degraded and 1 or 0 }
   for name, value in pairs(written) do
     made[name] = value == 2 ^ 64 and 0xfffffffffffffffeULL or value ~= null and value or nil
   end
@@ -66,7 +66,7 @@ local function decision(written)
 end
 
 local function plain(made)
-  made.allowed, made.degraded, made.retry_after_ms = nil, nil, made.retry_after_ms or null
+  made.allowed, made.degraded, made.reserved, made.retry_after_ms = nil, nil, nil, made.retry_after_ms or null
   return made
 end
 

@@ -54,6 +54,8 @@ function decision(?array $written): ?Decision
         return null;
     }
     $made = C::ffi()->new('ratelimit_decision');
+    $made->reserved = (int) isset($written['degraded']);
+    unset($written['degraded']);
     foreach ($written as $name => $value) {
         $made->$name = $name === 'kind' ? C::word('ratelimit_kind', 'kind', $value) : $value ?? C::GREATEST;
     }

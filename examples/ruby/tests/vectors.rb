@@ -30,7 +30,10 @@ def decision(written)
   return unless written
 
   RateLimit::Decision.new.tap do |made|
-    written.each { |name, value| made[name.to_sym] = name == "kind" ? C::KINDS[value.to_sym] : value || C::GREATEST }
+    made[:reserved] = written["degraded"] ? 1 : 0
+    written.except("degraded").each do |name, value|
+      made[name.to_sym] = name == "kind" ? C::KINDS[value.to_sym] : value || C::GREATEST
+    end
   end
 end
 

@@ -151,6 +151,8 @@ def refusal(asked, accept):
     if last.kind == "saturated":
         says = f"The server cannot accept new clients now. {again(last)}"
         return body(last.saturated_status, *CAPACITY, last, says, accept)
+    if last.kind == "denied" and not last.is_known():
+        return body(429, *CAPACITY, last, f"The server cannot count requests now. {again(last)}", accept)
     if last.kind == "exceeds_limit":
         says = f'The request asks for more than policy "{last.name}" ever grants. Waiting does not help.'
     else:

@@ -146,10 +146,9 @@ def unquoted(value):
 
 
 def header(lines):
-    """Returns the key of a header: its lines trimmed and joined, without those that are empty; None if none is left."""
-    kept = [line.strip(b" \t") for line in lines]
-    kept = [line for line in kept if line]
-    return b", ".join(kept) if kept else None
+    """Returns the key of a header: its first line that is not empty, trimmed; None if there is none."""
+    trimmed = (line.strip(b" \t") for line in lines)
+    return next((line for line in trimmed if line), None)
 
 
 def joined(parts):

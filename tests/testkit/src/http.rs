@@ -56,7 +56,17 @@ pub struct Limit {
     pub fields: Option<String>,
     pub saturated_status: Option<u64>,
     /// None for a limit that was not asked.
-    pub decision: Option<Decision>,
+    pub decision: Option<Decided>,
+}
+
+/// A decision, and whether it was made without the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[allow(missing_docs, reason = "the schema describes them")]
+pub struct Decided {
+    #[serde(flatten)]
+    pub decision: Decision,
+    #[serde(default)]
+    pub degraded: bool,
 }
 
 /// The response to a refused request.

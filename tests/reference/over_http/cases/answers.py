@@ -34,6 +34,25 @@ def cases():
     yield from stacks()
     yield from styles()
     yield from nested()
+    yield from without_store()
+
+
+def without_store():
+    def degraded(decision, **options):
+        return limit(HUNDRED, {**decision, "degraded": True}, **options)
+
+    why = "If on_store_error allows a request, nothing is known about its key."
+    yield case("store-down-allow", why, [degraded(made(remaining=0, reset=0), fields="legacy")], ["pass", POLICY])
+    why = "If on_store_error denies a request, the problem is the server's capacity, not the client's quota."
+    says = ["429", POLICY, "retry-after: 1"]
+    yield case("store-down-deny", why, [degraded(denied(1000))], says)
+    yield case("store-down-deny-text", why, [degraded(denied(1000))], says, accept=["text/plain"])
+    why = "saturated_status is not for a store that is down: a load balancer would stop using all servers at once."
+    yield case("store-down-deny-503", why, [degraded(denied(1000), saturated_status=503)], says)
+    why = "A limiter that counts in place of the store knows that the quota is used up."
+    says = ["429", POLICY, 'ratelimit: "default";a=0;w=1;r=0;t=1', "retry-after: 1"]
+    yield case("store-down-local", why, [degraded(denied(999))], says)
+    yield case("store-up", "A wait of one second does not mean a failure.", [limit(HUNDRED, denied(1000))], says)
 
 
 def kinds():

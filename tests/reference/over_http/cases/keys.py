@@ -16,9 +16,10 @@ def cases():
     yield header_case("empty", why, [""], None, fault=[96])
     yield header_case("blank", why, [" \t "], None, fault=[96])
     yield header_case("blank-lines", why, ["", "\t"], None)
-    why = "Several lines are one value, joined as in HTTP. Blank lines are left out."
-    yield header_case("lines", why, ["a", " b "], b"a, b")
-    yield header_case("lines-with-blank", why, ["", "a", " ", "b"], b"a, b")
+    why = "The first line that is not blank is the key. A further line must not give a client a new limit."
+    yield header_case("lines", why, ["a", " b "], b"a")
+    yield header_case("lines-with-blank", why, ["", " a", " ", "b"], b"a")
+    yield header_case("comma", "A line is not split: a key can contain commas.", ["a, b"], b"a, b")
     yield header_case("long", "A key can have any length.", ["k" * 10_000], b"k" * 10_000)
 
     why = "Different lists of parts are different keys."

@@ -73,7 +73,7 @@ public record LimitedResponse(
         return new LimitedResponse(Map.of(), scratch.getInt(0), contentType, scratch.getText(16), "");
     }
 
-    /** Returns the key from a header with these values: without spaces and tabs at both ends. It can be empty. */
+    /** Returns the key from a header with these values: the first one that is not empty, trimmed. It can be empty. */
     public static byte[] headerKey(List<byte[]> lines) {
         Scratch scratch = Scratch.begin();
         long parts = scratch.putParts(lines);

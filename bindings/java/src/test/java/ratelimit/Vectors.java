@@ -106,7 +106,7 @@ final class Vectors {
                 number(given, "limit"),
                 number(given, "remaining"),
                 number(given, "cost"),
-                0,
+                given.has("degraded") ? 1 : 0,
                 number(given, "reset_after_ms"),
                 isNever ? Decision.NEVER : number(given, "retry_after_ms"),
                 number(given, "at_ms"));
