@@ -4,6 +4,7 @@ package ratelimit
 import "C"
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 )
@@ -156,8 +157,8 @@ func respond(call func(buffer []byte) C.go_response, hasFields bool) (Response, 
 
 // textAt returns the text that begins here and ends before a NUL.
 func textAt(buffer []byte, start C.size_t) string {
-	text, _, _ := strings.Cut(string(buffer[start:]), "\x00")
-	return text
+	text, _, _ := bytes.Cut(buffer[start:], []byte{0})
+	return string(text)
 }
 
 func fieldsOf(lines string) []Field {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"ratelimit"
 	"strings"
@@ -11,20 +12,41 @@ import (
 // exchange collects what the limits of one request decided. The outermost limit makes it, and the inner ones find it in
 // the request's context.
 type exchange struct {
+	// request is the context that ends when the client leaves.
+	request context.Context
 	// A handler can go on after its response was sent, as in http.TimeoutHandler.
 	mutex      sync.Mutex
 	limits     []ratelimit.AttachedLimit
-	charges    []charge
+	charges    []*charge
 	innermost  *Limit
 	refusal    *ratelimit.Response
 	isAnswered bool
 }
 
-// charge is what a limit took for the request.
+// charge is what a limit decided about the request.
 type charge struct {
-	key      ratelimit.Key
-	decision ratelimit.Decision
-	refundIf func(status int) bool
+	limit      *Limit
+	key        ratelimit.Key
+	decision   ratelimit.Decision
+	isRefunded bool
+}
+
+// refundIf gives back what the request took if a test passes. Neither a panic of the test nor a limiter that was closed
+// meanwhile harms the response.
+func (c *charge) refundIf(test func(status int) bool, status int) {
+	if c.isRefunded || !c.decision.Allowed() {
+		return
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
+				"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
+		}
+	}()
+	if test(status) {
+		c.isRefunded = true
+		c.key.Refund(c.decision)
+	}
 }
 
 type place struct{}
@@ -33,17 +55,35 @@ func withExchange(outer context.Context, e *exchange) context.Context {
 	return context.WithValue(outer, place{}, e)
 }
 
-// add adds a limit. Its decision is nil if the response does not show it, and taken is nil if it took nothing.
-func (e *exchange) add(l *Limit, decision *ratelimit.Decision, taken *charge) {
+// Decisions returns what the limits around a handler decided about its request, outermost first, also in a dry run. A
+// limit that was not asked has no decision: the request was skipped, was free, or had no key.
+func Decisions(r *http.Request) []ratelimit.Decision {
+	e, isLimited := r.Context().Value(place{}).(*exchange)
+	if !isLimited {
+		return nil
+	}
+	e.mutex.Lock()
+	defer e.mutex.Unlock()
+	var decisions []ratelimit.Decision
+	for _, charge := range e.charges {
+		decisions = append(decisions, charge.decision)
+	}
+	return decisions
+}
+
+// add adds a limit. Its charge is nil if it was not asked.
+func (e *exchange) add(l *Limit, decided *charge) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	attached := l.attached
-	attached.Decision = decision
+	if decided != nil {
+		e.charges = append(e.charges, decided)
+		if !l.options.DryRun {
+			attached.Decision = &decided.decision
+		}
+	}
 	e.limits = append(e.limits, attached)
 	e.innermost = l
-	if taken != nil {
-		e.charges = append(e.charges, *taken)
-	}
 }
 
 // refuse refunds what the outer limits took, and returns the response.
@@ -51,9 +91,8 @@ func (e *exchange) refuse(accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	for _, charge := range e.charges {
-		charge.key.Refund(charge.decision)
+		charge.refundIf(func(int) bool { return true }, 0)
 	}
-	e.charges = nil
 	response := e.respond(accept)
 	e.refusal = &response
 	return response
@@ -72,8 +111,9 @@ func (e *exchange) answer(header http.Header, status int) {
 		return
 	}
 	for _, charge := range e.charges {
-		if charge.refundIf != nil && charge.refundIf(status) {
-			charge.key.Refund(charge.decision)
+		// A handler that gives up because the client left writes nothing, which would look like a success.
+		if test := charge.limit.options.RefundIf; test != nil && e.request.Err() == nil {
+			charge.refundIf(test, status)
 		}
 	}
 	merge(header, e.respond(nil).Fields, false)

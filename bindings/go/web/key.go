@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"net/http"
 	"ratelimit"
 )
@@ -11,8 +12,6 @@ type Key struct {
 	find func(*Limit, *http.Request) ([]string, bool)
 	// isList is whether the key is a list of parts.
 	isList bool
-	// header is the header that the key needs, if any.
-	header string
 	// err is what is wrong with the options. New returns it.
 	err error
 }
@@ -54,19 +53,34 @@ func ByIP(options ratelimit.ClientOptions) Key {
 	}}
 }
 
-// ByHeader uses the value of a header, without spaces at both ends. If it is missing or empty, the request has no key.
-// Use only verified values: a client that can choose its key has no limit.
+// ByHeader uses the first line of a header that is not empty, without spaces at both ends. If there is none, the
+// request has no key. Use only verified values: a client that can choose its key has no limit.
 func ByHeader(name string) Key {
-	return Key{header: name, find: func(_ *Limit, r *http.Request) ([]string, bool) {
-		key := ratelimit.HeaderKey(r.Header.Values(name))
+	canonical := http.CanonicalHeaderKey(name)
+	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
+		lines := r.Header[canonical]
+		if canonical == "Host" && lines == nil {
+			// net/http moves this header to a field.
+			lines = []string{r.Host}
+		}
+		key := ratelimit.HeaderKey(lines)
+		if key == "" {
+			l.warnOfMissingKey("without the header " + name)
+		}
 		return []string{key}, key != ""
 	}}
 }
 
 // By uses the result of a function. If it is empty, the request has no key.
 func By(function func(*http.Request) string) Key {
-	return Key{find: func(_ *Limit, r *http.Request) ([]string, bool) {
+	if function == nil {
+		return Key{err: errors.New("the function of By is nil, must return the key of a request")}
+	}
+	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
 		key := function(r)
+		if key == "" {
+			l.warnOfMissingKey("for which the key function returns an empty text")
+		}
 		return []string{key}, key != ""
 	}}
 }
@@ -75,11 +89,11 @@ func By(function func(*http.Request) string) Key {
 func All(keys ...Key) Key {
 	all := Key{isList: true}
 	for _, key := range keys {
-		if all.header == "" {
-			all.header = key.header
-		}
 		if all.err == nil {
 			all.err = key.err
+		}
+		if all.err == nil && key.find == nil {
+			all.err = errors.New("a key of All is empty, must come from ByIP, ByHeader, By or All")
 		}
 	}
 	all.find = func(l *Limit, r *http.Request) ([]string, bool) {

@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"ratelimit"
 	"strconv"
+	"strings"
 	"sync"
 )
 
@@ -30,23 +31,28 @@ type Options struct {
 	Fields ratelimit.FieldStyle
 	// SaturatedStatus is the status for new clients while the limiter is full: 429 (the default) or 503.
 	SaturatedStatus int
-	// Cost returns how many permits a request takes. The default is 1. A cost of 0 is an error, and the function panics.
+	// Cost returns how many permits a request takes. The default is 1. A request that costs 0 is not limited.
 	Cost func(*http.Request) uint64
 	// Skip returns whether a request is not limited.
 	Skip func(*http.Request) bool
 	// RefundIf returns whether a request is refunded after a response with this status. To count only failed logins,
-	// refund those below 400.
+	// refund the status that only a successful one has. After a panic there is a warning, and no refund.
 	RefundIf func(status int) bool
-	// OnDenied sends the response to a refused request. The limits' fields are added to it.
+	// OnDenied sends the response to a refused request. The limits' fields are added to it. If it sets no status, the
+	// response has that of the refusal.
 	OnDenied func(http.ResponseWriter, *http.Request, ratelimit.Decision)
-	// DenyMissingKey refuses requests without a key with 403. By default they are not limited.
+	// DenyMissingKey refuses requests without a key with 403. By default they are not limited, with one warning.
 	DenyMissingKey bool
+	// AllowMissingKey says that requests without a key are meant to pass, so there is no warning.
+	AllowMissingKey bool
 	// CountPreflight limits CORS preflight requests too. By default they always pass and cost nothing.
 	CountPreflight bool
 	// DryRun decides and counts, but refuses no request and sends no fields. Requests that would be refused are logged.
 	DryRun bool
 	// OnWarning receives a text about a probable mistake, each once. The default writes it to the standard logger.
 	OnWarning func(message string)
+	// Disabled lets every request pass without calling a function, for example in tests. The options are still checked.
+	Disabled bool
 }
 
 // Limit limits requests. Make it once, at start. Wherever the same limit is attached, it counts together.
@@ -59,6 +65,9 @@ type Limit struct {
 
 // New makes a limit from a limiter.
 func New(limiter *ratelimit.Limiter, options Options) (*Limit, error) {
+	if err := options.check(limiter); err != nil {
+		return nil, err
+	}
 	if options.Key.find == nil {
 		options.Key = ByIP(ratelimit.DefaultClientOptions())
 	}
@@ -79,17 +88,30 @@ func New(limiter *ratelimit.Limiter, options Options) (*Limit, error) {
 		return nil, err
 	}
 	limit.warn(response.Warning)
-	return limit, options.Key.err
+	return limit, nil
+}
+
+func (o *Options) check(limiter *ratelimit.Limiter) error {
+	switch {
+	case limiter == nil:
+		return errors.New("limiter is nil, must come from ratelimit.New")
+	case o.AllowMissingKey && o.DenyMissingKey:
+		return errors.New("AllowMissingKey and DenyMissingKey are both true, set only one")
+	}
+	return o.Key.err
 }
 
 // Handler returns a handler that limits the requests to next.
 func (l *Limit) Handler(next http.Handler) http.Handler {
+	if l.options.Disabled {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e, isInner := r.Context().Value(place{}).(*exchange)
 		if !isInner {
-			e = &exchange{}
+			e = &exchange{request: r.Context()}
 			r = r.WithContext(withExchange(r.Context(), e))
-			w = wrap(w, e)
+			w = wrap(&writer{ResponseWriter: w, exchange: e})
 		}
 		if l.decide(w, r, e) {
 			next.ServeHTTP(w, r)
@@ -104,17 +126,21 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 // decide returns whether the request may pass. If not, it sends the response.
 func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool {
 	if l.isExempt(r) {
-		e.add(l, nil, nil)
+		e.add(l, nil)
 		return true
 	}
 	key, hasKey := l.options.Key.of(l, r)
 	if !hasKey {
-		e.add(l, nil, nil)
+		e.add(l, nil)
 		return l.decideWithoutKey(w, r, e)
 	}
 	cost := uint64(1)
 	if l.options.Cost != nil {
 		cost = l.options.Cost(r)
+	}
+	if cost == 0 {
+		e.add(l, nil)
+		return true
 	}
 	decision, err := key.CheckCost(cost)
 	if errors.Is(err, ratelimit.ErrPanicked) {
@@ -125,15 +151,10 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	if err != nil {
 		panic(err)
 	}
-	shown := &decision
-	if l.options.DryRun {
-		shown = nil
-	}
+	e.add(l, &charge{limit: l, key: key, decision: decision})
 	if decision.Allowed() {
-		e.add(l, shown, &charge{key, decision, l.options.RefundIf})
 		return true
 	}
-	e.add(l, shown, nil)
 	if l.options.DryRun {
 		// Without the key, which can be a secret.
 		log.Printf("ratelimit: dry_run: a request would have been refused: %s, policy %d", decision.Kind, decision.Policy)
@@ -141,7 +162,9 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	}
 	response := e.refuse(r.Header.Values("Accept"))
 	if l.options.OnDenied != nil {
-		l.options.OnDenied(w, r, decision)
+		own := &writer{ResponseWriter: w, exchange: e, pending: response.Status}
+		l.options.OnDenied(wrap(own), r, decision)
+		own.begin()
 	} else {
 		send(w, r, response)
 	}
@@ -157,10 +180,6 @@ func (l *Limit) isExempt(r *http.Request) bool {
 
 func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exchange) bool {
 	if !l.options.DenyMissingKey {
-		if header := l.options.Key.header; header != "" {
-			l.warn("missing_key: a request without the header " + header +
-				" is not limited; set DenyMissingKey to refuse such requests")
-		}
 		return true
 	}
 	if l.options.DryRun {
@@ -171,6 +190,14 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 	e.refuse(accept)
 	send(w, r, ratelimit.RespondMissingKey(accept))
 	return false
+}
+
+// warnOfMissingKey warns of a request without a key, unless the options say what happens to it.
+func (l *Limit) warnOfMissingKey(which string) {
+	if !l.options.DenyMissingKey && !l.options.AllowMissingKey {
+		l.warn("missing_key: a request " + which + " is not limited; set DenyMissingKey to refuse such requests, or " +
+			"AllowMissingKey if they are meant to pass")
+	}
 }
 
 // send sends the response to a refused request.
@@ -184,12 +211,13 @@ func send(w http.ResponseWriter, r *http.Request, response ratelimit.Response) {
 	}
 }
 
-// warn passes on a warning, the first time only.
+// warn passes on the first warning of each code.
 func (l *Limit) warn(message string) {
 	if message == "" {
 		return
 	}
-	if _, isKnown := l.warned.LoadOrStore(message, true); !isKnown {
+	code, _, _ := strings.Cut(message, ":")
+	if _, isKnown := l.warned.LoadOrStore(code, true); !isKnown {
 		l.options.OnWarning(message)
 	}
 }

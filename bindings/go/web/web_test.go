@@ -1,8 +1,7 @@
 package web_test
 
 import (
-	"encoding/json"
-	"fmt"
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,21 +9,13 @@ import (
 	"ratelimit/web"
 	"reflect"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
 var ada = web.By(func(*http.Request) string { return "ada" })
 
-// hello answers with the status in the query, or 200.
-var hello = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-	var status int
-	if _, err := fmt.Sscan(r.URL.Query().Get("status"), &status); err == nil {
-		w.WriteHeader(status)
-	}
-	io.WriteString(w, "hello")
-})
+var hello = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "hello") })
 
 func limited(t *testing.T, limits string, options web.Options) (*web.Limit, *ratelimit.Limiter) {
 	t.Helper()
@@ -87,137 +78,57 @@ func expect(t *testing.T, got, expected any) {
 	}
 }
 
-func TestARequestIsAllowedThenRefusedWithTheWait(t *testing.T) {
-	limit, _ := limited(t, "1/day", web.Options{Names: []string{"site"}})
-	server := serve(t, limit.Handler(hello))
-	response, body := ask(t, server, "GET", "/")
-	expect(t, []any{response.StatusCode, body}, []any{200, "hello"})
-	expect(t, response.Header.Values("RateLimit-Policy"), []string{`"site";q=1;w=86400`})
-	expect(t, response.Header.Values("RateLimit"), []string{`"site";a=0;w=86400;r=0;t=86400`})
+func always(int) bool { return true }
 
-	response, body = ask(t, server, "GET", "/")
-	expect(t, response.StatusCode, 429)
-	expect(t, response.Header.Get("Retry-After"), "86400")
-	expect(t, response.Header.Get("Content-Type"), "application/problem+json")
-	expect(t, response.ContentLength, int64(len(body)))
-	var problem struct {
-		Violated []string `json:"violated-policies"`
+func TestALimiterCanBeClosedDuringARequest(t *testing.T) {
+	refusing, _ := limited(t, "0/day", web.Options{})
+	for status, next := range map[int]http.Handler{200: hello, 429: refusing.Handler(hello)} {
+		warnings := make(chan string, 9)
+		limit, limiter := limited(t, "1/day", web.Options{RefundIf: always, OnWarning: func(m string) { warnings <- m }})
+		next := next
+		server := serve(t, limit.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			limiter.Close()
+			next.ServeHTTP(w, r)
+		})))
+		expectStatuses(t, server, "GET", "/", nil, status)
+		expect(t, len(warnings) == 1 && strings.HasPrefix(<-warnings, "refund_failed: "), true)
 	}
-	if err := json.Unmarshal([]byte(body), &problem); err != nil {
-		t.Error(err)
+}
+
+func TestAClientThatLeavesGetsNoRefund(t *testing.T) {
+	limit, limiter := limited(t, "9/day", web.Options{Key: ada, RefundIf: always})
+	visit, leave := context.WithCancel(context.Background())
+	defer leave()
+	server := serve(t, limit.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		leave()
+		<-r.Context().Done()
+	})))
+	request, _ := http.NewRequestWithContext(visit, "GET", server.URL, nil)
+	if _, err := server.Client().Do(request); err == nil {
+		t.Fatal("the client got a response")
 	}
-	expect(t, problem.Violated, []string{"site"})
-
-	response, body = ask(t, server, "GET", "/", "Accept", "text/plain")
-	expect(t, response.Header.Get("Content-Type"), "text/plain; charset=utf-8")
-	expect(t, strings.HasPrefix(body, "{"), false)
-
-	response, body = ask(t, server, "HEAD", "/")
-	expect(t, []any{response.StatusCode, body, response.ContentLength > 0}, []any{429, "", true})
+	server.Close() // It waits for the handler.
+	expect(t, limiter.Remaining("ada"), uint32(8))
 }
 
-func TestExactlyTheLimitPassesHoweverManyComeAtOnce(t *testing.T) {
-	limit, limiter := limited(t, "50/day", web.Options{})
-	server := serve(t, limit.Handler(hello))
-	var wait sync.WaitGroup
-	for i := 0; i < 8; i++ {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
-			for i := 0; i < 20; i++ {
-				ask(t, server, "GET", "/")
-			}
-		}()
+func TestYourOwnRefusalHasStatus429UnlessItSetsOne(t *testing.T) {
+	onDenied := func(w http.ResponseWriter, r *http.Request, decision ratelimit.Decision) {
+		expect(t, decision.Kind, ratelimit.ExceedsLimit)
+		switch r.URL.Path {
+		case "/flush":
+			w.(http.Flusher).Flush()
+		case "/copy":
+			w.(io.ReaderFrom).ReadFrom(strings.NewReader("slow down"))
+		case "/ok":
+			w.WriteHeader(http.StatusOK)
+		}
 	}
-	wait.Wait()
-	expect(t, limiter.Stats(), ratelimit.Stats{Allowed: 50, Denied: 110})
-}
-
-func TestOnlyFailuresCountIfSuccessesAreRefunded(t *testing.T) {
-	refundIf := func(status int) bool { return status < 400 }
-	limit, _ := limited(t, "2/day", web.Options{RefundIf: refundIf})
+	limit, _ := limited(t, "0/day", web.Options{OnDenied: onDenied})
 	server := serve(t, limit.Handler(hello))
-	expectStatuses(t, server, "GET", "/", nil, 200, 200, 200)
-	expectStatuses(t, server, "GET", "/?status=401", nil, 401, 401, 429)
-}
-
-func TestNestedLimitsAreAllListedAndARefusalRefundsTheOuterOnes(t *testing.T) {
-	site, siteLimiter := limited(t, "9/day", web.Options{Key: ada, Names: []string{"site"}})
-	login, _ := limited(t, "1/day", web.Options{Key: ada})
-	mux := http.NewServeMux()
-	mux.Handle("/login", login.Handler(hello))
-	mux.Handle("/", hello)
-	server := serve(t, site.Handler(mux))
-	response, _ := ask(t, server, "GET", "/login")
-	expect(t, response.Header.Get("RateLimit"), `"site";a=8;w=86400;r=8;t=86400, "default";a=0;w=86400;r=0;t=86400`)
-	expectStatuses(t, server, "GET", "/login", nil, 429, 429)
-	expect(t, siteLimiter.Remaining("ada"), uint32(8))
-	expectStatuses(t, server, "GET", "/", nil, 200)
-}
-
-func TestARequestWithoutItsKeyPassesOrIsRefused(t *testing.T) {
-	var warnings []string
-	onWarning := func(message string) { warnings = append(warnings, message) }
-	byHeader := web.All(web.ByHeader("X-Api-Key"), ada)
-	limit, limiter := limited(t, "1/day", web.Options{Key: byHeader, OnWarning: onWarning})
-	expectStatuses(t, serve(t, limit.Handler(hello)), "GET", "/", nil, 200, 200)
-	expect(t, len(warnings) == 1 && strings.HasPrefix(warnings[0], "missing_key: "), true)
-
-	strict, _ := limited(t, "1/day", web.Options{Key: byHeader, DenyMissingKey: true})
-	server := serve(t, strict.Handler(hello))
-	response, _ := ask(t, server, "GET", "/")
-	expect(t, []any{response.StatusCode, response.Header.Get("RateLimit")}, []any{403, ""})
-	expectStatuses(t, server, "GET", "/", []string{"X-Api-Key", " secret "}, 200, 429)
-	expect(t, limiter.Len(), 0)
-}
-
-func TestTheClientIsFoundBehindProxies(t *testing.T) {
-	options := ratelimit.DefaultClientOptions()
-	options.TrustedHops = 1
-	limit, limiter := limited(t, "1/day", web.Options{Key: web.ByIP(options)})
-	server := serve(t, limit.Handler(hello))
-	expectStatuses(t, server, "GET", "/", []string{"X-Forwarded-For", "6.6.6.6, 203.0.113.9"}, 200, 429)
-	expect(t, limiter.Remaining("203.0.113.9"), uint32(0))
-
-	var warnings []string
-	direct, limiter := limited(t, "9/day", web.Options{OnWarning: func(m string) { warnings = append(warnings, m) }})
-	expectStatuses(t, serve(t, direct.Handler(hello)), "GET", "/", []string{"X-Forwarded-For", "6.6.6.6"}, 200, 200)
-	expect(t, limiter.Remaining("127.0.0.1"), uint32(7))
-	expect(t, len(warnings) == 1 && strings.HasPrefix(warnings[0], "untrusted_forwarding_field: "), true)
-}
-
-func TestPreflightsAndSkippedRequestsCostNothing(t *testing.T) {
-	preflight := []string{"Origin", "https://example.com", "Access-Control-Request-Method", "POST"}
-	limit, _ := limited(t, "1/day", web.Options{Skip: func(r *http.Request) bool { return r.URL.Path == "/health" }})
-	server := serve(t, limit.Handler(hello))
-	expectStatuses(t, server, "OPTIONS", "/", preflight, 200, 200)
-	expectStatuses(t, server, "GET", "/health", nil, 200, 200)
-	expectStatuses(t, server, "GET", "/", nil, 200, 429)
-	counting, _ := limited(t, "1/day", web.Options{CountPreflight: true})
-	expectStatuses(t, serve(t, counting.Handler(hello)), "OPTIONS", "/", preflight, 200, 429)
-}
-
-func TestADryRunCountsAndRefusesNothing(t *testing.T) {
-	limit, limiter := limited(t, "1/day", web.Options{DryRun: true})
-	server := serve(t, limit.Handler(hello))
-	expectStatuses(t, server, "GET", "/", nil, 200, 200)
-	response, _ := ask(t, server, "GET", "/")
-	expect(t, response.Header.Get("RateLimit"), "")
-	expect(t, limiter.Stats().Denied, uint64(2))
-}
-
-func TestARequestCostsWhatAFunctionReturnsAndARefusalCanBeYourOwn(t *testing.T) {
-	limit, _ := limited(t, "10/day", web.Options{
-		Cost: func(r *http.Request) uint64 { return 6 },
-		OnDenied: func(w http.ResponseWriter, r *http.Request, decision ratelimit.Decision) {
-			http.Error(w, fmt.Sprint("wait ", decision.RetryAfter()), http.StatusTeapot)
-		},
-	})
-	server := serve(t, limit.Handler(hello))
-	expectStatuses(t, server, "GET", "/", nil, 200)
-	response, body := ask(t, server, "GET", "/")
-	expect(t, []any{response.StatusCode, body}, []any{418, "wait 24h0m0s\n"})
-	expect(t, response.Header.Get("Retry-After"), "86400")
+	for path, status := range map[string]int{"/nothing": 429, "/flush": 429, "/copy": 429, "/ok": 200} {
+		response, _ := ask(t, server, "GET", path)
+		expect(t, []any{path, response.StatusCode, response.Header.Get("RateLimit")}, []any{path, status, `"default";a=0;r=0`})
+	}
 }
 
 func TestFieldsOfAnotherServerStay(t *testing.T) {
@@ -233,7 +144,7 @@ func TestFieldsOfAnotherServerStay(t *testing.T) {
 }
 
 func TestAHandlerCanStreamAndTakeOverTheConnection(t *testing.T) {
-	limit, limiter := limited(t, "10/day", web.Options{Key: ada, RefundIf: func(int) bool { return true }})
+	limit, limiter := limited(t, "10/day", web.Options{Key: ada, RefundIf: always})
 	server := serve(t, limit.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/stream" {
 			w.(http.Flusher).Flush()
@@ -255,8 +166,8 @@ func TestAHandlerCanStreamAndTakeOverTheConnection(t *testing.T) {
 	expect(t, []any{body, limiter.Remaining("ada")}, []any{"raw", uint32(9)})
 }
 
-func TestHTTP2HasTheFields(t *testing.T) {
-	limit, _ := limited(t, "1/day", web.Options{})
+func TestHTTP2HasTheFieldsAndAHost(t *testing.T) {
+	limit, _ := limited(t, "1/day", web.Options{Key: web.ByHeader("host")})
 	server := httptest.NewUnstartedServer(limit.Handler(hello))
 	server.EnableHTTP2 = true
 	server.StartTLS()
@@ -268,10 +179,16 @@ func TestHTTP2HasTheFields(t *testing.T) {
 
 func TestWrongOptionsAreAnError(t *testing.T) {
 	limiter := ratelimit.MustNew("1/day")
+	if _, err := web.New(nil, web.Options{}); err == nil {
+		t.Error("a limit was made without a limiter")
+	}
 	wrongClient := ratelimit.DefaultClientOptions()
 	wrongClient.TrustedNetworks = []string{"10.0.0.1/8"}
 	for field, options := range map[string]web.Options{
 		"names":            {Names: []string{"a", "b"}},
+		"By is nil":        {Key: web.By(nil)},
+		"All is empty":     {Key: web.All(ada, web.Key{})},
+		"AllowMissingKey":  {AllowMissingKey: true, DenyMissingKey: true, Disabled: true},
 		"saturated_status": {SaturatedStatus: 500},
 		"trusted_proxies":  {Key: web.All(ada, web.ByIP(wrongClient))},
 	} {

@@ -11,18 +11,30 @@ import (
 type writer struct {
 	http.ResponseWriter
 	exchange *exchange
+	// pending is the status to send in place of 200 if none is set. It is 0 if there is nothing to send.
+	pending int
+}
+
+// begin comes before a part of the body.
+func (w *writer) begin() {
+	if w.pending != 0 {
+		w.WriteHeader(w.pending)
+	} else {
+		w.exchange.answer(w.Header(), http.StatusOK)
+	}
 }
 
 func (w *writer) WriteHeader(status int) {
 	// After a response such as 103 Early Hints the real one follows.
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
+		w.pending = 0
 		w.exchange.answer(w.Header(), status)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 func (w *writer) Write(data []byte) (int, error) {
-	w.exchange.answer(w.Header(), http.StatusOK)
+	w.begin()
 	return w.ResponseWriter.Write(data)
 }
 
@@ -33,7 +45,7 @@ func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 type flusher struct{ *writer }
 
 func (w flusher) Flush() {
-	w.exchange.answer(w.Header(), http.StatusOK)
+	w.begin()
 	w.ResponseWriter.(http.Flusher).Flush()
 }
 
@@ -43,13 +55,14 @@ type http1 struct{ flusher }
 func (w http1) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	connection, buffered, err := w.ResponseWriter.(http.Hijacker).Hijack()
 	if err == nil {
+		w.pending = 0
 		w.exchange.hijack()
 	}
 	return connection, buffered, err
 }
 
 func (w http1) ReadFrom(source io.Reader) (int64, error) {
-	w.exchange.answer(w.Header(), http.StatusOK)
+	w.begin()
 	return io.Copy(w.ResponseWriter, source)
 }
 
@@ -60,9 +73,9 @@ func (w http2) Push(target string, options *http.PushOptions) error {
 	return w.ResponseWriter.(http.Pusher).Push(target, options)
 }
 
-// wrap returns a writer with the functions that this one has. Handlers ask for them.
-func wrap(w http.ResponseWriter, e *exchange) http.ResponseWriter {
-	wrapped := &writer{w, e}
+// wrap returns a writer with the functions that the wrapped one has. Handlers ask for them.
+func wrap(wrapped *writer) http.ResponseWriter {
+	w := wrapped.ResponseWriter
 	_, canFlush := w.(http.Flusher)
 	_, canHijack := w.(http.Hijacker)
 	_, canPush := w.(http.Pusher)

@@ -1,0 +1,141 @@
+// The table's server for net/http.
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"ratelimit"
+	"ratelimit/web"
+	"strconv"
+	"strings"
+)
+
+type limit struct {
+	Limit, Name, Fields, Key, Skip, Store string
+	Cost                                  any
+	Enabled                               *bool
+	OnMissingKey                          string `json:"on_missing_key"`
+	OnStoreError                          string `json:"on_store_error"`
+	OnDenied                              string `json:"on_denied"`
+	RefundIf                              string `json:"refund_if"`
+	CountPreflight                        bool   `json:"count_preflight"`
+	DryRun                                bool   `json:"dry_run"`
+	SaturatedStatus                       int    `json:"saturated_status"`
+	MaxIdentities                         uint64 `json:"max_identities"`
+}
+
+var (
+	byUser = web.By(func(r *http.Request) string { return r.Header.Get("x-user") })
+	keys   = map[string]web.Key{
+		"header":   web.ByHeader("x-key"),
+		"host":     web.ByHeader("host"),
+		"proxy":    web.ByIP(ratelimit.ClientOptions{TrustedHops: 1, ForwardingField: "x-forwarded-for", IPv6Prefix: 64}),
+		"function": byUser,
+		"list":     web.All(web.ByHeader("x-key"), byUser),
+		"throws":   web.By(func(*http.Request) string { panic("broken") }),
+	}
+	refunds = map[string]func(int) bool{
+		"success": func(status int) bool { return status < 400 },
+		"throws":  func(int) bool { panic("broken") },
+	}
+	styles  = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
+	answers = map[string]ratelimit.StoreErrorAnswer{"deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError}
+)
+
+func (l limit) limiter() *ratelimit.Limiter {
+	var options []ratelimit.Option
+	if l.MaxIdentities != 0 {
+		options = append(options, ratelimit.MaxIdentities(l.MaxIdentities))
+	}
+	if l.Store != "" {
+		options = append(options, ratelimit.SharedByServer(l.Store, l.Name), ratelimit.OnStoreError(answers[l.OnStoreError]))
+	}
+	return ratelimit.MustNew(l.Limit, options...)
+}
+
+func (l limit) options() web.Options {
+	options := web.Options{
+		Key:             keys[l.Key],
+		Names:           strings.Fields(l.Name),
+		Fields:          styles[l.Fields],
+		SaturatedStatus: l.SaturatedStatus,
+		RefundIf:        refunds[l.RefundIf],
+		AllowMissingKey: l.OnMissingKey == "allow",
+		DenyMissingKey:  l.OnMissingKey == "deny",
+		CountPreflight:  l.CountPreflight,
+		DryRun:          l.DryRun,
+		Disabled:        l.Enabled != nil && !*l.Enabled,
+	}
+	switch cost := l.Cost.(type) {
+	case float64:
+		options.Cost = func(*http.Request) uint64 { return uint64(cost) }
+	case string:
+		options.Cost = func(r *http.Request) uint64 { return must(strconv.ParseUint(r.Header.Get("x-cost"), 10, 64)) }
+	}
+	if l.Skip != "" {
+		options.Skip = func(r *http.Request) bool { return r.Header.Get("x-skip") != "" }
+	}
+	if l.OnDenied != "" {
+		options.OnDenied = func(w http.ResponseWriter, _ *http.Request, _ ratelimit.Decision) {
+			if l.OnDenied == "status" {
+				w.WriteHeader(http.StatusTeapot)
+			}
+			fmt.Fprint(w, "slow down")
+		}
+	}
+	return options
+}
+
+func answer(w http.ResponseWriter, r *http.Request) {
+	if status := r.Header.Get("x-status"); status != "" {
+		w.WriteHeader(must(strconv.Atoi(status)))
+	}
+	var remaining []string
+	for _, decision := range web.Decisions(r) {
+		remaining = append(remaining, fmt.Sprint(decision.Remaining))
+	}
+	fmt.Fprint(w, "remaining=", strings.Join(remaining, ","))
+}
+
+// recovering answers a panic with 500, as routers do. net/http alone closes the connection.
+func recovering(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if recover() != nil {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		}()
+		next.ServeHTTP(w, r)
+	}
+}
+
+func must[T any](result T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return result
+}
+
+func main() {
+	var routes []struct {
+		Path   string
+		Limits []limit
+	}
+	if err := json.Unmarshal(must(os.ReadFile(os.Getenv("ROUTES"))), &routes); err != nil {
+		log.Fatal(err)
+	}
+	for _, route := range routes {
+		var handler http.Handler = http.HandlerFunc(answer)
+		for i := len(route.Limits) - 1; i >= 0; i-- {
+			handler = must(web.New(route.Limits[i].limiter(), route.Limits[i].options())).Handler(handler)
+		}
+		http.Handle(route.Path, recovering(handler))
+	}
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	fmt.Println("listening on", listener.Addr().(*net.TCPAddr).Port)
+	log.Fatal(http.Serve(listener, nil))
+}
