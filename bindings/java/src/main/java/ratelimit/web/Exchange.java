@@ -1,16 +1,16 @@
 package ratelimit.web;
 
+import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.function.IntPredicate;
+import java.util.Objects;
 import ratelimit.AttachedLimit;
 import ratelimit.Decision;
 import ratelimit.Key;
 import ratelimit.LimitedResponse;
-import ratelimit.Limiter;
 
 /** Collects what the limits of one request decided. The outermost filter makes it, and the inner ones add to it. */
 final class Exchange {
@@ -20,44 +20,68 @@ final class Exchange {
     private static final List<String> OLDER =
             List.of("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset");
 
-    private final List<AttachedLimit> limits = new ArrayList<>();
-    private final List<Charge> charges = new ArrayList<>();
-    private RateLimitFilter innermost;
+    private final List<Entry> entries = new ArrayList<>();
+    /** The entries whose permits can still be refunded. */
+    private final List<Entry> charges = new ArrayList<>();
+
     private LimitedResponse refusal;
     private boolean isAnswered;
 
-    /** What a limit took for the request. */
-    private record Charge(Limiter limiter, Key key, Decision decision, IntPredicate refundIf) {
-        void refund() {
-            limiter.refund(key, decision);
+    /** A limit of the request. Key and decision are null if it was not asked. */
+    private record Entry(RateLimitFilter filter, Key key, Decision decision) {}
+
+    /** Adds a limit that was not asked. */
+    void add(RateLimitFilter filter) {
+        add(filter, null, null);
+    }
+
+    synchronized void add(RateLimitFilter filter, Key key, Decision decision) {
+        Entry entry = new Entry(filter, key, decision);
+        entries.add(entry);
+        if (decision != null && decision.isAllowed()) {
+            charges.add(entry);
         }
     }
 
-    /** Adds a limit; its decision is null if the response does not show it. */
-    synchronized void add(RateLimitFilter filter, AttachedLimit limit) {
-        limits.add(limit);
-        innermost = filter;
+    /**
+     * Returns whether a filter has to look at the request in a further dispatch: not if it has decided, and not for the
+     * error page of a refusal. A filter that let the request pass unasked looks again, because the path is another.
+     */
+    synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
+        boolean hasDecided = entries.stream().anyMatch(entry -> entry.filter == filter && entry.decision != null);
+        if (hasDecided || type == DispatcherType.ERROR && refusal != null) {
+            return false;
+        }
+        entries.removeIf(entry -> entry.filter == filter);
+        return true;
     }
 
-    synchronized void charge(Limiter limiter, Key key, Decision decision, IntPredicate refundIf) {
-        charges.add(new Charge(limiter, key, decision, refundIf));
+    synchronized List<Decision> decisions() {
+        return entries.stream().map(Entry::decision).filter(Objects::nonNull).toList();
     }
 
-    /** Refunds what the outer limits took, and returns the response. */
-    synchronized LimitedResponse refuse(List<byte[]> accept) {
-        charges.forEach(Charge::refund);
+    /** Refunds what the outer limits took, and returns the refusal. */
+    synchronized LimitedResponse refuse(HttpServletResponse response, List<byte[]> accept) {
+        charges.forEach(charge -> charge.filter.refund(charge.key, charge.decision, null));
         charges.clear();
         refusal = respond(accept);
+        if (isAnswered) {
+            // An earlier dispatch has set the fields of an allowed request.
+            refusal.fields().forEach(response::setHeader);
+        }
         return refusal;
     }
 
-    /** Refunds what a response with this status does not cost. */
-    synchronized void settle(int status) {
-        for (Charge charge : charges) {
-            if (charge.refundIf != null && charge.refundIf.test(status)) {
-                charge.refund();
-            }
+    /** Refunds what the handler's response does not cost. */
+    synchronized void settle(HttpServletResponse response) {
+        for (Entry charge : charges) {
+            charge.filter.refund(charge.key, charge.decision, response);
         }
+        charges.clear();
+    }
+
+    /** Notes that the handler gave no response, so there is no refund. */
+    synchronized void fail() {
         charges.clear();
     }
 
@@ -66,7 +90,7 @@ final class Exchange {
      * that server stay, after ours. Its older fields replace ours, except in a refusal.
      */
     synchronized void answer(HttpServletResponse response) {
-        if (isAnswered || limits.isEmpty()) {
+        if (isAnswered || entries.isEmpty()) {
             return;
         }
         isAnswered = true;
@@ -88,8 +112,12 @@ final class Exchange {
     }
 
     private LimitedResponse respond(List<byte[]> accept) {
+        List<AttachedLimit> limits = new ArrayList<>(entries.size());
+        for (Entry entry : entries) {
+            limits.add(entry.filter.shown(entry.decision));
+        }
         LimitedResponse response = LimitedResponse.of(limits, accept);
-        innermost.warn(response.warning());
+        entries.get(entries.size() - 1).filter.warn(response.warning());
         return response;
     }
 }

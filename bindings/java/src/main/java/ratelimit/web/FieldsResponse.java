@@ -9,15 +9,18 @@ import java.io.PrintWriter;
 /** Adds the fields to a response before its first byte. */
 final class FieldsResponse extends HttpServletResponseWrapper {
     private final Exchange exchange;
+    /** During an include, the server replaces the wrapped response by one that ignores headers. */
+    private final HttpServletResponse original;
 
     FieldsResponse(HttpServletResponse response, Exchange exchange) {
         super(response);
         this.exchange = exchange;
+        original = response;
     }
 
     /** Adds the fields, the first time only. */
     void answer() {
-        exchange.answer((HttpServletResponse) getResponse());
+        exchange.answer(original);
     }
 
     @Override

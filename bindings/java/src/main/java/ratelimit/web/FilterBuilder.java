@@ -4,6 +4,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -22,18 +23,25 @@ public final class FilterBuilder implements Cloneable {
     int saturatedStatus = 429;
     ToLongFunction<HttpServletRequest> cost = request -> 1;
     Predicate<HttpServletRequest> skip = request -> false;
-    IntPredicate refundIf;
+    Predicate<HttpServletResponse> refundIf;
     OnDenied onDenied;
-    boolean deniesMissingKey;
+    OnMissingKey onMissingKey = OnMissingKey.WARN;
+    boolean isEnabled = true;
     boolean countsPreflight;
     boolean isDryRun;
-    Consumer<String> onWarning =
-            message -> System.getLogger("ratelimit").log(System.Logger.Level.WARNING, message);
+    Consumer<String> onWarning;
+
+    /** What happens to a request without a key. */
+    enum OnMissingKey {
+        WARN,
+        ALLOW,
+        DENY
+    }
 
     /** Sends the response to a refused request. */
     @FunctionalInterface
     public interface OnDenied {
-        /** Sends the response. The limits' fields are added to it. */
+        /** Sends the response. It has the refusal's status already, and the limits' fields are added to it. */
         void respond(HttpServletRequest request, HttpServletResponse response, Decision decision) throws IOException;
     }
 
@@ -65,7 +73,7 @@ public final class FilterBuilder implements Cloneable {
         return this;
     }
 
-    /** Computes how many permits a request takes. The default is 1. */
+    /** Computes how many permits a request takes. The default is 1. A request that costs 0 is not limited. */
     public FilterBuilder cost(ToLongFunction<HttpServletRequest> function) {
         cost = function;
         return this;
@@ -78,10 +86,15 @@ public final class FilterBuilder implements Cloneable {
     }
 
     /**
-     * Refunds a request after a response whose status passes the test. To count only failed logins: {@code status ->
-     * status < 400}.
+     * Refunds a request after a response whose status passes the test. To count only failed logins, refund the status
+     * that only a successful one has. If the test throws, there is a warning, and no refund.
      */
     public FilterBuilder refundIf(IntPredicate test) {
+        return refundIfResponse(test == null ? null : response -> test.test(response.getStatus()));
+    }
+
+    /** Like {@link #refundIf}, where the status does not tell: as for a login that redirects after a failure too. */
+    public FilterBuilder refundIfResponse(Predicate<HttpServletResponse> test) {
         refundIf = test;
         return this;
     }
@@ -92,9 +105,21 @@ public final class FilterBuilder implements Cloneable {
         return this;
     }
 
-    /** Refuses requests without a key with 403. By default they are not limited. */
+    /** Refuses requests without a key with 403. By default they are not limited, with one warning. */
     public FilterBuilder denyMissingKey() {
-        deniesMissingKey = true;
+        onMissingKey = OnMissingKey.DENY;
+        return this;
+    }
+
+    /** Says that requests without a key are meant to pass, so there is no warning. */
+    public FilterBuilder allowMissingKey() {
+        onMissingKey = OnMissingKey.ALLOW;
+        return this;
+    }
+
+    /** With false every request passes and no function is called, as in tests. The options are still checked. */
+    public FilterBuilder enabled(boolean isEnabled) {
+        this.isEnabled = isEnabled;
         return this;
     }
 
@@ -120,8 +145,13 @@ public final class FilterBuilder implements Cloneable {
      * Makes the filter.
      *
      * @throws ratelimit.RateLimitException if a name or the status is wrong
+     * @throws NullPointerException if the limiter, the key, the cost or the test of skip is null
      */
     public RateLimitFilter build() {
+        Objects.requireNonNull(limiter, "limiter is null; write new Limiter(\"100/minute\")");
+        Objects.requireNonNull(key, "key is null; leave it out to limit by address");
+        Objects.requireNonNull(cost, "cost is null; leave it out to take one permit");
+        Objects.requireNonNull(skip, "skip is null; leave it out to limit all requests");
         return new RateLimitFilter(limiter, clone());
     }
 

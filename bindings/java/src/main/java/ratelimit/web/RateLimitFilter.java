@@ -2,6 +2,7 @@ package ratelimit.web;
 
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
+import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
@@ -20,6 +21,7 @@ import ratelimit.Key;
 import ratelimit.LimitedResponse;
 import ratelimit.Limiter;
 import ratelimit.RateLimitException;
+import ratelimit.web.FilterBuilder.OnMissingKey;
 
 /**
  * Limits the requests to servlets. Make it once, at start, and map it to all or some of them.
@@ -29,7 +31,7 @@ import ratelimit.RateLimitException;
  * }</pre>
  *
  * Nested limits all apply, outermost first. If one refuses, the inner ones are not asked, and the permits of the outer
- * ones are refunded.
+ * ones are refunded. A filter counts a request once, however often it is dispatched.
  */
 public final class RateLimitFilter implements Filter {
     private static final int PANICKED = 107;
@@ -53,15 +55,26 @@ public final class RateLimitFilter implements Filter {
         return new FilterBuilder(limiter);
     }
 
+    /**
+     * Returns what the filters before a servlet decided about its request, outermost first, also in a dry run. A limit
+     * that was not asked has no decision: the request was skipped, was free, or had no key.
+     */
+    public static List<Decision> decisions(ServletRequest request) {
+        return request.getAttribute(Exchange.NAME) instanceof Exchange exchange ? exchange.decisions() : List.of();
+    }
+
     @Override
     public void doFilter(ServletRequest request, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
-        if (!(request instanceof HttpServletRequest http && response instanceof HttpServletResponse answer)) {
+        if (!options.isEnabled
+                || !(request instanceof HttpServletRequest http && response instanceof HttpServletResponse answer)) {
             chain.doFilter(request, response);
             return;
         }
         if (http.getAttribute(Exchange.NAME) instanceof Exchange outer) {
-            if (passes(http, answer, outer)) {
+            DispatcherType type = request.getDispatcherType();
+            boolean isDue = type == DispatcherType.REQUEST || outer.reopen(this, type);
+            if (!isDue || passes(http, answer, outer)) {
                 chain.doFilter(request, response);
             }
             return;
@@ -77,7 +90,7 @@ public final class RateLimitFilter implements Filter {
         if (request.isAsyncStarted()) {
             request.getAsyncContext().addListener(new Settle(exchange, answer));
         } else {
-            exchange.settle(answer.getStatus());
+            exchange.settle(answer);
         }
     }
 
@@ -85,15 +98,19 @@ public final class RateLimitFilter implements Filter {
     private boolean passes(HttpServletRequest request, HttpServletResponse response, Exchange exchange)
             throws IOException {
         if (isExempt(request)) {
-            exchange.add(this, attached);
+            exchange.add(this);
             return true;
         }
-        Key key = options.key.key(request, this::warn);
+        Key key = options.key.key(request, this);
         if (key == null) {
-            exchange.add(this, attached);
+            exchange.add(this);
             return passesWithoutKey(request, response, exchange);
         }
         long cost = options.cost.applyAsLong(request);
+        if (cost == 0) {
+            exchange.add(this);
+            return true;
+        }
         Decision decision;
         try {
             decision = limiter.check(key, cost);
@@ -105,9 +122,8 @@ public final class RateLimitFilter implements Filter {
             warn("failed: a request is not limited: " + error.getMessage());
             return true;
         }
-        exchange.add(this, options.isDryRun ? attached : attached.with(decision));
+        exchange.add(this, key, decision);
         if (decision.isAllowed()) {
-            exchange.charge(limiter, key, decision, options.refundIf);
             return true;
         }
         if (options.isDryRun) {
@@ -117,10 +133,11 @@ public final class RateLimitFilter implements Filter {
                     "dry_run: a request would have been refused: " + decision.kind() + ", policy " + decision.policy());
             return true;
         }
-        LimitedResponse refusal = exchange.refuse(RequestKey.lines(request, "Accept"));
+        LimitedResponse refusal = exchange.refuse(response, RequestKey.lines(request, "Accept"));
         if (options.onDenied == null) {
             send(response, refusal);
         } else {
+            response.setStatus(refusal.status());
             options.onDenied.respond(request, response, decision);
         }
         return false;
@@ -136,11 +153,7 @@ public final class RateLimitFilter implements Filter {
 
     private boolean passesWithoutKey(HttpServletRequest request, HttpServletResponse response, Exchange exchange)
             throws IOException {
-        if (!options.deniesMissingKey) {
-            if (!options.key.header().isEmpty()) {
-                warn("missing_key: a request without the header " + options.key.header()
-                        + " is not limited; call denyMissingKey() to refuse such requests");
-            }
+        if (options.onMissingKey != OnMissingKey.DENY) {
             return true;
         }
         if (options.isDryRun) {
@@ -148,7 +161,7 @@ public final class RateLimitFilter implements Filter {
             return true;
         }
         List<byte[]> accept = RequestKey.lines(request, "Accept");
-        exchange.refuse(accept);
+        exchange.refuse(response, accept);
         send(response, LimitedResponse.missingKey(accept));
         return false;
     }
@@ -161,9 +174,39 @@ public final class RateLimitFilter implements Filter {
         response.getOutputStream().write(body);
     }
 
-    /** Passes on a warning, the first time only. */
+    /** Returns this limit as a response shows it. The decision is null if it was not asked. */
+    AttachedLimit shown(Decision decision) {
+        return decision == null || options.isDryRun ? attached : attached.with(decision);
+    }
+
+    /** Gives permits back if the handler's response passes the test. It is null if an inner limit refused. */
+    void refund(Key key, Decision decision, HttpServletResponse response) {
+        try {
+            if (response == null || options.refundIf != null && options.refundIf.test(response)) {
+                limiter.refund(key, decision);
+            }
+        } catch (RuntimeException error) {
+            warn("refund_failed: permits were not given back: " + error
+                    + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
+        }
+    }
+
+    /** Warns of a request without a key, unless the options say what happens to it. */
+    void warnOfMissingKey(String which) {
+        if (options.onMissingKey == OnMissingKey.WARN) {
+            warn("missing_key: a request " + which + " is not limited; call denyMissingKey() to refuse such requests,"
+                    + " or allowMissingKey() if they are meant to pass");
+        }
+    }
+
+    /** Passes on the first warning of each code. */
     void warn(String message) {
-        if (!message.isEmpty() && warned.add(message)) {
+        if (message.isEmpty() || !warned.add(message.split(":", 2)[0])) {
+            return;
+        }
+        if (options.onWarning == null) {
+            LOGGER.log(System.Logger.Level.WARNING, message);
+        } else {
             options.onWarning.accept(message);
         }
     }
@@ -172,14 +215,18 @@ public final class RateLimitFilter implements Filter {
     private record Settle(Exchange exchange, HttpServletResponse response) implements AsyncListener {
         @Override
         public void onComplete(AsyncEvent event) {
-            exchange.settle(response.getStatus());
+            exchange.settle(response);
         }
 
         @Override
-        public void onTimeout(AsyncEvent event) {}
+        public void onTimeout(AsyncEvent event) {
+            exchange.fail();
+        }
 
         @Override
-        public void onError(AsyncEvent event) {}
+        public void onError(AsyncEvent event) {
+            exchange.fail();
+        }
 
         @Override
         public void onStartAsync(AsyncEvent event) {

@@ -5,7 +5,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.function.Consumer;
+import java.util.Objects;
 import java.util.function.Function;
 import ratelimit.ClientOptions;
 import ratelimit.Key;
@@ -18,16 +18,11 @@ public abstract class RequestKey {
     private RequestKey() {}
 
     /** Returns the key; null if the request has none. */
-    abstract byte[] find(HttpServletRequest request, Consumer<String> warn);
-
-    /** Returns the header that the key needs; empty if none. */
-    String header() {
-        return "";
-    }
+    abstract byte[] find(HttpServletRequest request, RateLimitFilter filter);
 
     /** Returns the key for the limiter; null if the request has none. */
-    Key key(HttpServletRequest request, Consumer<String> warn) {
-        byte[] found = find(request, warn);
+    Key key(HttpServletRequest request, RateLimitFilter filter) {
+        byte[] found = find(request, filter);
         return found == null ? null : Key.of(found);
     }
 
@@ -41,17 +36,17 @@ public abstract class RequestKey {
         options.client(new byte[0], List.of());
         return new RequestKey() {
             @Override
-            byte[] find(HttpServletRequest request, Consumer<String> warn) {
+            byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 String peer = request.getRemoteAddr();
                 List<byte[]> lines = lines(request, options.forwardingField());
                 ClientOptions.Client client = options.client(bytes(peer == null ? "" : peer), lines);
                 if (client.isUntrustedField()) {
-                    warn.accept("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
+                    filter.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
                             + " trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to"
                             + " trustedNetworks");
                 }
                 if (client.key().equals(UNKNOWN)) {
-                    warn.accept(
+                    filter.warn(
                             "unknown_peer: the client's address is not known, and all such requests share one limit");
                 }
                 return bytes(client.key());
@@ -60,31 +55,41 @@ public abstract class RequestKey {
     }
 
     /**
-     * Uses the value of a header, without spaces at both ends. If it is missing or empty, the request has no key. Use
-     * only verified values: a client that can choose its key has no limit.
+     * Uses the first line of a header that is not empty, without spaces at both ends. If there is none, the request has
+     * no key. Use only verified values: a client that can choose its key has no limit.
      */
     public static RequestKey byHeader(String name) {
+        Objects.requireNonNull(name, "name is null, must be the name of a header");
         return new RequestKey() {
             @Override
-            byte[] find(HttpServletRequest request, Consumer<String> warn) {
+            byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 byte[] key = LimitedResponse.headerKey(lines(request, name));
-                return key.length == 0 ? null : key;
-            }
-
-            @Override
-            String header() {
-                return name;
+                if (key.length > 0) {
+                    return key;
+                }
+                if (name.equalsIgnoreCase("host")) {
+                    // HTTP/2 has the host outside the headers. The key is what HTTP/1 would have sent.
+                    int port = request.getServerPort();
+                    return bytes(request.getServerName() + (port == (request.isSecure() ? 443 : 80) ? "" : ":" + port));
+                }
+                filter.warnOfMissingKey("without the header " + name);
+                return null;
             }
         };
     }
 
     /** Uses the result of a function. If it is null, the request has no key. */
     public static RequestKey by(Function<HttpServletRequest, String> function) {
+        Objects.requireNonNull(function, "function is null, must return the key of a request");
         return new RequestKey() {
             @Override
-            byte[] find(HttpServletRequest request, Consumer<String> warn) {
+            byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 String key = function.apply(request);
-                return key == null ? null : Key.of(key).bytes();
+                if (key == null) {
+                    filter.warnOfMissingKey("for which the key function returns null");
+                    return null;
+                }
+                return Key.of(key).bytes();
             }
         };
     }
@@ -94,31 +99,22 @@ public abstract class RequestKey {
         List<RequestKey> list = List.of(keys);
         return new RequestKey() {
             @Override
-            byte[] find(HttpServletRequest request, Consumer<String> warn) {
-                Key joined = key(request, warn);
+            byte[] find(HttpServletRequest request, RateLimitFilter filter) {
+                Key joined = key(request, filter);
                 return joined == null ? null : joined.bytes();
             }
 
             @Override
-            Key key(HttpServletRequest request, Consumer<String> warn) {
+            Key key(HttpServletRequest request, RateLimitFilter filter) {
                 List<byte[]> parts = new ArrayList<>();
                 for (RequestKey key : list) {
-                    byte[] part = key.find(request, warn);
+                    byte[] part = key.find(request, filter);
                     if (part == null) {
                         return null;
                     }
                     parts.add(part);
                 }
                 return Key.parts(parts);
-            }
-
-            @Override
-            String header() {
-                return list.stream()
-                        .map(RequestKey::header)
-                        .filter(name -> !name.isEmpty())
-                        .findFirst()
-                        .orElse("");
             }
         };
     }

@@ -4,8 +4,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import com.google.gson.JsonParser;
 import jakarta.servlet.AsyncContext;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.Filter;
+import jakarta.servlet.FilterRegistration;
+import jakarta.servlet.ServletContext;
+import jakarta.servlet.ServletException;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -19,15 +23,17 @@ import java.time.Clock;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.apache.catalina.Context;
 import org.apache.catalina.Wrapper;
 import org.apache.catalina.startup.Tomcat;
-import org.apache.tomcat.util.descriptor.web.FilterDef;
-import org.apache.tomcat.util.descriptor.web.FilterMap;
+import org.apache.coyote.http2.Http2Protocol;
+import org.apache.tomcat.util.descriptor.web.ErrorPage;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -35,9 +41,8 @@ import ratelimit.ClientOptions;
 import ratelimit.FieldStyle;
 import ratelimit.Limiter;
 import ratelimit.RateLimitException;
-import ratelimit.Stats;
 
-/** Sends requests to a real server. */
+/** Sends requests to a real server. What all frameworks have in common is in tests/web. */
 class RateLimitFilterTest {
     private static final RequestKey ADA = RequestKey.by(request -> "ada");
 
@@ -59,12 +64,18 @@ class RateLimitFilterTest {
         private static final long serialVersionUID = 1;
 
         @Override
-        protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        protected void service(HttpServletRequest request, HttpServletResponse response)
+                throws IOException, ServletException {
             if (request.getQueryString() != null) {
                 response.setStatus(Integer.parseInt(request.getQueryString()));
             }
-            switch (request.getRequestURI()) {
+            switch (request.getDispatcherType() == DispatcherType.REQUEST ? request.getRequestURI() : "") {
                 case "/error" -> response.sendError(404);
+                case "/dispatch" -> request.startAsync().dispatch("/inner");
+                case "/forward" -> request.getRequestDispatcher("/inner").forward(request, response);
+                case "/include" -> request.getRequestDispatcher("/inner").include(request, response);
+                case "/late" -> request.startAsync().setTimeout(1);
+                case "/login" -> response.sendRedirect(request.getHeader("x-right") == null ? "/login?error" : "/home");
                 case "/proxy" -> {
                     response.setHeader("RateLimit", "\"theirs\";a=1");
                     response.setHeader("X-RateLimit-Limit", "77");
@@ -91,27 +102,31 @@ class RateLimitFilterTest {
                 .build();
     }
 
-    /** Starts a server on a free port. The filters are for all paths, the last one only for /login if there are two. */
+    /** The filters are for all kinds of dispatch, the first for all paths and a second only for /inner. */
     private void serve(RateLimitFilter... filters) throws Exception {
+        start(context -> {
+            for (int i = 0; i < filters.length; i++) {
+                FilterRegistration.Dynamic added = context.addFilter("limit " + i, filters[i]);
+                added.setAsyncSupported(true);
+                added.addMappingForUrlPatterns(EnumSet.allOf(DispatcherType.class), true, i == 0 ? "/*" : "/inner");
+            }
+        });
+    }
+
+    /** Starts a server on a free port. */
+    private void start(Consumer<ServletContext> attach) throws Exception {
         tomcat.setBaseDir(folder.toString());
         tomcat.setHostname("127.0.0.1");
-        tomcat.setPort(0);
+        tomcat.getConnector().setPort(0);
         tomcat.getConnector().setProperty("address", "127.0.0.1");
         Context context = tomcat.addContext("", null);
         Wrapper servlet = Tomcat.addServlet(context, "hello", new Hello());
         servlet.setAsyncSupported(true);
         servlet.addMapping("/");
-        for (int i = 0; i < filters.length; i++) {
-            FilterDef definition = new FilterDef();
-            definition.setFilterName("limit " + i);
-            definition.setFilter(filters[i]);
-            definition.setAsyncSupported("true");
-            context.addFilterDef(definition);
-            FilterMap map = new FilterMap();
-            map.setFilterName("limit " + i);
-            map.addURLPattern(i == 0 ? "/*" : "/login");
-            context.addFilterMap(map);
-        }
+        ErrorPage page = new ErrorPage();
+        page.setLocation("/inner");
+        context.addErrorPage(page);
+        context.addServletContainerInitializer((classes, started) -> attach.accept(started), null);
         tomcat.start();
     }
 
@@ -139,24 +154,34 @@ class RateLimitFilterTest {
         assertEquals(statuses, got);
     }
 
+    /** The recipe of docs/java.md. tests/web/test_recipes.py checks that it is the same here. */
+    private static void recipe(ServletContext context) {
+        // There is one proxy in front of the server.
+        RequestKey byIp = RequestKey.byIp(ClientOptions.behind(1));
+        Filter site = RateLimitFilter.builder(new Limiter("100/minute")).key(byIp).names("site").build();
+        Filter logins = RateLimitFilter.builder(new Limiter("sliding 5/hour"))
+                .key(byIp)
+                .names("login")
+                .skip(request -> request.getMethod().equals("GET"))
+                .refundIfResponse(response -> "/home".equals(response.getHeader("Location")))
+                .build();
+        FilterRegistration.Dynamic everywhere = context.addFilter("site", site);
+        everywhere.setAsyncSupported(true);
+        everywhere.addMappingForUrlPatterns(null, false, "/*");
+        context.addFilter("logins", logins).addMappingForUrlPatterns(null, true, "/login");
+    }
+
     @Test
-    void aRequestIsAllowedThenRefusedWithTheWait() throws Exception {
-        serve(RateLimitFilter.builder(limiter("1/day")).names("site").build());
-        HttpResponse<String> allowed = ask("GET", "/");
-        assertEquals("hello", allowed.body());
-        assertEquals(List.of("\"site\";q=1;w=86400"), allowed.headers().allValues("ratelimit-policy"));
-        assertEquals(List.of("\"site\";a=0;w=86400;r=0;t=86400"), allowed.headers().allValues("ratelimit"));
-
-        HttpResponse<String> refused = ask("GET", "/");
-        assertEquals(429, refused.statusCode());
-        assertEquals(Optional.of("86400"), refused.headers().firstValue("retry-after"));
-        assertEquals(Optional.of("application/problem+json"), refused.headers().firstValue("content-type"));
-        assertEquals(refused.body().length(), refused.headers().firstValueAsLong("content-length").getAsLong());
-        assertEquals(429, JsonParser.parseString(refused.body()).getAsJsonObject().get("status").getAsInt());
-
-        HttpResponse<String> text = ask("GET", "/", "Accept", "text/plain");
-        assertTrue(text.headers().firstValue("content-type").orElse("").startsWith("text/plain"));
-        assertEquals("", ask("HEAD", "/").body());
+    void theRecipeLimitsTheSiteAndFailedLogins() throws Exception {
+        start(RateLimitFilterTest::recipe);
+        expect(List.of(302, 302, 302, 302, 302, 302), "POST", "/login", "x-right", "yes");
+        expect(List.of(302, 302, 302, 302, 302, 429), "POST", "/login");
+        expect(List.of(302), "POST", "/login", "X-Forwarded-For", "203.0.113.9");
+        expect(List.of(200), "GET", "/async");
+        // A minute can end in between.
+        for (int passed = 0; ask("GET", "/").statusCode() != 429; passed++) {
+            assertTrue(passed < 200);
+        }
     }
 
     @Test
@@ -177,78 +202,60 @@ class RateLimitFilterTest {
     }
 
     @Test
-    void nestedLimitsAreAllListedAndARefusalRefundsTheOuterOnes() throws Exception {
-        Limiter site = limiter("9/day");
-        serve(
-                RateLimitFilter.builder(site).key(ADA).names("site").build(),
-                RateLimitFilter.builder(limiter("1/day")).key(ADA).build());
-        String both = "\"site\";a=8;w=86400;r=8;t=86400, \"default\";a=0;w=86400;r=0;t=86400";
-        assertEquals(List.of(both), ask("GET", "/login").headers().allValues("ratelimit"));
-        expect(List.of(429, 429), "GET", "/login");
-        assertEquals(8, site.remaining("ada"));
-        expect(List.of(200), "GET", "/");
+    void aRequestCountsOnceHoweverOftenItIsDispatched() throws Exception {
+        serve(RateLimitFilter.builder(limiter("4/day")).build());
+        for (String path : List.of("/dispatch", "/forward", "/include", "/error")) {
+            HttpResponse<String> response = ask("GET", path);
+            assertEquals("hello", response.body(), path);
+            assertEquals(List.of("\"default\";q=4;w=86400"), response.headers().allValues("ratelimit-policy"), path);
+        }
+        expect(List.of(429), "GET", "/");
     }
 
     @Test
-    void aRequestWithoutItsKeyPassesOrIsRefused() throws Exception {
-        List<String> warnings = new ArrayList<>();
-        RequestKey key = RequestKey.all(RequestKey.byHeader("X-Api-Key"), ADA);
-        FilterBuilder builder = RateLimitFilter.builder(limiter("1/day")).key(key).onWarning(warnings::add);
-        serve(builder.build(), builder.denyMissingKey().build());
-        expect(List.of(200, 200), "GET", "/");
-        assertEquals(1, warnings.size());
-        assertTrue(warnings.get(0).startsWith("missing_key: "));
-        HttpResponse<String> refused = ask("GET", "/login");
-        assertEquals(403, refused.statusCode());
-        assertEquals(Optional.empty(), refused.headers().firstValue("ratelimit"));
-        expect(List.of(200, 429), "GET", "/", "X-Api-Key", "secret");
+    void aFilterThatIsAttachedTwiceChargesTwice() throws Exception {
+        RateLimitFilter filter = RateLimitFilter.builder(limiter("2/day")).build();
+        serve(filter, filter);
+        expect(List.of(200, 429), "GET", "/inner");
     }
 
     @Test
-    void theClientIsFoundBehindProxies() throws Exception {
-        List<String> warnings = new ArrayList<>();
-        Limiter behind = limiter("1/day");
-        Limiter direct = limiter("9/day");
-        serve(
-                RateLimitFilter.builder(direct).onWarning(warnings::add).build(),
-                RateLimitFilter.builder(behind).key(RequestKey.byIp(ClientOptions.behind(1))).build());
-        expect(List.of(200, 429), "GET", "/login", "X-Forwarded-For", "6.6.6.6, 203.0.113.9");
-        assertEquals(0, behind.remaining("203.0.113.9"));
-        assertEquals(8, direct.remaining("127.0.0.1"));
-        assertEquals(1, warnings.size());
-        assertTrue(warnings.get(0).startsWith("untrusted_forwarding_field: "));
+    void aSkippedRequestIsLimitedWhereItIsDispatchedTo() throws Exception {
+        serve(RateLimitFilter.builder(limiter("1/day"))
+                .skip(request -> !request.getRequestURI().equals("/inner"))
+                .build());
+        expect(List.of(200, 429), "GET", "/forward");
+        HttpResponse<String> refused = ask("GET", "/dispatch");
+        assertEquals(429, refused.statusCode());
+        assertEquals(List.of("86400"), refused.headers().allValues("retry-after"));
+        assertEquals(List.of("\"default\";q=1;w=86400"), refused.headers().allValues("ratelimit-policy"));
     }
 
     @Test
-    void preflightsAndSkippedRequestsCostNothing() throws Exception {
+    void theErrorPageOfARefusalIsNotLimited() throws Exception {
         serve(
                 RateLimitFilter.builder(limiter("1/day"))
-                        .skip(request -> request.getRequestURI().equals("/login"))
+                        .onDenied((request, response, decision) -> response.sendError(418))
                         .build(),
-                RateLimitFilter.builder(limiter("1/day")).countPreflight().build());
-        String[] preflight = {"Origin", "https://example.com", "Access-Control-Request-Method", "POST"};
-        expect(List.of(200, 200), "OPTIONS", "/", preflight);
-        expect(List.of(200, 429), "OPTIONS", "/login", preflight);
-        expect(List.of(200, 429), "GET", "/");
-    }
-
-    @Test
-    void aDryRunCountsAndRefusesNothing() throws Exception {
-        Limiter limiter = limiter("1/day");
-        serve(RateLimitFilter.builder(limiter).dryRun().build());
-        expect(List.of(200, 200), "GET", "/");
-        assertEquals(Optional.empty(), ask("GET", "/").headers().firstValue("ratelimit"));
-        assertEquals(new Stats(1, 2, 0, 0), limiter.stats());
-    }
-
-    @Test
-    void aRequestCostsWhatAFunctionReturnsAndARefusalCanBeYourOwn() throws Exception {
-        serve(RateLimitFilter.builder(limiter("10/day"))
-                .cost(request -> 6)
-                .onDenied((request, response, decision) -> response.sendError(418))
-                .build());
+                RateLimitFilter.builder(limiter("0/day")).build());
         expect(List.of(200, 418), "GET", "/");
         assertEquals(Optional.of("86400"), ask("GET", "/").headers().firstValue("retry-after"));
+    }
+
+    @Test
+    void aRequestThatTimesOutIsNotRefunded() throws Exception {
+        serve(RateLimitFilter.builder(limiter("1/day")).refundIf(status -> true).build());
+        expect(List.of(500, 429), "GET", "/late");
+    }
+
+    @Test
+    void theHostIsTheSameKeyInBothVersionsOfHttp() throws Exception {
+        tomcat.setBaseDir(folder.toString());
+        tomcat.getConnector().addUpgradeProtocol(new Http2Protocol());
+        serve(RateLimitFilter.builder(limiter("1/day")).key(RequestKey.byHeader("Host")).build());
+        // The first request is sent as HTTP/1.
+        expect(List.of(200, 429), "GET", "/");
+        assertEquals(HttpClient.Version.HTTP_2, ask("GET", "/").version());
     }
 
     @Test
@@ -265,6 +272,8 @@ class RateLimitFilterTest {
     void wrongOptionsAreErrors() {
         FilterBuilder builder = RateLimitFilter.builder(limiter("1/day"));
         assertEquals("names", assertThrows(RateLimitException.class, () -> builder.names("a", "b").build()).field());
+        Exception missing = assertThrows(NullPointerException.class, () -> builder.key(null).build());
+        assertTrue(missing.getMessage().startsWith("key is null"));
         ClientOptions wrong = ClientOptions.behind("10.0.0.1/8");
         assertEquals(
                 "trusted_proxies",
