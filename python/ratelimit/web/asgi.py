@@ -81,6 +81,12 @@ class AsgiRequest(ScopeRequest):
         return route or NO_ROUTE
 
 
+def is_routed(scope: Scope) -> bool:
+    """Says whether the request has reached its route, and not only a mounted application."""
+    # Older versions of Starlette note only the endpoint.
+    return hasattr(scope.get("route"), "endpoint") or hasattr(scope.get("endpoint"), "__name__")
+
+
 def with_method(websocket: Any) -> Any:
     """Gives a websocket the method of its handshake, so that a function of the request can read it."""
     websocket.method = "GET"
@@ -176,8 +182,7 @@ class RateLimitMiddleware:
         if self.limit is not None:
             request = AsgiRequest(scope)
             request.middleware, request.receive = self, receive
-            # A middleware of one route runs after routing.
-            is_default = Marks.exist and not hasattr(scope.get("route"), "endpoint")
+            is_default = Marks.exist and not is_routed(scope)
             try:
                 refusal = await self.limit.decide(request, exchange, is_default)
             except Exception as raised:
