@@ -45,7 +45,8 @@ mod limiter;
 mod policy;
 pub mod queue;
 mod record;
-mod records;
+#[doc(hidden)]
+pub mod records;
 mod saved;
 mod sync;
 mod table;

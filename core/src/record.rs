@@ -19,38 +19,52 @@ impl Record {
         for state in &self.states {
             match state {
                 Saved::Count(number) | Saved::Level(number) => write_number(to, *number),
-                Saved::Grants(grants) => {
-                    write_number(to, grants.len() as u64);
-                    let mut last = 0;
-                    for &(time, permits) in grants {
-                        write_number(to, time - last);
-                        write_number(to, permits.into());
-                        last = time;
-                    }
-                }
+                Saved::Grants(grants) => write_grants(to, grants.iter().copied()),
             }
         }
     }
 
     /// Reads the state that a key has under these policies; none if it is damaged.
     pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy]) -> Option<Record> {
-        let clock = from.number().filter(|clock| *clock <= MAX_NOW_MS)?;
-        let states = policies.iter().map(|policy| match policy {
-            Policy::FixedWindow { limit, .. } => from.number().filter(|count| count <= limit).map(Saved::Count),
-            Policy::TokenBucket { capacity, refill_period, .. } => {
-                let is_level = |level: &u64| u128::from(*level) <= u128::from(*capacity) * refill_period.as_millis();
-                from.number().filter(is_level).map(Saved::Level)
-            }
-            Policy::SlidingWindow { limit, .. } => read_grants(from, *limit, clock).map(Saved::Grants),
+        let clock = read_clock(from)?;
+        let states = policies.iter().map(|policy| {
+            let mut grants = Vec::new();
+            let number = read_state(from, policy, clock, |time, permits| grants.push((time, permits)))?;
+            Some(match policy {
+                Policy::FixedWindow { .. } => Saved::Count(number),
+                Policy::TokenBucket { .. } => Saved::Level(number),
+                Policy::SlidingWindow { .. } => Saved::Grants(grants),
+            })
         });
         Some(Record { clock, states: states.collect::<Option<_>>()? })
     }
 }
 
+#[inline]
+pub(crate) fn read_clock(from: &mut Reader<'_>) -> Option<u64> {
+    from.number().filter(|clock| *clock <= MAX_NOW_MS)
+}
+
+/// Reads the state of one policy. Returns its count or level; a sliding window passes its grants on and returns 0.
+pub(crate) fn read_state(
+    from: &mut Reader<'_>,
+    policy: &Policy,
+    clock: u64,
+    grant: impl FnMut(u64, u32),
+) -> Option<u64> {
+    match policy {
+        Policy::FixedWindow { limit, .. } => from.number().filter(|count| count <= limit),
+        Policy::TokenBucket { capacity, refill_period, .. } => {
+            from.number().filter(|level| u128::from(*level) <= u128::from(*capacity) * refill_period.as_millis())
+        }
+        Policy::SlidingWindow { limit, .. } => read_grants(from, *limit, clock, grant).map(|()| 0),
+    }
+}
+
 /// Reads the grants of a sliding window. Together they have at most `limit` permits, each its own time, none a time
 /// after `clock`.
-fn read_grants(from: &mut Reader<'_>, limit: u64, clock: u64) -> Option<Vec<(u64, u32)>> {
-    let (mut grants, mut time, mut total) = (Vec::new(), 0, 0);
+fn read_grants(from: &mut Reader<'_>, limit: u64, clock: u64, mut grant: impl FnMut(u64, u32)) -> Option<()> {
+    let (mut time, mut total) = (0, 0);
     for index in 0..from.number()? {
         let since = from.number().filter(|since| index == 0 || *since > 0)?;
         time = since.checked_add(time).filter(|time| *time <= clock)?;
@@ -59,13 +73,41 @@ fn read_grants(from: &mut Reader<'_>, limit: u64, clock: u64) -> Option<Vec<(u64
         if permits == 0 || total > limit {
             return None;
         }
-        grants.push((time, permits));
+        grant(time, permits);
     }
-    Some(grants)
+    Some(())
+}
+
+/// Appends the grants of a sliding window.
+pub(crate) fn write_grants(to: &mut impl Bytes, grants: impl ExactSizeIterator<Item = (u64, u32)>) {
+    write_number(to, grants.len() as u64);
+    let mut last = 0;
+    for (time, permits) in grants {
+        write_number(to, time - last);
+        write_number(to, permits.into());
+        last = time;
+    }
+}
+
+/// Where a record is written.
+pub(crate) trait Bytes {
+    fn push(&mut self, byte: u8);
+}
+
+impl Bytes for Vec<u8> {
+    fn push(&mut self, byte: u8) {
+        Vec::push(self, byte);
+    }
+}
+
+impl<F: FnMut(u8)> Bytes for F {
+    fn push(&mut self, byte: u8) {
+        self(byte);
+    }
 }
 
 /// Appends an unsigned LEB128 number.
-pub(crate) fn write_number(to: &mut Vec<u8>, mut number: u64) {
+pub(crate) fn write_number(to: &mut impl Bytes, mut number: u64) {
     while number >= 0x80 {
         to.push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;
@@ -88,6 +130,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads an unsigned LEB128 number; none if it has more than 64 bits.
+    #[inline]
     pub(crate) fn number(&mut self) -> Option<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {

@@ -1,15 +1,16 @@
 //! Decisions for keys whose state the caller keeps as bytes: in a file, a database or an object.
 
-use crate::algorithm::{Algorithm, Call, Stack, Upto4, decide, exceeds_limit, validate};
-use crate::decision::{Decision, Kind};
+mod unpacked;
+
+pub use crate::algorithm::{Grant, GrantList, Log};
+pub use unpacked::Unpacked;
+
+use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};
+use crate::decision::Decision;
 use crate::error::{Error, Field};
 use crate::policy::Policy;
-use crate::record::{Reader, Record};
 use alloc::vec::Vec;
 use core::fmt;
-
-/// The format that is written. It is the first byte of each record.
-const VERSION: u8 = 1;
 
 /// Decides calls over records: the state of one key as bytes, which the caller keeps.
 ///
@@ -31,8 +32,6 @@ pub struct Records {
     policies: Vec<Policy>,
     algorithm: Upto4,
 }
-
-type State = <Upto4 as Algorithm>::State;
 
 /// Why a record is not used.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,14 +80,10 @@ impl Records {
     pub fn decide(&self, record: &mut Vec<u8>, now_ms: u64, cost: u64, take: bool) -> Result<Decision, RecordError> {
         let now_ms = Field::NowMs.judge(now_ms)?;
         let cost = u32::try_from(Field::Cost.judge(cost)?).unwrap_or(u32::MAX);
-        let (clock, mut state) = self.read(record)?.unwrap_or_else(|| (0, self.algorithm.new_state()));
-        if cost > self.algorithm.max_cost() {
-            return Ok(exceeds_limit(&self.algorithm, cost, now_ms));
-        }
-        let call = Call { clock, now: now_ms.max(clock), cost };
-        let decision = decide(&self.algorithm, &mut state, call, take, now_ms);
+        let mut state = self.read(record, u64::MAX)?;
+        let decision = state.decide(now_ms, cost, take);
         if take && decision.is_allowed() {
-            self.write(record, call.now, &state);
+            write(&state, record);
         }
         Ok(decision)
     }
@@ -99,13 +94,12 @@ impl Records {
     /// If the record is damaged or `now_ms` is out of range. Then the record is unchanged.
     pub fn refund(&self, record: &mut Vec<u8>, decision: &Decision, now_ms: u64) -> Result<u32, RecordError> {
         let now_ms = Field::NowMs.judge(now_ms)?;
-        let Some((clock, mut state)) = self.read(record)? else { return Ok(0) };
-        if decision.kind != Kind::Allowed || decision.cost > self.algorithm.max_cost() {
+        if record.is_empty() {
             return Ok(0);
         }
-        let call = Call { clock, now: now_ms.max(clock), cost: decision.cost };
-        let permits = self.algorithm.refund(&mut state, call, decision.at_ms);
-        self.write(record, clock, &state);
+        let mut state = self.read(record, u64::MAX)?;
+        let permits = state.refund(decision, now_ms);
+        write(&state, record);
         Ok(permits)
     }
 
@@ -114,7 +108,7 @@ impl Records {
     /// # Errors
     /// If the record is damaged.
     pub fn ends_at(&self, record: &[u8]) -> Result<u64, RecordError> {
-        Ok(self.read(record)?.map_or(0, |(clock, state)| self.algorithm.ends_at(&state, clock).max(clock)))
+        Ok(self.read(record, u64::MAX)?.ends_at())
     }
 
     /// Replaces times after `now_ms` by `now_ms`, as [`Limiter::restore`](crate::Limiter::restore) does. Use it when
@@ -124,8 +118,8 @@ impl Records {
     /// If the record is damaged or `now_ms` is out of range. Then the record is unchanged.
     pub fn limit_times(&self, record: &mut Vec<u8>, now_ms: u64) -> Result<(), RecordError> {
         let now_ms = Field::NowMs.judge(now_ms)?;
-        if let Some((clock, state)) = self.read_until(record, now_ms)? {
-            self.write(record, clock, &state);
+        if !record.is_empty() {
+            write(&self.read(record, now_ms)?, record);
         }
         Ok(())
     }
@@ -142,31 +136,19 @@ impl Records {
         &self.policies
     }
 
-    fn read(&self, record: &[u8]) -> Result<Option<(u64, State)>, RecordError> {
-        self.read_until(record, u64::MAX)
-    }
-
-    /// Reads the time of the last allowed call and the state; nothing for a new key. Later times than `now_ms` become
-    /// `now_ms`.
-    fn read_until(&self, record: &[u8], now_ms: u64) -> Result<Option<(u64, State)>, RecordError> {
-        let Some((version, bytes)) = record.split_first() else { return Ok(None) };
-        let mut bytes = Reader(bytes);
-        match Record::read(&mut bytes, &self.policies) {
-            Some(Record { clock, states }) if *version == VERSION && bytes.0.is_empty() => {
-                let state = self.algorithm.restore(&mut states.into_iter().map(Some), now_ms);
-                Ok(Some((clock.min(now_ms), state)))
-            }
-            _ => Err(RecordError::Damaged),
+    /// Reads a record, which is empty for a new key. Later times than `until_ms` become `until_ms`.
+    fn read(&self, record: &[u8], until_ms: u64) -> Result<Unpacked<'_, Grants>, RecordError> {
+        let mut state = Unpacked::new(self);
+        if !record.is_empty() {
+            state.read(record, until_ms).ok_or(RecordError::Damaged)?;
         }
+        Ok(state)
     }
+}
 
-    fn write(&self, to: &mut Vec<u8>, clock: u64, state: &State) {
-        let mut states = Vec::new();
-        self.algorithm.save(state, &mut states);
-        to.clear();
-        to.push(VERSION);
-        Record { clock, states }.write(to);
-    }
+fn write(state: &Unpacked<'_, Grants>, record: &mut Vec<u8>) {
+    record.clear();
+    state.write(|byte| record.push(byte));
 }
 
 impl fmt::Debug for Records {

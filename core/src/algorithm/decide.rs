@@ -25,7 +25,7 @@ pub(crate) fn decide<A: Algorithm>(
         kind: Kind::Denied,
         policy: denial.policy,
         limit: denial.limit,
-        retry_after_ms: Some(denial.retry_at - now_ms),
+        retry_after_ms: Some(denial.retry_at.saturating_sub(now_ms)),
         ..allowed(left, call, now_ms)
     }
 }

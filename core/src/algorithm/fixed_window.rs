@@ -4,6 +4,7 @@ use super::divisor::Divisor;
 use super::{Algorithm, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
 use alloc::vec::Vec;
 
+#[derive(Clone, Copy)]
 pub(crate) struct FixedWindow {
     limit: u32,
     window_ms: Divisor,

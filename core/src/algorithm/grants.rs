@@ -1,14 +1,45 @@
 //! The grants that a sliding window remembers: up to two in the row itself, more on the heap.
 
 use alloc::collections::VecDeque;
+use core::ops::Range;
 
 /// Permits that were taken in one millisecond. It has 12 bytes.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 #[repr(C, packed(4))]
-pub(crate) struct Grant {
-    pub(crate) time: u64,
+pub struct Grant {
+    /// When they were taken.
+    pub time: u64,
     /// Permits that the key was granted before, wrapping.
-    pub(crate) before: u32,
+    pub before: u32,
+}
+
+/// A place for the grants of one log, oldest first.
+pub trait GrantList: Default {
+    /// Returns a grant. The oldest one has the index 0.
+    fn get(&self, index: usize) -> Option<Grant>;
+
+    /// Returns the last grant.
+    fn newest(&self) -> Option<Grant>;
+
+    /// Returns how many of the oldest grants hold. All that hold come first.
+    fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize;
+
+    /// Removes so many grants from the front.
+    fn remove_oldest(&mut self, count: usize);
+
+    /// Appends a grant.
+    fn push(&mut self, grant: Grant);
+
+    /// Changes each grant that is newer than the one at `index`, oldest first.
+    fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant));
+
+    /// Removes a grant that has no permits left.
+    fn remove(&mut self, index: usize);
+
+    /// Returns which grants belong into the key's record. The list itself stores those before them.
+    fn in_record(&self) -> Range<usize> {
+        0..self.partition_point(|_| true)
+    }
 }
 
 #[derive(Default)]
@@ -43,24 +74,25 @@ impl Grants {
     pub(crate) fn max_heap_bytes(grants: u64) -> u64 {
         if grants <= 2 { 0 } else { (2 * grants).max(MIN_CAPACITY as u64) * size_of::<Grant>() as u64 }
     }
+}
 
+impl GrantList for Grants {
     #[inline(always)]
-    pub(crate) fn get(&self, index: usize) -> Option<Grant> {
+    fn get(&self, index: usize) -> Option<Grant> {
         with_grants!(self, grants => grants.get(index).copied())
     }
 
     #[inline(always)]
-    pub(crate) fn newest(&self) -> Option<Grant> {
+    fn newest(&self) -> Option<Grant> {
         with_grants!(self, grants => grants.get(grants.len().wrapping_sub(1)).copied())
     }
 
-    /// Returns how many of the oldest grants hold. All that hold come first.
-    pub(crate) fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize {
+    fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize {
         with_grants!(self, grants => grants.partition_point(holds))
     }
 
     #[inline(always)]
-    pub(crate) fn remove_oldest(&mut self, count: usize) {
+    fn remove_oldest(&mut self, count: usize) {
         match self {
             _ if count == 0 => (),
             Grants::Two([_, newest]) if count == 1 => *self = Grants::One([*newest]),
@@ -75,7 +107,7 @@ impl Grants {
     }
 
     #[inline(always)]
-    pub(crate) fn push(&mut self, grant: Grant) {
+    fn push(&mut self, grant: Grant) {
         match self {
             Grants::None => *self = Grants::One([grant]),
             Grants::One([first]) => *self = Grants::Two([*first, grant]),
@@ -90,12 +122,11 @@ impl Grants {
         }
     }
 
-    /// Changes each grant that is newer than the one at `index`.
-    pub(crate) fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant)) {
+    fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant)) {
         with_grants!(self, grants => grants.iter_mut().skip(index + 1).for_each(change));
     }
 
-    pub(crate) fn remove(&mut self, index: usize) {
+    fn remove(&mut self, index: usize) {
         match self {
             Grants::Two([first, second]) => *self = Grants::One([if index == 0 { *second } else { *first }]),
             Grants::Many(grants) => drop(grants.remove(index)),

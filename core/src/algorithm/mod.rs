@@ -17,6 +17,9 @@ mod token_bucket;
 
 pub(crate) use decide::{allowed, decide, exceeds_limit};
 pub(crate) use fixed_window::FixedWindow;
+pub(crate) use grants::Grants;
+pub use grants::{Grant, GrantList};
+pub use sliding_window::Log;
 pub(crate) use sliding_window::SlidingWindow;
 #[cfg(feature = "std")]
 pub(crate) use stack::Counter;

@@ -1,33 +1,45 @@
 //! At most `limit` permits in any span of `window_ms`, exactly. The row remembers each grant until it is out.
 
-use super::grants::{Grant, Grants};
+use super::grants::{Grant, GrantList, Grants};
 use super::{Algorithm, Call, Denial, Left, Saved, narrow};
 use alloc::vec::Vec;
+use core::marker::PhantomData;
 
-pub(crate) struct SlidingWindow {
+pub(crate) struct SlidingWindow<G = Grants> {
     limit: u32,
     window_ms: u64,
+    list: PhantomData<fn() -> G>,
 }
 
 /// The grants of a key, oldest first. Each has the permits that were granted before it, so the permits of any run of
 /// grants are one difference.
-#[derive(Default)]
-pub(crate) struct Log {
-    grants: Grants,
+#[derive(Debug, Default)]
+pub struct Log<G> {
+    /// Where the grants are.
+    pub grants: G,
     /// Permits that the key was granted, wrapping.
-    total: u32,
+    pub total: u32,
 }
 
-impl Log {
+impl<G: GrantList> Log<G> {
     /// Returns the permits of the grant at `index` and all later ones.
     #[inline(always)]
     fn permits_from(&self, index: usize) -> u32 {
         self.grants.get(index).map_or(0, |grant| self.total.wrapping_sub(grant.before))
     }
 
+    /// Returns the time and the permits of each grant that belongs into the key's record.
+    pub(crate) fn in_record(&self) -> impl ExactSizeIterator<Item = (u64, u32)> {
+        self.grants.in_record().map(|index| {
+            let grant = self.grants.get(index).unwrap_or_default();
+            let after = self.grants.get(index + 1).map_or(self.total, |next| next.before);
+            (grant.time, after.wrapping_sub(grant.before))
+        })
+    }
+
     /// Adds permits at `time`, which is not before the newest grant's.
     #[inline(always)]
-    fn add(&mut self, time: u64, permits: u32) {
+    pub(crate) fn add(&mut self, time: u64, permits: u32) {
         if self.grants.newest().is_none_or(|newest| newest.time != time) {
             self.grants.push(Grant { time, before: self.total });
         }
@@ -37,12 +49,19 @@ impl Log {
 
 impl SlidingWindow {
     pub(crate) fn new(limit: u64, window_ms: u64) -> SlidingWindow {
-        SlidingWindow { limit: narrow(limit), window_ms }
+        SlidingWindow { limit: narrow(limit), window_ms, list: PhantomData }
     }
 
+    /// Returns the same policy for logs in another kind of list.
+    pub(crate) fn with_list<G>(&self) -> SlidingWindow<G> {
+        SlidingWindow { limit: self.limit, window_ms: self.window_ms, list: PhantomData }
+    }
+}
+
+impl<G: GrantList> SlidingWindow<G> {
     /// Returns how many of the oldest grants are out at `now`.
     #[inline(always)]
-    fn out(&self, log: &Log, now: u64) -> usize {
+    fn out(&self, log: &Log<G>, now: u64) -> usize {
         let is_out = |grant: &Grant| grant.time + self.window_ms <= now;
         match (log.grants.get(0), log.grants.get(1)) {
             (Some(first), _) if !is_out(&first) => 0,
@@ -52,17 +71,17 @@ impl SlidingWindow {
     }
 }
 
-impl Algorithm for SlidingWindow {
-    type State = Log;
+impl<G: GrantList> Algorithm for SlidingWindow<G> {
+    type State = Log<G>;
     /// How many of the oldest grants are out.
     type Change = u64;
 
-    fn new_state(&self) -> Log {
+    fn new_state(&self) -> Log<G> {
         Log::default()
     }
 
     #[inline(always)]
-    fn check(&self, log: &Log, call: Call) -> Option<(Left, u64)> {
+    fn check(&self, log: &Log<G>, call: Call) -> Option<(Left, u64)> {
         let out = self.out(log, call.now);
         let used = u64::from(log.permits_from(out)) + u64::from(call.cost);
         let permits = u64::from(self.limit).checked_sub(used)?;
@@ -72,12 +91,12 @@ impl Algorithm for SlidingWindow {
     }
 
     #[inline(always)]
-    fn take(&self, log: &mut Log, call: Call, out: u64) {
+    fn take(&self, log: &mut Log<G>, call: Call, out: u64) {
         log.grants.remove_oldest(usize::try_from(out).unwrap_or(usize::MAX));
         log.add(call.now, call.cost);
     }
 
-    fn denial(&self, log: &Log, call: Call) -> Denial {
+    fn denial(&self, log: &Log<G>, call: Call) -> Denial {
         // The call is allowed when the last grant is out without which it fits.
         let room = self.limit - call.cost;
         let fits = |grant: &Grant| log.total.wrapping_sub(grant.before) <= room;
@@ -87,13 +106,13 @@ impl Algorithm for SlidingWindow {
         Denial { policy: 0, limit: self.limit, retry_at }
     }
 
-    fn refund(&self, log: &mut Log, call: Call, at_ms: u64) -> u32 {
+    fn refund(&self, log: &mut Log<G>, call: Call, at_ms: u64) -> u32 {
         let index = log.grants.partition_point(|grant| grant.time < at_ms);
         let is_held = log.grants.get(index).is_some_and(|grant| grant.time == at_ms);
         if !is_held || at_ms + self.window_ms <= call.now {
             return 0;
         }
-        let taken = log.permits_from(index) - log.permits_from(index + 1);
+        let taken = log.permits_from(index).wrapping_sub(log.permits_from(index + 1));
         let back = call.cost.min(taken);
         log.grants.each_after(index, |grant| grant.before = grant.before.wrapping_sub(back));
         log.total = log.total.wrapping_sub(back);
@@ -103,7 +122,7 @@ impl Algorithm for SlidingWindow {
         back
     }
 
-    fn ends_at(&self, log: &Log, _: u64) -> u64 {
+    fn ends_at(&self, log: &Log<G>, _: u64) -> u64 {
         log.grants.newest().map_or(0, |newest| newest.time + self.window_ms)
     }
 
@@ -123,13 +142,11 @@ impl Algorithm for SlidingWindow {
         Grants::max_heap_bytes(self.window_ms.min(self.limit.into()))
     }
 
-    fn save(&self, log: &Log, to: &mut Vec<Saved>) {
-        let grant = |index| log.grants.get(index).map(|grant| (grant.time, index));
-        let permits = |index| log.permits_from(index) - log.permits_from(index + 1);
-        to.push(Saved::Grants((0..).map_while(grant).map(|(time, index)| (time, permits(index))).collect()));
+    fn save(&self, log: &Log<G>, to: &mut Vec<Saved>) {
+        to.push(Saved::Grants(log.in_record().collect()));
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Log {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Log<G> {
         let mut log = Log::default();
         if let Some(Some(Saved::Grants(grants))) = saved.next() {
             for (time, permits) in grants {

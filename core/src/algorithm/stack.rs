@@ -1,7 +1,7 @@
 //! Several policies on one key: a call is allowed if every policy allows it, and only then is any charged.
 
 use super::sliding_window::Log;
-use super::{Algorithm, Call, Denial, FixedWindow, Left, Saved, SlidingWindow, TokenBucket};
+use super::{Algorithm, Call, Denial, FixedWindow, GrantList, Grants, Left, Saved, SlidingWindow, TokenBucket};
 use crate::error::Error;
 use crate::policy::Policy;
 use alloc::vec::Vec;
@@ -109,12 +109,13 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
 }
 
 /// A policy of any kind. Its state has room for each kind.
-pub(crate) enum Any {
+pub(crate) enum Any<G = Grants> {
     Counter(Counter),
-    Sliding(SlidingWindow),
+    Sliding(SlidingWindow<G>),
 }
 
 /// A policy whose state is one number.
+#[derive(Clone, Copy)]
 pub(crate) enum Counter {
     Fixed(FixedWindow),
     Bucket(TokenBucket),
@@ -124,7 +125,18 @@ pub(crate) enum Counter {
 const MAX_POLICIES: usize = 4;
 
 /// A stack of 1 to 4 policies. It has room for four.
-pub(crate) type Upto4 = Stack<Option<Any>, MAX_POLICIES>;
+pub(crate) type Upto4<G = Grants> = Stack<Option<Any<G>>, MAX_POLICIES>;
+
+impl Upto4 {
+    /// Returns the same policies for logs in another kind of list.
+    pub(crate) fn with_list<G>(&self) -> Upto4<G> {
+        let convert = |policy: &Any| match policy {
+            Any::Counter(counter) => Any::Counter(*counter),
+            Any::Sliding(window) => Any::Sliding(window.with_list()),
+        };
+        Stack { policies: array::from_fn(|index| self.policies[index].as_ref().map(convert)) }
+    }
+}
 
 /// Validates 1 to 4 policies.
 pub(crate) fn validate(policies: &[Policy]) -> Result<[Option<Any>; MAX_POLICIES], Error> {
@@ -151,8 +163,8 @@ impl Any {
 
 /// Passes each call on to the variant, with the part of the state that it uses.
 macro_rules! pass_on {
-    ($name:ident, $state:ty, { $($variant:ident .$part:tt),* }) => {
-        impl Algorithm for $name {
+    ($name:ident $(<$list:ident>)?, $state:ty, { $($variant:ident .$part:tt),* }) => {
+        impl$(<$list: GrantList>)? Algorithm for $name$(<$list>)? {
             type State = $state;
             type Change = u64;
 
@@ -219,4 +231,4 @@ macro_rules! pass_on {
     };
 }
 pass_on!(Counter, (u64,), { Fixed.0, Bucket.0 });
-pass_on!(Any, ((u64,), Log), { Counter.0, Sliding.1 });
+pass_on!(Any<G>, ((u64,), Log<G>), { Counter.0, Sliding.1 });

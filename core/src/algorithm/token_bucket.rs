@@ -7,6 +7,7 @@ use super::divisor::Divisor;
 use super::{Algorithm, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
 use alloc::vec::Vec;
 
+#[derive(Clone, Copy)]
 pub(crate) struct TokenBucket {
     capacity: u32,
     refill: Divisor,
