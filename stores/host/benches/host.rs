@@ -110,6 +110,25 @@ fn beside_redis(name: &str, limiter: &HostLimiter, redis: &Redis) -> Result<Rati
     Ok(at_most(name, 0.02, COMMANDS, ours, || increment_all(&mut stream, &keys, COMMANDS)))
 }
 
+/// Compares checks of sliding windows that remember 20,000 grants and 10. Each allowed one replaces the oldest grant.
+fn long_beside_short(name: &str, folder: &Path, is_allowed: bool) -> Result<Ratio, Box<dyn Error>> {
+    let checks = |grants: u64| -> Result<_, Box<dyn Error>> {
+        let limiter = HostLimiter::open(
+            folder,
+            &format!("{name}-{grants}"),
+            &Policy::parse_stack(&format!("sliding {grants}/{grants}ms"))?,
+        )?;
+        let mut now_ms = limiter.now_ms();
+        let mut check = move |is_allowed| {
+            now_ms += u64::from(is_allowed);
+            assert!(limiter.check_at("ada", now_ms, 1).is_ok_and(|decision| decision.is_allowed() == is_allowed));
+        };
+        (0..grants).for_each(|_| check(true));
+        Ok(move || (0..CHECKS).for_each(|_| check(is_allowed)))
+    };
+    Ok(at_most(name, 3.0, CHECKS, checks(20_000)?, checks(10)?))
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     if let Ok(kind) = env::var("HOST_BENCH") {
         return run_as_other(&kind);
@@ -124,6 +143,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let mut ratios =
         vec![at_most("host-beside-memory", 25.0, CHECKS, || check_all(&limiter, &keys, CHECKS), check_in_memory)];
+    ratios.push(long_beside_short("host-long-log-allowed", folder.path(), true)?);
+    ratios.push(long_beside_short("host-long-log-denied", folder.path(), false)?);
     match Redis::start(folder.path()) {
         Ok(redis) => {
             ratios.push(beside_redis("host-beside-redis", &limiter, &redis)?);

@@ -5,7 +5,7 @@
 use std::sync::atomic::AtomicU32;
 
 pub(crate) const MAGIC: [u8; 8] = *b"RLHOST\r\n";
-pub(crate) const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 2;
 /// Where the lock is, and how many bytes it may have.
 pub(crate) const LOCK_AT: usize = 128;
 pub(crate) const LOCK_BYTES: usize = 60;
@@ -18,6 +18,11 @@ pub(crate) const SLOTS_AT: usize = 4096;
 /// Bytes of a slot, and those of them that hold a key and its record.
 pub(crate) const SLOT_BYTES: usize = 128;
 pub(crate) const CONTENT: usize = 96;
+
+/// Returns the length of a file with so many slots.
+pub(crate) fn bytes_of(slots: u64) -> u64 {
+    SLOTS_AT as u64 + slots * SLOT_BYTES as u64
+}
 
 /// What the table knows besides its slots. It is used under the lock only.
 #[repr(C)]
@@ -41,7 +46,7 @@ pub(crate) struct State {
     /// Slots that have ever been used.
     pub(crate) used: u32,
     pub(crate) keys: u32,
-    /// Slots with further bytes of a record.
+    /// Slots with further bytes of a record, or with a node of a tree.
     pub(crate) parts: u32,
     /// First slot of the list of free ones.
     pub(crate) free: u32,
@@ -57,17 +62,30 @@ pub(crate) struct State {
     pub(crate) removed: u32,
     /// Not 0 if the current sweep was started to make room.
     pub(crate) for_room: u32,
-    pub(crate) reserved: [u32; 4],
+    /// No key has a later time. This field and the next two mean nothing in version 1.
+    pub(crate) latest_ms: u64,
+    pub(crate) chains: u32,
+    /// What [`State::sum`] was after the last change of links.
+    pub(crate) checksum: u32,
     pub(crate) saved_slot: Slot,
 }
 
-/// A key with the first bytes of its record, or further bytes of a record, or nothing.
+impl State {
+    /// Returns a checksum of the fields that a process has to trust if it does not check every slot.
+    pub(crate) fn sum(&self) -> u32 {
+        let counts = [self.used, self.keys, self.parts, self.free, self.chains].map(u64::from);
+        let mix = |sum: u64, field: &u64| (sum ^ field).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (self.seed.iter().chain(&counts).fold(1, mix) >> 32) as u32
+    }
+}
+
+/// A key with the first bytes of its record, further bytes of a record, a node of a tree, or nothing.
 #[repr(C, align(128))]
 #[derive(Clone, Copy)]
 pub(crate) struct Slot {
     /// First key of the chain with this slot's number.
     pub(crate) chain: u32,
-    /// The next key of the chain, or the next free slot. In a part: the slot of its key.
+    /// The next key of the chain, or the next free slot. In a part or a node: the slot of its key.
     pub(crate) next: u32,
     /// The slot with further bytes of the record, 0 if none.
     pub(crate) more: u32,
@@ -77,7 +95,7 @@ pub(crate) struct Slot {
     pub(crate) ends_at: u64,
     /// Number of sweeps that had begun when the key was last written.
     pub(crate) sweep: u32,
-    /// [`FREE`], [`KEY`] or [`PART`].
+    /// [`FREE`], [`KEY`], [`PART`] or [`NODE`].
     pub(crate) content: u8,
     /// 0 for a plain key and 1 for a list of parts, and 2 more for a digest.
     pub(crate) key_kind: u8,
@@ -89,6 +107,7 @@ pub(crate) struct Slot {
 pub(crate) const FREE: u8 = 0;
 pub(crate) const KEY: u8 = 1;
 pub(crate) const PART: u8 = 2;
+pub(crate) const NODE: u8 = 3;
 
 /// The bytes before the lock. They change only while one process alone has the file open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

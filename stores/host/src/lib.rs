@@ -25,6 +25,8 @@ mod waiting;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod clock;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod grants;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod layout;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 #[allow(unsafe_code, reason = "it maps a file and uses a lock of the C library")]
@@ -36,6 +38,12 @@ mod open;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod patience;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod prepare;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+mod room;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+mod row;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod store;
 #[cfg(not(all(target_os = "linux", target_endian = "little")))]
 #[path = "unsupported.rs"]
@@ -44,6 +52,8 @@ mod store;
 mod sweep;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod table;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+mod tree;
 
 pub use any::AnyLimiter;
 pub use limiter::HostLimiter;

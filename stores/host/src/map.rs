@@ -3,12 +3,11 @@
 //! The lock is a robust process-shared mutex: if its owner dies, the next caller gets it. `pthread_mutex_timedlock` is
 //! not used, because it waits by the wall clock, which can be set back.
 
-use crate::layout::{LOCK_AT, LOCK_BYTES, SLOT_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT};
+use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, bytes_of};
 use crate::patience::Patience;
+use crate::room;
 use crate::table::Table;
 use ratelimit_core::driver::Failure;
-use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
-use rustix::io::Errno;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use std::fs::File;
 use std::io;
@@ -34,7 +33,9 @@ pub(crate) struct Map {
     header: NonNull<u8>,
     /// The whole file, null until it is first used. Only the owner of the lock uses it.
     file_at: AtomicPtr<u8>,
+    /// Slots that the file is known to have. The mapping is longer, see `mapped_bytes`.
     slots: AtomicUsize,
+    version: u32,
     /// Its shared `flock` shows other processes that the file is in use.
     file: File,
 }
@@ -46,13 +47,25 @@ unsafe impl Sync for Map {}
 
 impl Map {
     /// Maps the header of a file that has at least `SLOTS_AT` bytes.
-    pub(crate) fn new(file: File) -> io::Result<Map> {
+    pub(crate) fn new(file: File, version: u32) -> io::Result<Map> {
         let header = map(&file, SLOTS_AT)?;
-        Ok(Map { header, file_at: AtomicPtr::default(), slots: AtomicUsize::new(0), file })
+        Ok(Map { header, file_at: AtomicPtr::default(), slots: AtomicUsize::new(0), version, file })
     }
 
     pub(crate) fn file(&self) -> &File {
         &self.file
+    }
+
+    /// Reads a field of the state that does not change while the file is shared, so without the lock.
+    pub(crate) fn constant<const N: usize>(&self, offset: usize) -> io::Result<[u8; N]> {
+        let mut bytes = [0; N];
+        self.file.read_exact_at(&mut bytes, (STATE_AT + offset) as u64).map(|()| bytes)
+    }
+
+    /// Shows those who wait that the owner of the lock, who calls this, is at work.
+    pub(crate) fn count_turn(&self) {
+        let turns = self.word::<TURNS_AT>();
+        turns.store(turns.load(Ordering::Relaxed).wrapping_add(1), Ordering::Relaxed);
     }
 
     fn mutex(&self) -> *mut Mutex {
@@ -86,7 +99,6 @@ impl Map {
     /// # Errors
     /// If the patience ends, or the system reports one.
     pub(crate) fn lock(&self, patience: &mut Patience) -> Result<Locked<'_>, Failure> {
-        let turns = self.word::<TURNS_AT>();
         loop {
             // SAFETY: the lock was created before the file was opened for use.
             let code = unsafe { libc::pthread_mutex_trylock(self.mutex()) };
@@ -96,13 +108,13 @@ impl Map {
             }
             match code {
                 0 | libc::EOWNERDEAD => {
-                    turns.store(turns.load(Ordering::Relaxed).wrapping_add(1), Ordering::Relaxed);
+                    self.count_turn();
                     patience.note_new_owner();
                     return Ok(Locked(self));
                 }
                 libc::EBUSY => {
                     let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
-                    patience.pause((thread, turns.load(Ordering::Relaxed)))?;
+                    patience.pause((thread, self.word::<TURNS_AT>().load(Ordering::Relaxed)))?;
                 }
                 code => return Err(Failure::Error(io::Error::from_raw_os_error(code).to_string())),
             }
@@ -114,11 +126,15 @@ impl Map {
         if slots <= self.slots.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let bytes = SLOTS_AT + slots * SLOT_BYTES;
-        if self.file.metadata()?.len() < bytes as u64 {
+        if self.file.metadata()?.len() < bytes_of(slots as u64) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the file is shorter than its header says"));
         }
-        let (new, old_slots) = (map(&self.file, bytes)?, self.slots.load(Ordering::Relaxed));
+        let old_slots = self.slots.load(Ordering::Relaxed);
+        if old_slots > 0 && mapped_bytes(slots) == mapped_bytes(old_slots) {
+            self.slots.store(slots, Ordering::Relaxed);
+            return Ok(());
+        }
+        let new = map(&self.file, mapped_bytes(slots))?;
         // In this order a process that is forked between two lines has a mapping of at least `slots`.
         let old = self.file_at.swap(new.as_ptr(), Ordering::SeqCst);
         self.slots.store(slots, Ordering::SeqCst);
@@ -146,33 +162,22 @@ fn map(file: &File, bytes: usize) -> io::Result<NonNull<u8>> {
 fn unmap(at: *mut u8, slots: usize) {
     if !at.is_null() {
         // SAFETY: `map_slots` made this mapping with this length and has replaced it, or the map is being dropped.
-        let _ = unsafe { munmap(at.cast(), SLOTS_AT + slots * SLOT_BYTES) };
+        let _ = unsafe { munmap(at.cast(), mapped_bytes(slots)) };
     }
 }
 
-/// Gives the file this many slots of disk or memory. Without it, a write to a full disk would end the process.
-pub(crate) fn allocate(file: &File, slots: usize) -> io::Result<()> {
-    let bytes = (SLOTS_AT + slots * SLOT_BYTES) as u64;
-    let length = file.metadata()?.len();
-    let disk = fstatvfs(file)?;
-    // Asked first, because an attempt that fails can fill the disk for a moment. Some file systems do not know their size.
-    if disk.f_blocks > 0 && bytes.saturating_sub(length) > disk.f_bavail.saturating_mul(disk.f_frsize) {
-        return Err(io::ErrorKind::StorageFull.into());
-    }
-    loop {
-        match fallocate(file, FallocateFlags::empty(), 0, bytes) {
-            Err(Errno::INTR) => {}
-            // Some file systems cannot do it.
-            Err(Errno::OPNOTSUPP) => break,
-            result => return Ok(result?),
-        }
-    }
-    let zeros = [0; SLOTS_AT];
-    for at in (length..bytes).step_by(zeros.len()) {
-        let count = (bytes - at).min(zeros.len() as u64);
-        file.write_all_at(zeros.split_at(usize::try_from(count).unwrap_or(0)).0, at)?;
-    }
-    Ok(())
+/// Returns the length of the mapping for so many slots. It reaches beyond the file's end, so that it is seldom replaced.
+fn mapped_bytes(slots: usize) -> usize {
+    usize::try_from(bytes_of(slots as u64).next_power_of_two()).unwrap_or(usize::MAX)
+}
+
+/// Returns how long this process may make a file (`ulimit -f`). The system ends a process that asks for more.
+pub(crate) fn max_file_bytes() -> u64 {
+    let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
+    // SAFETY: the function writes to this value only.
+    unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &raw mut limit) };
+    #[allow(clippy::useless_conversion, reason = "it has 32 bits on some systems")]
+    limit.rlim_cur.into()
 }
 
 /// The lock of a file, held until this is dropped.
@@ -192,20 +197,27 @@ impl Locked<'_> {
         let at = self.0.file_at.load(Ordering::Relaxed).wrapping_add(SLOTS_AT).cast::<Slot>();
         // SAFETY: so many slots are mapped; the rest as above.
         let slots = if slots == 0 { &mut [] } else { unsafe { std::slice::from_raw_parts_mut(at, slots) } };
-        Ok(Table { state, slots })
+        Ok(Table { state, slots, version: self.0.version })
     }
 
     /// Enlarges the file to at least this many slots.
     ///
     /// # Errors
-    /// If there is no room for it. Then the file is as before.
-    pub(crate) fn allocate(&mut self, slots: u32) -> io::Result<()> {
-        if slots <= self.table()?.state.slots {
-            return Ok(());
-        }
-        allocate(&self.0.file, slots as usize)?;
+    /// If there is no room for it. Then the table is as before.
+    pub(crate) fn grow(&mut self, needed: u64) -> io::Result<()> {
+        let slots = room::grow(&self.0.file, needed)?;
+        self.0.map_slots(slots as usize)?;
         self.table()?.state.slots = slots;
         Ok(())
+    }
+
+    /// Cuts the file to at most this many slots. No other process may have it open.
+    pub(crate) fn shrink(&mut self, slots: u32) -> io::Result<()> {
+        let state = self.table()?.state;
+        let slots = slots.min(state.slots);
+        state.slots = slots;
+        unmap(self.0.file_at.swap(ptr::null_mut(), Ordering::SeqCst), self.0.slots.swap(0, Ordering::SeqCst));
+        self.0.file.set_len(bytes_of(slots.into()))
     }
 }
 

@@ -1,21 +1,16 @@
 //! Opens the file of a limit, and prepares it if no other process uses it.
 //!
-//! Each process has a shared `flock` on the file as long as it uses it. A process that gets the exclusive one is alone:
-//! it checks every slot, creates the lock again and reads Unix time.
+//! Each process has a shared `flock` on the file as long as it uses it. A process that gets the exclusive one is alone.
 
-use crate::clock::{boot_ms, unix_ms};
-use crate::layout::{KEY, PART, SLOT_BYTES, SLOTS_AT, START_BYTES, STATE_AT, Slot, Start, State, VERSION};
-use crate::map::{LOCK_KIND, Map, allocate};
+use crate::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
+use crate::map::{LOCK_KIND, Map};
 use crate::names::{stem, warn_of_other_policies};
-use crate::patience::Patience;
-use crate::table::Table;
+use crate::prepare::prepare;
 use ratelimit_core::Records;
 use ratelimit_shared::{OpenError, Warner, identity};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::mem::offset_of;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -24,8 +19,6 @@ use std::time::{Duration, Instant};
 const OPENING: Duration = Duration::from_secs(5);
 const RELEASING: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(1);
-/// Nobody else uses the lock while the file is prepared.
-const AT_ONCE: Duration = Duration::from_secs(1);
 
 /// What is opened.
 pub(crate) struct Request<'a> {
@@ -64,7 +57,7 @@ pub(crate) fn open(request: &Request<'_>) -> Result<Map, OpenError> {
 
 const OTHER_NAMESPACE: &str = "processes of another container";
 
-fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) -> OpenError {
+pub(crate) fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) -> OpenError {
     move |source| OpenError::Io { action, path: path.to_owned(), source }
 }
 
@@ -100,13 +93,14 @@ fn open_file(path: &Path, this: Start, request: &Request<'_>) -> Result<Map, Ope
             }
         } else if is_alone {
             // The others see the file when it is ready: from now on this process shares it.
-            let map = prepare(path, file, this, request)?;
+            let found = read_start(path, &file, &this)?;
+            let map = prepare(path, file, found, this, request)?;
             if flock(map.file(), FlockOperation::NonBlockingLockShared).is_ok() {
                 return Ok(map);
             }
         } else {
             match read_start(path, &file, &this)?.filter(|start| difference(start, &this).is_none()) {
-                Some(_) => return Map::new(file).map_err(io_error("map", path)),
+                Some(start) => return Map::new(file, start.version).map_err(io_error("map", path)),
                 // If nobody uses the file any more, this process is alone at its next attempt.
                 None if began.elapsed() > RELEASING => {
                     let by = read_start(path, &file, &this)?.and_then(|start| difference(&start, &this));
@@ -151,91 +145,7 @@ fn read_start(path: &Path, file: &File, this: &Start) -> Result<Option<Start>, O
         Some(start) if start.version > VERSION => {
             Err(OpenError::NewerVersion { path: path.to_owned(), version: start.version })
         }
-        Some(start) if start.version == VERSION && start.identity == this.identity => Ok(Some(start)),
+        Some(start) if start.version > 0 && start.identity == this.identity => Ok(Some(start)),
         _ => Err(OpenError::ForeignFile { path: path.to_owned() }),
-    }
-}
-
-/// Creates the file's content, or checks all of it. This process is alone.
-fn prepare(path: &Path, file: File, this: Start, request: &Request<'_>) -> Result<Map, OpenError> {
-    let is_new = read_start(path, &file, &this)?.is_none();
-    let length = file.metadata().map_err(io_error("read", path))?.len();
-    let stored = length.saturating_sub(SLOTS_AT as u64) / SLOT_BYTES as u64;
-    let slots = if is_new { u64::from(request.max_identities) + 1 } else { stored.clamp(1, u32::MAX.into()) };
-    let slots = u32::try_from(slots).unwrap_or(u32::MAX);
-    // A process can have died while it prepared a new file.
-    let empty = || if is_new { file.set_len(0) } else { Ok(()) };
-    if let Err(error) = empty().and_then(|()| allocate(&file, slots as usize)) {
-        let _ = empty();
-        return Err(io_error("get room for", path)(error));
-    }
-    let prepared = (|| {
-        file.write_all_at(&slots.to_le_bytes(), (STATE_AT + offset_of!(State, slots)) as u64)?;
-        let map = Map::new(file)?;
-        map.create_lock()?;
-        prepare_table(&map, is_new, request)?;
-        map.file().write_all_at(&this.to_bytes(), 0)?;
-        Ok(map)
-    })();
-    prepared.map_err(io_error("prepare", path))
-}
-
-fn prepare_table(map: &Map, is_new: bool, request: &Request<'_>) -> io::Result<()> {
-    let now_ms = unix_ms();
-    let mut locked = map.lock(&mut Patience::new(AT_ONCE)).map_err(|failure| io::Error::other(failure.cause()))?;
-    let table = locked.table()?;
-    table.state.unix_at_boot_ms = now_ms.saturating_sub(boot_ms());
-    if is_new {
-        let random = RandomState::new();
-        table.state.seed = [random.hash_one(0), random.hash_one(1)];
-        (table.state.max_identities, table.state.used) = (request.max_identities, 1);
-        return Ok(());
-    }
-    let count = |is_counted: &dyn Fn(&Slot) -> bool| table.slots.iter().filter(|slot| is_counted(slot)).count();
-    let keys = count(&|slot| slot.content == KEY);
-    let current_keys = count(&|slot| slot.content == KEY && slot.ends_at > now_ms);
-    let parts = count(&|slot| slot.content == PART);
-    let max_identities = choose_max_identities(request, table.state.max_identities, current_keys);
-    locked.allocate(u32::try_from(1 + max_identities as usize + parts).map_err(io::Error::other)?)?;
-    let mut table = locked.table()?;
-    table.set_damaged();
-    // There are as many chains as keys, so all keys are linked again.
-    table.state.max_identities = max_identities;
-    let has_room = keys <= max_identities as usize;
-    table.repair(|record| request.records.ends_at(record).ok().filter(|end| has_room || *end > now_ms));
-    limit_times(&mut table, request.records, now_ms);
-    Ok(())
-}
-
-/// Returns the new value of `max_identities`, or the file's if there are more keys.
-fn choose_max_identities(request: &Request<'_>, stored: u32, keys: usize) -> u32 {
-    let asked = request.max_identities;
-    if keys <= asked as usize {
-        return asked;
-    }
-    let kept = stored.max(u32::try_from(keys).unwrap_or(u32::MAX));
-    let name = request.name;
-    request
-        .warner
-        .warn(&format!("max_identities of {name:?} stays {kept}, because there are {keys} keys, more than {asked}"));
-    kept
-}
-
-/// Replaces times in the future, which are there if the machine's clock was set back.
-fn limit_times(table: &mut Table<'_>, records: &Records, now_ms: u64) {
-    let state = &mut *table.state;
-    state.sweep_time = state.sweep_time.min(now_ms);
-    (state.next_sweep, state.full_until, state.full_pause_until) = (0, 0, 0);
-    (state.hand, state.for_room) = (0, 0);
-    let mut record = Vec::new();
-    for at in 1..table.state.used as usize {
-        let is_read = table.slots[at].content == KEY && table.read(at, &mut record).is_some();
-        let before = record.clone();
-        if is_read && records.limit_times(&mut record, now_ms).is_ok() && record != before {
-            let ends_at = records.ends_at(&record).unwrap_or(0);
-            if table.update(at, &record, ends_at).is_none() {
-                table.set_damaged();
-            }
-        }
     }
 }

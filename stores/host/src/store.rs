@@ -1,21 +1,27 @@
 //! Decisions over the records of a file.
 
 use crate::clock::boot_ms;
+use crate::layout::State;
 use crate::map::Map;
 use crate::open::{self, Request};
 use crate::options::OpenOptions;
 use crate::patience::Patience;
-use crate::sweep::{FEW, MANY};
-use crate::table::Table;
+use crate::row::{Whose, end_if_whole, with_row};
+use crate::sweep::{FEW, MANY, MIN_INTERVAL_MS};
+use crate::table::{Table, parts_for};
 use ratelimit_core::driver::{Failure, Operation, Reply};
 use ratelimit_core::{Decision, KeyRef, Kind, Records};
-use ratelimit_shared::{OpenError, StoredKey};
+use ratelimit_shared::{OpenError, StoredKey, Warner};
 use std::io;
+use std::mem::offset_of;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Slots that a file gets at once when a record needs more than there are.
-const STEP: u64 = 512;
+/// Time between two warnings that there is no room.
+const WARNING_MS: u64 = 60_000;
+/// A refund makes a record at most so much longer: by the levels of four buckets.
+const REFUND_BYTES: usize = 4 * 7;
 
 pub(crate) struct Store {
     records: Records,
@@ -26,6 +32,10 @@ pub(crate) struct Store {
     max_cost: u64,
     /// How long a key can be in use after its last allowed call.
     period_ms: u64,
+    /// The name and the folder, for a warning.
+    title: String,
+    warner: Warner,
+    warn_at_ms: AtomicU64,
 }
 
 /// What an operation does next with the table.
@@ -33,8 +43,12 @@ enum Next<T> {
     Return(T),
     /// Give the lock back, so that others are not held up, and go on.
     Continue,
-    /// Enlarge the file to this many slots, and start again.
-    Allocate(u64),
+    /// Make room for this many slots, and start again. Keys that have ended at `now_ms` may go for it.
+    Grow {
+        slots: u64,
+        now_ms: u64,
+        without_room: T,
+    },
 }
 
 impl Store {
@@ -45,26 +59,21 @@ impl Store {
         max_identities: u32,
         options: &OpenOptions,
     ) -> Result<Store, OpenError> {
-        let map =
-            open::open(&Request { folder, name, records: &records, max_identities, warner: &options.fallback.warner })?;
+        let warner = options.fallback.warner.clone();
+        let map = open::open(&Request { folder, name, records: &records, max_identities, warner: &warner })?;
+        let unreadable = open::io_error("read", folder);
         let limits = records.policies().iter().map(|policy| policy.data().limit);
-        let mut store = Store {
+        Ok(Store {
             max_cost: limits.min().unwrap_or(0),
             period_ms: records.period_ms(),
+            unix_at_boot_ms: u64::from_le_bytes(map.constant(offset_of!(State, unix_at_boot_ms)).map_err(&unreadable)?),
+            max_identities: u32::from_le_bytes(map.constant(offset_of!(State, max_identities)).map_err(&unreadable)?),
+            title: format!("{name:?} in {}", folder.display()),
+            warn_at_ms: AtomicU64::new(0),
+            warner,
             records,
             map,
-            unix_at_boot_ms: 0,
-            max_identities,
-        };
-        let read = store.run(Duration::from_secs(5), |table| {
-            Some(Next::Return((table.state.unix_at_boot_ms, table.state.max_identities)))
-        });
-        (store.unix_at_boot_ms, store.max_identities) = read.map_err(|failure| OpenError::Io {
-            action: "read",
-            path: folder.to_owned(),
-            source: io::Error::other(failure.cause()),
-        })?;
-        Ok(store)
+        })
     }
 
     /// Returns Unix time, the same for all processes that use the file.
@@ -115,20 +124,44 @@ impl Store {
             let mut locked = self.map.lock(&mut patience)?;
             let mut table = locked.table().map_err(error)?;
             if table.needs_repair() {
-                table.repair(|record| self.records.ends_at(record).ok());
+                table.repair(|table, at| {
+                    self.map.count_turn();
+                    end_if_whole(table, &self.records, at)
+                });
             }
-            match operation(&mut table) {
+            let is_whole = match operation(&mut table) {
                 Some(Next::Return(result)) => return Ok(result),
-                Some(Next::Continue) => {}
-                Some(Next::Allocate(slots)) => {
-                    locked.allocate(u32::try_from(slots + STEP).map_err(error)?).map_err(error)?;
+                Some(Next::Continue) => true,
+                Some(Next::Grow { slots, now_ms, without_room }) => {
+                    let Err(cause) = locked.grow(slots) else { continue };
+                    let has_swept = locked.table().map_err(error)?.sweep_for_room(now_ms);
+                    if has_swept == Some(false) {
+                        drop(locked);
+                        self.warn_of_no_room(&cause);
+                        return Ok(without_room);
+                    }
+                    has_swept.is_some()
                 }
-                None if is_repaired => return Err(error("the file is damaged")),
-                None => {
-                    table.set_damaged();
-                    is_repaired = true;
+                None => false,
+            };
+            if !is_whole {
+                if std::mem::replace(&mut is_repaired, true) {
+                    return Err(error("the file is damaged"));
                 }
+                locked.table().map_err(error)?.begin_relinking();
             }
+        }
+    }
+
+    fn warn_of_no_room(&self, cause: &io::Error) {
+        let now_ms = boot_ms();
+        let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + WARNING_MS);
+        if self.warn_at_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
+            self.warner.warn(&format!(
+                "the file of {} cannot grow ({cause}), so new keys and longer logs are refused as saturated; \
+                 free room there, or use a larger folder",
+                self.title
+            ));
         }
     }
 
@@ -162,7 +195,7 @@ impl Store {
         take: bool,
         wait: Duration,
     ) -> Result<Decision, Failure> {
-        let (key, mut record) = (StoredKey::new(key), Vec::with_capacity(64));
+        let key = StoredKey::new(key);
         let (mut time, mut is_first) = (now_ms, true);
         self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.now_ms());
@@ -172,55 +205,40 @@ impl Store {
             table.sweep_slice(FEW)?;
             let at = table.find(&key)?;
             if at == 0 && table.is_full() {
-                if table.is_sweeping() {
-                    table.sweep_slice(MANY)?;
-                } else if !table.begin_sweep_for_room(now_ms) {
+                if !table.sweep_for_room(now_ms)? {
                     return Some(Next::Return(self.saturated(table.full_until(), now_ms, cost)));
                 }
                 return Some(Next::Continue);
             }
-            record.clear();
-            if at != 0 {
-                table.read(at, &mut record)?;
-            }
             let sweep_time = table.state.sweep_time;
-            let decided = self.records.decide(&mut record, now_ms.max(sweep_time), cost.into(), take).ok()?;
-            let decision = counted_from(now_ms, decided, sweep_time);
-            if take && decision.is_allowed() {
-                return self.write(table, at, &key, &record, decision);
-            }
-            Some(Next::Return(decision))
+            with_row(table, &self.records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, |row| {
+                // A peek takes from the row too, to see whether there would be room. It stores nothing.
+                let decision = counted_from(now_ms, row.state.decide(now_ms.max(sweep_time), cost, true), sweep_time);
+                if !decision.is_allowed() {
+                    // Only a log that is out of order denies without a wait.
+                    return (decision.retry_after_ms != Some(0)).then_some(Next::Return(decision));
+                }
+                row.plan_moves();
+                row.pack();
+                if let Err(slots) = row.has_room() {
+                    let without_room = self.saturated(now_ms + MIN_INTERVAL_MS, now_ms, cost);
+                    return Some(Next::Grow { slots, now_ms, without_room });
+                }
+                if take {
+                    row.store()?;
+                }
+                Some(Next::Return(decision))
+            })
         })
-    }
-
-    /// Stores a key's new record, if the file has room for it.
-    fn write<T>(&self, table: &mut Table<'_>, at: usize, key: &StoredKey, record: &[u8], result: T) -> Option<Next<T>> {
-        let slots = table.slots_for(key, record);
-        if slots > u64::from(table.state.slots) {
-            return Some(Next::Allocate(slots));
-        }
-        let ends_at = self.records.ends_at(record).ok()?;
-        if at == 0 {
-            table.insert(key, record, ends_at)?;
-        } else {
-            table.update(at, record, ends_at)?;
-        }
-        Some(Next::Return(result))
     }
 
     fn saturated(&self, full_until: u64, now_ms: u64, cost: u32) -> Decision {
         let wait_ms = full_until.saturating_sub(now_ms).max(1);
-        let mut decision = self.plain_decision(Kind::Saturated, now_ms, cost);
-        (decision.reset_after_ms, decision.retry_after_ms) = (wait_ms, Some(wait_ms));
-        decision
-    }
-
-    /// Returns a decision that refers to the first policy and has nothing left.
-    fn plain_decision(&self, kind: Kind, now_ms: u64, cost: u32) -> Decision {
         let limit = self.records.policies().first().map_or(0, |policy| policy.data().limit);
         let mut decision = Decision::default();
-        (decision.kind, decision.limit) = (kind, u32::try_from(limit).unwrap_or(u32::MAX));
-        (decision.cost, decision.at_ms, decision.retry_after_ms) = (cost, now_ms, Some(0));
+        (decision.kind, decision.limit) = (Kind::Saturated, u32::try_from(limit).unwrap_or(u32::MAX));
+        (decision.cost, decision.at_ms) = (cost, now_ms);
+        (decision.reset_after_ms, decision.retry_after_ms) = (wait_ms, Some(wait_ms));
         decision
     }
 
@@ -231,15 +249,24 @@ impl Store {
         now_ms: Option<u64>,
         wait: Duration,
     ) -> Result<u32, Failure> {
-        let (key, mut record) = (StoredKey::new(key), Vec::new());
+        let key = StoredKey::new(key);
         let is_possible = decision.is_allowed() && u64::from(decision.cost) <= self.max_cost;
         self.run(wait, |table| {
             table.forget_first_end();
             let Some(at) = table.find_current(&key)?.filter(|_| is_possible) else { return Some(Next::Return(0)) };
-            table.read(at, &mut record)?;
             let now_ms = now_ms.unwrap_or_else(|| self.now_ms()).max(table.state.sweep_time);
-            let permits = self.records.refund(&mut record, decision, now_ms).ok()?;
-            self.write(table, at, &key, &record, permits)
+            let parts = parts_for(key.length(), (table.slots[at].length as usize).saturating_add(REFUND_BYTES));
+            let room = table.has_room(0, parts, parts);
+            with_row(table, &self.records, Whose::At(at), |row| {
+                // Asked first, because a refund writes to a tree at once.
+                if let Err(slots) = room {
+                    return Some(Next::Grow { slots, now_ms, without_room: 0 });
+                }
+                let permits = row.state.refund(decision, now_ms);
+                row.pack();
+                row.store()?;
+                Some(Next::Return(permits))
+            })
         })
     }
 

@@ -7,7 +7,7 @@ use crate::layout::KEY;
 use crate::table::Table;
 use ratelimit_shared::StoredKey;
 
-const MIN_INTERVAL_MS: u64 = 1_000;
+pub(crate) const MIN_INTERVAL_MS: u64 = 1_000;
 const MAX_INTERVAL_MS: u64 = 60_000;
 /// Slots that a call tests while a sweep is unfinished, and those of a call that has to finish it.
 pub(crate) const FEW: u32 = 8;
@@ -83,14 +83,17 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Begins a sweep because a new key finds no room; returns false if it is too early for one.
-    pub(crate) fn begin_sweep_for_room(&mut self, now_ms: u64) -> bool {
+    /// Does a slice of a sweep because a key finds no room; returns false if it is too early for one.
+    pub(crate) fn sweep_for_room(&mut self, now_ms: u64) -> Option<bool> {
+        if self.is_sweeping() {
+            return self.sweep_slice(MANY).map(|()| true);
+        }
         if now_ms < self.full_until() {
-            return false;
+            return Some(false);
         }
         self.begin_sweep(now_ms);
         (self.state.for_room, self.state.full_pause_until) = (1, now_ms + MIN_INTERVAL_MS);
-        true
+        Some(true)
     }
 
     /// Returns the time from which on a new key that finds no room starts a sweep; 0 if any call does.

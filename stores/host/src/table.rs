@@ -5,18 +5,29 @@
 //!
 //! A function that returns nothing instead of a result has found the file damaged. `repair` then keeps what is whole.
 
+mod repair;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use crate::layout::{CONTENT, FREE, KEY, PART, Slot, State};
+use crate::tree::{self, Tree};
 use ratelimit_shared::StoredKey;
 use siphasher::sip::SipHasher24;
+use smallvec::SmallVec;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
+
+/// The bytes of a key. Only those that were written for a file of version 1 can be more than there is room for.
+pub(crate) type Record = SmallVec<[u8; 1024]>;
+
+/// Slots that stay free, because a change takes its new slots before it frees the old ones.
+pub(crate) const RESERVE: u32 = 64;
 
 pub(crate) struct Table<'a> {
     pub(crate) state: &'a mut State,
     /// Slot 0 is never used: its number stands for "none".
     pub(crate) slots: &'a mut [Slot],
+    /// The format of the file.
+    pub(crate) version: u32,
 }
 
 /// Writes a mark after everything before it in the program, and before everything after it.
@@ -33,7 +44,16 @@ fn split(key_length: u8, record: &[u8]) -> (&[u8], &[u8]) {
     record.split_at(record.len().min(CONTENT - usize::from(key_length)))
 }
 
+/// Returns how many further slots a record of this length takes.
+pub(crate) fn parts_for(key_length: u8, length: usize) -> u64 {
+    (u64::from(key_length) + length as u64).saturating_sub(1) / CONTENT as u64
+}
+
 impl Slot {
+    pub(crate) fn parts(&self) -> u64 {
+        parts_for(self.key_length, self.length as usize)
+    }
+
     fn key(&self) -> &[u8] {
         &self.bytes[..usize::from(self.key_length).min(StoredKey::MAX_WHOLE)]
     }
@@ -48,9 +68,41 @@ impl Table<'_> {
     fn chain(&self, kind: u8, key: &[u8]) -> usize {
         let [first, second] = self.state.seed;
         let hash = SipHasher24::new_with_keys(first ^ u64::from(kind), second).hash(key);
-        // As many chains as keys. The high half of the product is the hash scaled to their number.
-        let scaled = (u128::from(hash) * u128::from(self.state.max_identities)) >> 64;
-        usize::try_from(scaled).unwrap_or(usize::MAX - 1) + 1
+        let index = if self.version == 1 {
+            // A chain for each possible key. The high half of the product is the hash scaled to their number.
+            ((u128::from(hash) * u128::from(self.state.max_identities)) >> 64) as u64
+        } else {
+            // Linear hashing: a chain that is not there yet is still a part of the one without its highest bit.
+            let chains = u64::from(self.state.chains);
+            let mask = chains.next_power_of_two() - 1;
+            if hash & mask < chains { hash & mask } else { hash & (mask >> 1) }
+        };
+        usize::try_from(index + 1).unwrap_or(usize::MAX)
+    }
+
+    /// Puts a key at the front of its chain.
+    fn link(&mut self, at: usize) -> Option<()> {
+        let chain = self.chain(self.slots[at].key_kind, self.slots[at].key());
+        self.slots[at].next = std::mem::replace(&mut self.slots.get_mut(chain)?.chain, narrow(at));
+        Some(())
+    }
+
+    /// Splits one chain in two. So the table grows by small steps, and no call has to move all keys.
+    fn add_chain(&mut self) -> Option<()> {
+        let new = self.state.chains;
+        let old = new - (1 << new.checked_ilog2()?);
+        self.slots.get_mut(new as usize + 1)?.chain = 0;
+        self.state.chains += 1;
+        let mut at = std::mem::take(&mut self.slots[old as usize + 1].chain) as usize;
+        for _ in 0..self.slots.len() {
+            if at == 0 {
+                return Some(());
+            }
+            let next = self.slots.get(at).filter(|slot| slot.is_valid_key())?.next as usize;
+            self.link(at)?;
+            at = next;
+        }
+        None
     }
 
     /// Returns the slot of a key, 0 if it has none.
@@ -70,7 +122,7 @@ impl Table<'_> {
     }
 
     /// Reads the record of a key.
-    pub(crate) fn read(&self, at: usize, record: &mut Vec<u8>) -> Option<()> {
+    pub(crate) fn read(&self, at: usize, record: &mut Record) -> Option<()> {
         let slot = self.slots.get(at)?;
         let (mut more, length) = (slot.more as usize, slot.length as usize);
         record.clear();
@@ -88,10 +140,25 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Returns how many slots the file needs to store such a record and still have one for each new key.
-    pub(crate) fn slots_for(&self, key: &StoredKey, record: &[u8]) -> u64 {
-        let parts = split(key.length(), record).1.len().div_ceil(CONTENT) as u64;
-        1 + u64::from(self.state.max_identities) + u64::from(self.state.parts) + parts
+    /// Tests whether the file has room for a change that adds keys, takes further slots, and then frees some.
+    ///
+    /// # Errors
+    /// The slots that it must have.
+    pub(crate) fn has_room(&self, keys: u64, taken: u64, freed: u64) -> Result<(), u64> {
+        let others = if self.version == 1 {
+            self.state.max_identities.into()
+        } else {
+            u64::from(self.state.keys) + keys + if keys + taken > freed { RESERVE.into() } else { 0 }
+        };
+        let needed = 1 + others + u64::from(self.state.parts) + taken;
+        if needed <= self.slots.len() as u64 { Ok(()) } else { Err(needed) }
+    }
+
+    /// Notes the time of a key.
+    pub(crate) fn note_time(&mut self, time: u64) {
+        if time > self.state.latest_ms {
+            self.state.latest_ms = time;
+        }
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -100,34 +167,34 @@ impl Table<'_> {
 
     /// Adds a key that has no slot.
     pub(crate) fn insert(&mut self, key: &StoredKey, record: &[u8], ends_at: u64) -> Option<()> {
-        let chain = self.chain(key.kind(), key.bytes());
         let (first, rest) = split(key.length(), record);
-        mark(&self.state.relinking, 1);
         let at = self.take_free()?;
         let more = self.write_parts(at, rest)?;
-        let next = self.slots.get(chain)?.chain;
         let slot = &mut self.slots[at];
         slot.bytes[..key.bytes().len()].copy_from_slice(key.bytes());
         slot.bytes[key.bytes().len()..][..first.len()].copy_from_slice(first);
-        (slot.next, slot.more, slot.length, slot.ends_at) = (next, more, narrow(record.len()), ends_at);
+        (slot.more, slot.length, slot.ends_at) = (more, narrow(record.len()), ends_at);
         (slot.sweep, slot.key_kind, slot.key_length) = (self.state.sweep, key.kind(), key.length());
         compiler_fence(Ordering::SeqCst);
         // If the process is killed from here on, the key stays.
         slot.content = KEY;
         compiler_fence(Ordering::SeqCst);
-        self.slots[chain].chain = narrow(at);
+        self.link(at)?;
         self.state.keys += 1;
-        mark(&self.state.relinking, 0);
+        if self.version > 1 && self.state.keys > self.state.chains {
+            self.add_chain()?;
+        }
+        self.end_relinking();
         Some(())
     }
 
-    /// Replaces the record of a key.
+    /// Replaces the record of a key. The caller ends the change with `end_relinking`.
     pub(crate) fn update(&mut self, at: usize, record: &[u8], ends_at: u64) -> Option<()> {
         let slot = *self.slots.get(at)?;
         let (first, rest) = split(slot.key_length, record);
-        let has_parts = slot.more != 0 || !rest.is_empty();
-        if has_parts {
-            mark(&self.state.relinking, 1);
+        // From the moment of the change on, its old parts belong to nobody.
+        if slot.more != 0 {
+            self.begin_relinking();
         }
         let more = self.write_parts(at, rest)?;
         self.state.saved_slot = slot;
@@ -136,18 +203,14 @@ impl Table<'_> {
         new.bytes[slot.key().len()..][..first.len()].copy_from_slice(first);
         (new.more, new.length, new.ends_at, new.sweep) = (more, narrow(record.len()), ends_at, self.state.sweep);
         mark(&self.state.saved, 0);
-        if has_parts {
-            self.free_parts(slot.more as usize)?;
-            mark(&self.state.relinking, 0);
-        }
-        Some(())
+        self.free_parts(slot.more as usize)
     }
 
     /// Removes a key.
     pub(crate) fn remove(&mut self, at: usize) -> Option<()> {
         let slot = *self.slots.get(at)?;
         let chain = self.chain(slot.key_kind, slot.key());
-        mark(&self.state.relinking, 1);
+        self.begin_relinking();
         let mut before = self.slots.get(chain)?.chain as usize;
         if before == at {
             self.slots[chain].chain = slot.next;
@@ -162,32 +225,33 @@ impl Table<'_> {
             }
             self.slots[before].next = slot.next;
         }
+        self.each_node(at, Table::free_part)?;
         self.free_parts(slot.more as usize)?;
         self.free(at);
         self.state.keys = self.state.keys.checked_sub(1)?;
-        mark(&self.state.relinking, 0);
+        self.end_relinking();
         Some(())
     }
 
     /// Removes all keys.
     pub(crate) fn clear(&mut self) {
-        mark(&self.state.relinking, 1);
+        self.begin_relinking();
         for slot in self.slots.iter_mut().filter(|slot| slot.chain != 0 || slot.content != FREE) {
             (slot.chain, slot.content) = (0, FREE);
         }
         (self.state.keys, self.state.parts, self.state.free, self.state.used) = (0, 0, 0, 1);
-        mark(&self.state.relinking, 0);
+        self.state.chains = 1;
+        self.end_relinking();
     }
 
     /// Writes the rest of a record to free slots; returns the first of them.
     fn write_parts(&mut self, key: usize, rest: &[u8]) -> Option<u32> {
         let mut more = 0;
         for bytes in rest.chunks(CONTENT).rev() {
-            let at = self.take_free()?;
+            let at = self.take_for(key, PART)?;
             let part = &mut self.slots[at];
             part.bytes[..bytes.len()].copy_from_slice(bytes);
-            (part.content, part.next, part.more) = (PART, narrow(key), more);
-            self.state.parts += 1;
+            part.more = more;
             more = narrow(at);
         }
         Some(more)
@@ -197,15 +261,38 @@ impl Table<'_> {
         while at != 0 {
             let part = self.slots.get(at).filter(|part| part.content == PART)?;
             let more = part.more as usize;
-            self.free(at);
-            self.state.parts = self.state.parts.checked_sub(1)?;
+            self.free_part(at)?;
             at = more;
         }
         Some(())
     }
 
+    /// Passes on the slot of each node of a key's trees, children first.
+    fn each_node(&mut self, key: usize, mut each: impl FnMut(&mut Self, usize) -> Option<()>) -> Option<()> {
+        let mut record = Record::new();
+        self.read(key, &mut record)?;
+        let (trees, _) = tree::split(&record)?;
+        trees.iter().try_for_each(|tree| Tree::read(tree, self)?.each_node_outside(self, key, &(0..0), &mut each))
+    }
+
+    /// Returns a new part or node of a key.
+    pub(crate) fn take_for(&mut self, key: usize, content: u8) -> Option<usize> {
+        let at = self.take_free()?;
+        (self.slots[at].content, self.slots[at].next) = (content, narrow(key));
+        self.state.parts += 1;
+        Some(at)
+    }
+
+    /// Frees a part or a node.
+    pub(crate) fn free_part(&mut self, at: usize) -> Option<()> {
+        self.free(at);
+        self.state.parts = self.state.parts.checked_sub(1)?;
+        Some(())
+    }
+
     /// Returns a slot that is not in use.
     fn take_free(&mut self) -> Option<usize> {
+        self.begin_relinking();
         let at = self.state.free as usize;
         if at == 0 {
             let at = self.state.used as usize;
@@ -223,73 +310,26 @@ impl Table<'_> {
         self.state.free = narrow(at);
     }
 
-    /// Returns whether a process was killed during a change, or damage was found.
-    pub(crate) fn needs_repair(&self) -> bool {
-        self.state.saved.load(Ordering::Relaxed) | self.state.relinking.load(Ordering::Relaxed) != 0
+    fn is_relinking(&self) -> bool {
+        self.state.relinking.load(Ordering::Relaxed) != 0
     }
 
-    /// Makes the next owner of the lock link all slots again.
-    pub(crate) fn set_damaged(&self) {
-        mark(&self.state.relinking, 1);
+    /// Makes the next owner of the lock link all slots again, unless `end_relinking` follows.
+    pub(crate) fn begin_relinking(&self) {
+        if !self.is_relinking() {
+            mark(&self.state.relinking, 1);
+        }
     }
 
-    /// Finishes or undoes the change that another process left half done. `ends_at` returns the end of a record that is
-    /// whole; other keys are removed.
-    pub(crate) fn repair(&mut self, ends_at: impl Fn(&[u8]) -> Option<u64>) {
-        let saved = self.state.saved.load(Ordering::Relaxed) as usize;
-        if saved != 0 && saved < self.slots.len() {
-            self.slots[saved] = self.state.saved_slot;
+    pub(crate) fn end_relinking(&mut self) {
+        if self.is_relinking() {
+            self.state.checksum = self.state.sum();
+            mark(&self.state.relinking, 0);
         }
-        mark(&self.state.saved, 0);
-        if self.state.relinking.load(Ordering::Relaxed) == 0 {
-            return;
-        }
-        let slots = self.slots.len();
-        self.state.max_identities = self.state.max_identities.min(narrow(slots.saturating_sub(1)));
-        (self.state.keys, self.state.parts, self.state.free, self.state.used) = (0, 0, 0, 1);
-        self.slots.iter_mut().for_each(|slot| slot.chain = 0);
-        let (mut in_use, mut record) = (vec![false; slots], Vec::new());
-        for at in 1..slots {
-            if self.slots[at].is_valid_key()
-                && !self.is_full()
-                && self.read(at, &mut record).is_some()
-                && let Some(end) = ends_at(&record)
-            {
-                self.relink(at, &record, end, &mut in_use);
-            }
-        }
-        let used = in_use.iter().rposition(|in_use| *in_use).unwrap_or(0) + 1;
-        self.slots[used..].iter_mut().filter(|slot| slot.content != FREE).for_each(|slot| slot.content = FREE);
-        for at in (1..used).rev().filter(|at| !in_use[*at]) {
-            self.free(at);
-        }
-        self.state.used = narrow(used);
-        mark(&self.state.relinking, 0);
-    }
-
-    /// Links a key again.
-    fn relink(&mut self, at: usize, record: &[u8], end: u64, in_use: &mut [bool]) {
-        let slot = self.slots[at];
-        let chain = self.chain(slot.key_kind, slot.key());
-        let parts = (record.len() + slot.key().len()).saturating_sub(CONTENT).div_ceil(CONTENT);
-        let mut last = at;
-        for _ in 0..parts {
-            last = self.slots[last].more as usize;
-            match in_use.get_mut(last) {
-                Some(in_use) if !*in_use => *in_use = true,
-                _ => return,
-            }
-        }
-        self.slots[last].more = 0;
-        in_use[at] = true;
-        (self.slots[at].next, self.slots[at].ends_at) = (self.slots[chain].chain, end);
-        self.slots[chain].chain = narrow(at);
-        self.state.keys += 1;
-        self.state.parts += narrow(parts);
     }
 }
 
 /// Narrows the number of a slot or the length of a record.
-fn narrow(number: usize) -> u32 {
+pub(crate) fn narrow(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

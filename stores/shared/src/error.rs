@@ -73,7 +73,8 @@ impl fmt::Display for OpenError {
                 let path = path.display();
                 write!(
                     f,
-                    "{path} has format {version}, this version reads format 1: update ratelimit, or delete the file"
+                    "{path} has format {version}, this version reads formats 1 and 2: \
+                     update ratelimit, or delete the file"
                 )
             }
             OpenError::InUse { path, by } => {

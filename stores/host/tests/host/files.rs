@@ -2,7 +2,7 @@
 
 use crate::worker::{BUCKET, LOG};
 use crate::{open, patient, policies};
-use ratelimit_core::{Key, Kind};
+use ratelimit_core::Kind;
 use ratelimit_host::{HostLimiter, OpenError};
 use std::fs::{self, File, Permissions};
 use std::hash::{BuildHasher, RandomState};
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 /// Returns the only file of a folder.
-fn file(folder: &Path) -> PathBuf {
+pub(crate) fn file(folder: &Path) -> PathBuf {
     let mut files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
     let (Some(file), None) = (files.next(), files.next()) else { panic!("not one file in {}", folder.display()) };
     file
@@ -30,37 +30,6 @@ fn used_folder() -> (tempfile::TempDir, PathBuf) {
 }
 
 #[test]
-fn a_file_of_version_1_is_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/version-1.limits");
-    let stack = "sliding 60/hour; bucket 100 + 1/minute";
-    // Another file of the same name and policies has the right file name.
-    drop(open(folder.path(), stack, 4));
-    fs::copy(fixture, file(folder.path())).unwrap();
-    let limiter = open(folder.path(), stack, 4);
-    assert_eq!((limiter.max_identities(), limiter.len()), (4, 3));
-    // "ada" took a permit each 2 seconds up to here, so her log needs a second slot.
-    let ada = limiter.peek_at("ada", 1_000_120_000, 1).unwrap();
-    assert_eq!((ada.kind, ada.policy, ada.remaining, ada.at_ms), (Kind::Allowed, 0, 0, 1_000_120_000));
-    assert_eq!(limiter.remaining_at(Key::parts(&["a", "b"]), 1_000_000_000), Ok(55));
-    assert_eq!(limiter.remaining_at("x".repeat(65), 1_000_000_000), Ok(40));
-}
-
-#[test]
-#[ignore = "writes the file for the test above; only for a new version of the format"]
-fn write_fixture() {
-    let folder = tempfile::tempdir().unwrap();
-    let limiter = open(folder.path(), "sliding 60/hour; bucket 100 + 1/minute", 4);
-    for second in (0..118).step_by(2) {
-        assert!(limiter.check_at("ada", 1_000_000_000 + second * 1_000, 1).unwrap().is_allowed());
-    }
-    assert!(limiter.check_at(Key::parts(&["a", "b"]), 1_000_000_000, 5).unwrap().is_allowed());
-    assert!(limiter.check_at("x".repeat(65), 1_000_000_000, 20).unwrap().is_allowed());
-    drop(limiter);
-    fs::copy(file(folder.path()), std::env::var_os("FIXTURE").expect("FIXTURE names the new file")).unwrap();
-}
-
-#[test]
 fn a_folder_or_file_that_cannot_be_used_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let missing = folder.path().join("missing/limits");
@@ -72,19 +41,6 @@ fn a_folder_or_file_that_cannot_be_used_is_named() {
     assert!(matches!(HostLimiter::open(&created, "", &policies(BUCKET)), Err(OpenError::EmptyName)));
     assert!(matches!(HostLimiter::open(&created, "test", &[]), Err(OpenError::Config(_))));
     assert!(matches!(patient(0).open(&created, "test", &policies(BUCKET)), Err(OpenError::Config(_))));
-}
-
-#[test]
-fn a_full_disk_is_an_error_when_the_limiter_is_opened() {
-    let folder = tempfile::tempdir().unwrap();
-    let disk = rustix::fs::statvfs(folder.path()).unwrap();
-    // The largest table takes 512 GiB.
-    if disk.f_bavail * disk.f_frsize < 512 << 30 {
-        let error = patient(u32::MAX.into()).open(folder.path(), "test", &policies(BUCKET)).unwrap_err();
-        assert!(error.to_string().starts_with("cannot get room for "), "{error}");
-        assert_eq!(fs::metadata(file(folder.path())).unwrap().len(), 0);
-        assert!(open(folder.path(), BUCKET, 100).allow("ada"), "the empty file is not used");
-    }
 }
 
 #[test]
@@ -115,7 +71,7 @@ fn a_folder_without_write_permission_is_an_error() {
 fn a_file_of_another_program_or_a_newer_version_is_left_alone() {
     let (folder, file) = used_folder();
     for (at, bytes, says) in
-        [(0, b"SQLite f", "is not a file of this limit"), (8, &[2, 0, 0, 0, 0, 0, 0, 0], "has format 2")]
+        [(0, b"SQLite f", "is not a file of this limit"), (8, &[3, 0, 0, 0, 0, 0, 0, 0], "has format 3")]
     {
         let mut content = fs::read(&file).unwrap();
         let good = content.clone();
@@ -180,6 +136,35 @@ fn a_damaged_file_ends_no_process_and_keeps_whole_keys() {
         }
         fs::write(&path, &good[..good.len() / 2]).unwrap();
         assert!(open(folder.path(), limit, 200).len() > 50);
+    }
+}
+
+/// Such a file is not checked when it is opened, so the calls meet the damage.
+#[test]
+fn damage_to_any_word_leaves_the_file_usable() {
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = open(folder.path(), LOG, 10);
+    let taken: Vec<_> = (0..30).map(|time| limiter.check_at("ada", time, 9).unwrap()).collect();
+    assert!(limiter.check_at("bob", 30, 7).unwrap().is_allowed());
+    drop(limiter);
+    let path = file(folder.path());
+    let (good, writer) = (fs::read(&path).unwrap(), File::options().write(true).open(&path).unwrap());
+    // The state, and the slots of "ada" and her tree.
+    for at in (256..384).chain(4_096 + 128..4_096 + 6 * 128).step_by(4) {
+        for word in [0, 2, 25, u32::MAX] {
+            writer.write_all_at(&good, 0).unwrap();
+            writer.write_all_at(&word.to_le_bytes(), at).unwrap();
+            let limiter = open(folder.path(), LOG, 10);
+            limiter.refund_at("ada", &taken[3], 40).unwrap();
+            for (time, cost) in [(40, 200), (41, 1), (86_400_010, 200), (86_400_020, 1)] {
+                assert!(!limiter.check_at("ada", time, cost).unwrap().degraded, "{word} at {at}");
+            }
+            assert!(writer.metadata().unwrap().len() <= good.len() as u64, "{word} at {at}");
+            // Not the time of the last sweep, the slot to restore, or a link that may lead to "bob".
+            if ![288, 292, 348].contains(&at) && (at < 4_096 || at % 128 > 4) {
+                assert_eq!(limiter.remaining_at("bob", 86_400_020), Ok(293), "{word} at {at}");
+            }
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Processes are killed at random moments, also inside a change of the table.
 
 use crate::open;
-use crate::worker::{self, BUCKET, LOG};
+use crate::worker::{self, BUCKET, LOG, TREE};
 use std::hash::{BuildHasher, RandomState};
 use std::thread::sleep;
 use std::time::Duration;
@@ -17,11 +17,13 @@ fn a_thousand_killed_processes_lose_nothing_of_others() {
     kill_processes(1_000);
 }
 
-/// Kills processes that use two tables, two at a time.
+/// Kills processes that use three tables, two at a time.
 fn kill_processes(kills: u64) {
     let folder = tempfile::tempdir().unwrap();
     // This process has the files open, so nobody else checks them from the start.
     let (bucket, log) = (open(folder.path(), BUCKET, 5_000), open(folder.path(), LOG, 5_000));
+    let tree = open(folder.path(), TREE, 10);
+    (0..200).for_each(|time| _ = tree.check_at("ada", time, 1));
     let (random, mut taken, mut lost) = (RandomState::new(), 0, 0);
     for pair in 0..kills / 2 {
         let names = [0, 1].map(|one| format!("process-{}", 2 * pair + one));
@@ -49,6 +51,8 @@ fn kill_processes(kills: u64) {
         for name in &names {
             (0..7).for_each(|other| _ = bucket.reset(format!("{name} {other}")));
         }
+        // The last call may have begun a sweep, and so moved the window, before it was killed.
+        assert!((1..=999_801).contains(&tree.remaining_at("ada", 0).unwrap()), "grants were lost");
         let keys = 2 * (pair + 1);
         assert_eq!((bucket.len(), log.len()), (keys, keys), "the number of keys is wrong");
     }

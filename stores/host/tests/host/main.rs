@@ -4,12 +4,19 @@
 
 #[path = "../../../../core/tests/waiting/calls.rs"]
 mod calls;
+mod costs;
 mod files;
 mod kills;
+mod logs;
+#[allow(dead_code, reason = "the tests of core use the rest")]
+#[path = "../../../../core/tests/allocation/meter.rs"]
+mod meter;
 mod processes;
+mod room;
 #[path = "../../../../core/tests/subject/mod.rs"]
 mod subject;
 mod vectors;
+mod versions;
 mod worker;
 
 use ratelimit_core::Policy;

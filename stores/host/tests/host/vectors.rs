@@ -45,11 +45,7 @@ impl Host {
         max_waiters: Option<u32>,
     ) -> Result<InFile, Failure> {
         let policies: Vec<_> = policies.iter().map(policy).collect();
-        let max_identities = match max_identities.unwrap_or(core::DEFAULT_MAX_IDENTITIES) {
-            // The largest table takes 512 GiB. No world fills more than this.
-            large @ 1_000_000..=0xffff_ffff => large.min(1_000_000),
-            max_identities => max_identities,
-        };
+        let max_identities = max_identities.unwrap_or(core::DEFAULT_MAX_IDENTITIES);
         let max_waiters = max_waiters.unwrap_or(core::DEFAULT_MAX_WAITERS);
         let options = OpenOptions::new().max_identities(max_identities).max_waiters(max_waiters);
         let options = options.deadline(Duration::from_secs(60));

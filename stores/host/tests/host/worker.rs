@@ -15,6 +15,8 @@ pub(crate) const BUCKET: &str = "bucket 10000 + 1/366d";
 pub(crate) const WINDOWS: &str = "10/100ms";
 /// A log that needs several slots.
 pub(crate) const LOG: &str = "sliding 300/day";
+/// A log with a grant in each millisecond, which is never full.
+pub(crate) const TREE: &str = "sliding 1000000/200ms";
 
 /// Starts a task in a new process.
 pub(crate) fn start(task: &str, folder: &Path) -> Child {
@@ -41,6 +43,7 @@ fn run() {
         ("check", limit) => println!("result {}", check(&folder, limit)),
         ("fill", own) => println!("result {}", fill(&folder, own)),
         ("count", own) => count(&folder, own),
+        ("room", case) => crate::room::run(&folder, case),
         ("hold", _) => hold(&folder),
         ("wait", from_ms) => println!("result {}", wait(&folder, from_ms.parse().unwrap())),
         _ => panic!("no such task: {task}"),
@@ -63,6 +66,8 @@ fn fill(folder: &Path, own: &str) -> usize {
 fn count(folder: &Path, own: &str) {
     let (bucket, log) = (open(folder, BUCKET, 5_000), open(folder, LOG, 5_000));
     assert!(bucket.allow(own) && log.allow(own));
+    let tree = open(folder, TREE, 10);
+    let from_ms = tree.peek_at("ada", 0, 1).unwrap().at_ms + 1;
     let file = File::create(folder.join(own)).unwrap();
     let mut taken = 0_u64;
     for turn in 0.. {
@@ -71,6 +76,8 @@ fn count(folder: &Path, own: &str) {
         file.write_all_at(&taken.to_le_bytes(), 0).unwrap();
         // Keys come and go, and logs grow.
         let _ = (bucket.check(&*other), bucket.reset(&*other), log.check(own));
+        // A tree gets and loses nodes all the time.
+        assert!(!tree.check_at("ada", from_ms + turn, 1).unwrap().degraded);
         if turn == 0 {
             println!("result 0");
         }

@@ -1,0 +1,169 @@
+//! The log of a sliding window during one operation: the older grants in their tree, and a copy of the newest ones.
+//!
+//! A check changes only the copy and the range of the tree. A refund of an older grant writes to the tree at once. If
+//! the process dies in it, the permits have moved to a later grant, and count until that one is out.
+
+use crate::table::Table;
+use crate::tree::{LEAF, Tree};
+use ratelimit_core::records::{Grant, GrantList};
+use smallvec::SmallVec;
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+
+/// A log of up to so many grants needs no tree. In a record they take a fraction of the room.
+const SHORT: usize = 2 * LEAF;
+
+/// What the logs of one key share.
+pub(crate) struct Place<'a> {
+    pub(crate) table: RefCell<Table<'a>>,
+    /// The slot of the key, 0 for a new one.
+    pub(crate) at: usize,
+    /// No grant of a tree that is whole has a later time.
+    pub(crate) clock: Cell<u64>,
+    pub(crate) is_damaged: Cell<bool>,
+}
+
+#[derive(Default)]
+pub(crate) struct Grants<'a> {
+    place: Option<&'a Place<'a>>,
+    pub(crate) tree: Tree,
+    /// The positions of the tree that still belong to the log.
+    kept: Range<u64>,
+    /// Only a record that was written for a file of version 1 can have more than there is room for.
+    newest: SmallVec<[Grant; SHORT + 1]>,
+    /// How many of `newest` go to the tree when the key is stored.
+    moving: usize,
+}
+
+impl<'a> Grants<'a> {
+    pub(crate) fn begin_with(&mut self, place: &'a Place<'a>, tree: Tree) {
+        (self.place, self.kept, self.tree) = (Some(place), tree.positions.clone(), tree);
+    }
+
+    fn older(&self) -> usize {
+        usize::try_from(self.kept.end - self.kept.start).unwrap_or(0)
+    }
+
+    fn len(&self) -> usize {
+        self.older() + self.newest.len()
+    }
+
+    /// Does something with an older grant's position, and notes if the tree is damaged.
+    fn in_tree<T>(&self, index: usize, action: impl FnOnce(&Place<'a>, u64) -> Option<T>) -> Option<T> {
+        let place = self.place?;
+        let result = action(place, self.kept.start + index as u64);
+        if result.is_none() {
+            place.is_damaged.set(true);
+        }
+        result
+    }
+
+    fn get_older(&self, index: usize) -> Option<Grant> {
+        self.in_tree(index, |place, position| {
+            self.tree.get(&place.table.borrow(), place.at, position).filter(|grant| grant.time <= place.clock.get())
+        })
+    }
+
+    fn set_older(&self, index: usize, grant: Grant) {
+        self.in_tree(index, |place, position| self.tree.set(&mut place.table.borrow_mut(), place.at, position, grant));
+    }
+
+    /// Changes the grant at `first` and all later ones, oldest first.
+    pub(crate) fn each_from(&mut self, first: usize, mut change: impl FnMut(&mut Grant)) {
+        let older = self.older();
+        for index in first..older {
+            let Some(mut grant) = self.get_older(index) else { return };
+            change(&mut grant);
+            self.set_older(index, grant);
+        }
+        self.newest.iter_mut().skip(first.saturating_sub(older)).for_each(change);
+    }
+
+    /// Chooses the grants that go to the tree because the record has too many; returns whether there are any.
+    pub(crate) fn plan_move(&mut self) -> bool {
+        if self.len() > SHORT {
+            self.moving = self.newest.len().saturating_sub(1) / LEAF * LEAF;
+        }
+        self.moving > 0
+    }
+
+    /// Returns the positions that the tree has after the move, and those of them that belong to the log.
+    pub(crate) fn planned(&self) -> (Range<u64>, Range<u64>) {
+        let longer = |range: &Range<u64>| range.start..range.end + self.moving as u64;
+        (longer(&self.tree.positions), longer(&self.kept))
+    }
+
+    /// Moves the grants; returns the tree for the key's new record. `total` is that of the log.
+    pub(crate) fn write(&mut self, table: &mut Table<'_>, key: usize, total: u32) -> Option<Tree> {
+        for grant in self.newest.drain(..std::mem::take(&mut self.moving)) {
+            self.tree.push(table, key, grant)?;
+            self.kept.end += 1;
+        }
+        self.tree.part(table, key, &self.kept, self.newest.first().map_or(total, |grant| grant.before))
+    }
+
+    /// Frees the nodes that the key's new record does not refer to.
+    pub(crate) fn free_the_rest(&self, table: &mut Table<'_>, key: usize) -> Option<()> {
+        self.tree.each_node_outside(table, key, &self.kept, Table::free_part)
+    }
+}
+
+impl GrantList for Grants<'_> {
+    #[inline]
+    fn get(&self, index: usize) -> Option<Grant> {
+        match index.checked_sub(self.older()) {
+            Some(index) => self.newest.get(index).copied(),
+            None => self.get_older(index),
+        }
+    }
+
+    #[inline]
+    fn newest(&self) -> Option<Grant> {
+        self.get(self.len().checked_sub(1)?)
+    }
+
+    /// Searches from the front in steps that double. The answer for a check is near it, however long the log is.
+    fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize {
+        let (mut low, mut high) = (0, self.len());
+        while low < high {
+            let index = low.midpoint(high).min(2 * low);
+            if self.get(index).is_some_and(|grant| holds(&grant)) {
+                low = index + 1;
+            } else {
+                high = index;
+            }
+        }
+        low
+    }
+
+    fn remove_oldest(&mut self, count: usize) {
+        let older = count.min(self.older());
+        self.kept.start += older as u64;
+        self.newest.drain(..(count - older).min(self.newest.len()));
+    }
+
+    #[inline]
+    fn push(&mut self, grant: Grant) {
+        self.newest.push(grant);
+    }
+
+    fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant)) {
+        self.each_from(index + 1, change);
+    }
+
+    fn remove(&mut self, index: usize) {
+        if let Some(index) = index.checked_sub(self.older()) {
+            self.newest.remove(index);
+            return;
+        }
+        for later in index + 1..self.older() {
+            let Some(grant) = self.get_older(later) else { return };
+            self.set_older(later - 1, grant);
+        }
+        self.kept.end -= 1;
+    }
+
+    fn in_record(&self) -> Range<usize> {
+        self.older() + self.moving..self.len()
+    }
+}

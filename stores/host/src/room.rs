@@ -1,0 +1,59 @@
+//! Room on the disk, or in memory. It is reserved before it is touched: a write to a mapped page for which there is no
+//! room would end the process.
+
+use crate::layout::{SLOTS_AT, bytes_of};
+use crate::map::max_file_bytes;
+use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use rustix::io::Errno;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
+
+/// Slots of a new file, which then has 16 KiB.
+pub(crate) const FIRST_SLOTS: u32 = 96;
+/// Slots in a page of 4 KiB.
+const PAGE: u64 = 32;
+/// A file takes an eighth more than it needs, but at most 1 MiB: others wait for the lock meanwhile.
+const MAX_STEP: u64 = 8_192;
+
+/// Gives a file at least this many slots, and some more if there is room; returns how many.
+pub(crate) fn grow(file: &File, needed: u64) -> io::Result<u32> {
+    let attempt = |slots: u64| {
+        let slots = u32::try_from(slots.next_multiple_of(PAGE)).map_err(|_| io::ErrorKind::FileTooLarge)?;
+        reserve(file, slots).map(|()| slots)
+    };
+    attempt(needed + (needed / 8).min(MAX_STEP)).or_else(|_| attempt(needed))
+}
+
+/// Gives a file room for this many slots.
+pub(crate) fn reserve(file: &File, slots: u32) -> io::Result<()> {
+    let (bytes, metadata) = (bytes_of(slots.into()), file.metadata()?);
+    let length = metadata.len();
+    // A copy of a file can have holes.
+    let from = if metadata.blocks() * 512 < length { 0 } else { length };
+    if from >= bytes {
+        return Ok(());
+    }
+    if bytes > max_file_bytes() {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+    let disk = fstatvfs(file)?;
+    // Asked first, because an attempt that fails can fill the disk for a moment. Some file systems do not know their size.
+    if disk.f_blocks > 0 && bytes.saturating_sub(length) > disk.f_bavail.saturating_mul(disk.f_frsize) {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    loop {
+        match fallocate(file, FallocateFlags::empty(), from, bytes - from) {
+            Err(Errno::INTR) => {}
+            // Some file systems cannot do it.
+            Err(Errno::OPNOTSUPP) => break,
+            result => return Ok(result?),
+        }
+    }
+    let zeros = [0; SLOTS_AT];
+    for at in (length..bytes).step_by(zeros.len()) {
+        let count = (bytes - at).min(zeros.len() as u64);
+        file.write_all_at(zeros.split_at(usize::try_from(count).unwrap_or(0)).0, at)?;
+    }
+    Ok(())
+}

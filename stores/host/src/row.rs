@@ -1,0 +1,155 @@
+//! The state of one key on its way from the table to a decision and back.
+
+use crate::grants::{Grants, Place};
+use crate::table::{Record, Table, parts_for};
+use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
+use ratelimit_core::Records;
+use ratelimit_core::records::{GrantList, Unpacked};
+use ratelimit_shared::StoredKey;
+use std::cell::{Cell, RefCell};
+
+pub(crate) struct Row<'r, 'a> {
+    pub(crate) state: &'r mut Unpacked<'a, Grants<'a>>,
+    place: &'a Place<'a>,
+    record: &'r mut Record,
+    /// The key, if it has no slot yet.
+    new_key: Option<&'r StoredKey>,
+    /// Nodes that the trees take and free when the row is stored.
+    taken: u64,
+    freed: u64,
+}
+
+/// Whose row is used.
+#[derive(Clone, Copy)]
+pub(crate) enum Whose<'a> {
+    New(&'a StoredKey),
+    /// The key in this slot.
+    At(usize),
+    /// The same, with all later times replaced by this one.
+    AtUntil(usize, u64),
+}
+
+/// Reads a row and passes it to `action`; returns nothing if it is damaged.
+pub(crate) fn with_row<T>(
+    table: &mut Table<'_>,
+    records: &Records,
+    whose: Whose<'_>,
+    action: impl FnOnce(&mut Row<'_, '_>) -> Option<T>,
+) -> Option<T> {
+    let (new_key, at, until_ms) = match whose {
+        Whose::New(key) => (Some(key), 0, None),
+        Whose::At(at) => (None, at, None),
+        Whose::AtUntil(at, until_ms) => (None, at, Some(until_ms)),
+    };
+    let table = RefCell::new(Table { state: table.state, slots: table.slots, version: table.version });
+    let place = Place { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
+    let mut row = Row {
+        state: &mut Unpacked::new(records),
+        place: &place,
+        record: &mut Record::new(),
+        new_key,
+        taken: 0,
+        freed: 0,
+    };
+    if new_key.is_none() {
+        row.read(until_ms)?;
+    }
+    action(&mut row).filter(|_| !place.is_damaged.get())
+}
+
+/// Returns when the key in a slot ends; nothing if any part of it is damaged.
+pub(crate) fn end_if_whole(table: &mut Table<'_>, records: &Records, at: usize) -> Option<u64> {
+    with_row(table, records, Whose::At(at), |row| {
+        let is_in_order = row.state.logs().all(|log| {
+            let grants = (0..).map_while(|index| log.grants.get(index));
+            let grants = grants.map(|grant| (grant.time, log.total.wrapping_sub(grant.before)));
+            grants.is_sorted_by(|(time, permits), (later, fewer)| time <= later && permits >= fewer)
+        });
+        is_in_order.then(|| row.state.ends_at())
+    })
+}
+
+impl Row<'_, '_> {
+    fn read(&mut self, until_ms: Option<u64>) -> Option<()> {
+        let place = self.place;
+        place.table.borrow().read(place.at, self.record)?;
+        let (trees, record) = tree::split(self.record)?;
+        for (index, tree) in trees.iter().enumerate() {
+            let (log, tree) = (self.state.logs().nth(index)?, Tree::read(tree, &place.table.borrow())?);
+            log.total = tree.total;
+            log.grants.begin_with(place, tree);
+            if let Some(until_ms) = until_ms {
+                log.grants.each_from(0, |grant| grant.time = until_ms.min(grant.time));
+            }
+        }
+        self.state.read(record, until_ms.unwrap_or(u64::MAX))?;
+        place.clock.set(self.state.clock());
+        place.table.borrow_mut().note_time(self.state.clock());
+        Some(())
+    }
+
+    /// Chooses the grants of long logs that go from the record to their trees; returns whether there are any.
+    pub(crate) fn plan_moves(&mut self) -> bool {
+        let has_trees = self.place.table.borrow().version > 1;
+        has_trees && self.state.logs().fold(false, |any, log| log.grants.plan_move() | any)
+    }
+
+    /// Makes the new record, and leaves room in it for the trees.
+    pub(crate) fn pack(&mut self) {
+        let mut trees = 0;
+        for (count, log) in (1..).zip(self.state.logs()) {
+            let (all, kept) = log.grants.planned();
+            if all != log.grants.tree.positions {
+                self.taken += slots_of(&all) - slots_of(&log.grants.tree.positions);
+            }
+            if all != kept {
+                self.freed += slots_of(&all) - slots_of(&kept);
+            }
+            trees = if kept.is_empty() { trees } else { count };
+        }
+        self.record.clear();
+        if trees > 0 {
+            self.record.push(WITH_TREES + trees);
+            (0..trees).for_each(|_| self.record.extend_from_slice(&[0; TREE_BYTES]));
+        }
+        self.state.write(|byte| self.record.push(byte));
+    }
+
+    /// Tests whether the file has room for what `pack` has made.
+    ///
+    /// # Errors
+    /// The slots that it must have.
+    pub(crate) fn has_room(&self) -> Result<(), u64> {
+        let table = self.place.table.borrow();
+        if let Some(key) = self.new_key {
+            return table.has_room(1, parts_for(key.length(), self.record.len()), 0);
+        }
+        let slot = &table.slots[self.place.at];
+        table.has_room(0, self.taken + parts_for(slot.key_length, self.record.len()), self.freed + slot.parts())
+    }
+
+    /// Stores what `pack` has made. The file must have room for it.
+    pub(crate) fn store(&mut self) -> Option<()> {
+        let (at, ends_at) = (self.place.at, self.state.ends_at());
+        if self.place.is_damaged.get() {
+            return None;
+        }
+        let table = &mut *self.place.table.borrow_mut();
+        table.note_time(self.state.clock());
+        if let Some(key) = self.new_key {
+            return table.insert(key, self.record, ends_at);
+        }
+        let trees = tree::split(self.record)?.0.len();
+        for (index, log) in self.state.logs().take(trees).enumerate() {
+            log.grants.write(table, at, log.total)?.write(&mut self.record[1 + index * TREE_BYTES..]);
+        }
+        // From the moment of the change on, the nodes that it leaves out belong to nobody.
+        if self.freed > 0 {
+            table.begin_relinking();
+        }
+        table.update(at, self.record, ends_at)?;
+        self.state.logs().try_for_each(|log| log.grants.free_the_rest(table, at))?;
+        table.end_relinking();
+        Some(())
+    }
+}

@@ -1,0 +1,60 @@
+//! Long logs of sliding windows.
+
+use crate::files::file;
+use crate::{open, policies};
+use ratelimit_core::Records;
+use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+#[test]
+fn a_log_in_a_tree_decides_like_one_in_a_record() {
+    let four = "sliding 900/2s; bucket 500 + 400/s; sliding 60/100ms; sliding 300/700ms";
+    for (limit, key) in [("sliding 40/100ms", "ada"), ("sliding 500/s", "ada"), (four, &"x".repeat(64))] {
+        let folder = tempfile::tempdir().unwrap();
+        let limiter = open(folder.path(), limit, 10);
+        let (records, mut record) = (Records::new(&policies(limit)).unwrap(), Vec::new());
+        let (mut now_ms, mut taken) = (1 << 40, Vec::new());
+        for step in 0..4_000 {
+            let below = |bound: u64| BuildHasherDefault::<DefaultHasher>::new().hash_one((limit, step, bound)) % bound;
+            now_ms += if below(600) == 0 { below(2_500) } else { below(4) };
+            // For some steps all calls are refunds, so that logs also shrink from their end.
+            let is_shrinking = step % 500 < 30;
+            if (is_shrinking || below(7) == 0) && !taken.is_empty() {
+                let age = if is_shrinking { 0 } else { usize::try_from(below(200)).unwrap() % taken.len() };
+                let decision = taken.remove(taken.len() - 1 - age);
+                let expected = records.refund(&mut record, &decision, now_ms).unwrap();
+                assert_eq!(limiter.refund_at(key, &decision, now_ms), Ok(expected), "{limit}, step {step}");
+                continue;
+            }
+            let cost = 1 + if below(50) == 0 { below(40) } else { below(2) };
+            let expected = records.decide(&mut record, now_ms, cost, true).unwrap();
+            assert_eq!(limiter.check_at(key, now_ms, cost), Ok(expected), "{limit}, step {step}");
+            taken.extend(expected.is_allowed().then_some(expected));
+        }
+        assert!(limiter.reset(key));
+        let bytes = fs::read(file(folder.path())).unwrap();
+        assert!(bytes[4_096..].chunks(128).all(|slot| slot[28] == 0), "{limit}: a slot was lost");
+    }
+}
+
+#[test]
+fn a_moving_window_takes_no_more_room() {
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = open(folder.path(), "sliding 3000/3s", 10);
+    for now_ms in 0..40_000 {
+        assert_eq!(u64::from(limiter.check_at("ada", now_ms, 1).unwrap().remaining), 2_999_u64.saturating_sub(now_ms));
+    }
+    assert!(fs::metadata(file(folder.path())).unwrap().len() <= 16_384 + 3_000 * 20);
+}
+
+#[test]
+fn times_in_the_future_are_cut_by_a_process_that_is_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = open(folder.path(), "sliding 100/hour", 10);
+    let tomorrow_ms = limiter.now_ms() + 86_400_000;
+    assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step, 1).unwrap().is_allowed()));
+    drop(limiter);
+    let limiter = open(folder.path(), "sliding 100/hour", 10);
+    assert_eq!(limiter.check("ada").retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
+    assert_eq!(limiter.remaining_at("ada", limiter.now_ms() + 3_600_010), Ok(100));
+}
