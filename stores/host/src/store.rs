@@ -1,5 +1,8 @@
 //! Decisions over the records of a file.
 
+#[cfg(test)]
+mod tests;
+
 use crate::clock::boot_ms;
 use crate::layout::State;
 use crate::map::Map;

@@ -1,0 +1,56 @@
+//! What an operation reports if it does not get the lock.
+
+use super::Store;
+use crate::options::OpenOptions;
+use crate::patience::Patience;
+use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::{Policy, Records};
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+fn open(folder: &Path) -> Store {
+    let records = Records::new(&Policy::parse_stack("5/minute").expect("it is a limit")).expect("it is in range");
+    Store::open(folder, "test", records, 10, &OpenOptions::new()).expect("the folder can be used")
+}
+
+/// Opens a file and asks it, while another thread has its lock and does `work` again and again.
+fn ask_while_locked(wait: Duration, work: impl Fn(&Store)) -> Result<Reply, Failure> {
+    let folder = tempfile::tempdir().expect("there is a temporary folder");
+    let (owner, began) = (open(folder.path()), Instant::now());
+    let _locked = owner.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    let asking = thread::spawn(move || open(folder.path()).apply(Operation::Len, None, wait));
+    while !asking.is_finished() {
+        work(&owner);
+        thread::sleep(Duration::from_millis(1));
+    }
+    assert!(began.elapsed() >= wait);
+    asking.join().expect("the file opens without its lock")
+}
+
+/// A thread that is held up changes the answer, so on a busy machine it takes several attempts.
+#[test]
+fn an_owner_that_does_nothing_is_silent_and_one_at_work_is_busy() {
+    let wait = Duration::from_millis(30);
+    assert!(matches!(ask_while_locked(Duration::ZERO, |_| ()), Err(Failure::Silence(_))));
+    assert!((0..20).any(|_| matches!(ask_while_locked(wait, |_| ()), Err(Failure::Silence(_)))));
+    let busy = Err(Failure::Busy("other calls had the lock until the deadline".into()));
+    assert!((0..20).any(|_| ask_while_locked(wait, |owner| owner.map.count_turn()) == busy));
+}
+
+#[test]
+fn another_thread_another_turn_and_a_late_waking_are_each_a_sign_of_a_busy_file() {
+    for (later_owner, held_up_ms, says) in
+        [((8, 1), 0, "other calls"), ((7, 2), 0, "other calls"), ((7, 1), 150, "held up")]
+    {
+        let failure = |_| {
+            let mut patience = Patience::new(Duration::from_millis(50));
+            let early = (0..101).find_map(|_| patience.pause((7, 1)).err());
+            thread::sleep(Duration::from_millis(held_up_ms));
+            early.or_else(|| (0..).find_map(|_| patience.pause(later_owner).err()))
+        };
+        assert!(
+            (0..20).map(failure).any(|failure| matches!(failure, Some(Failure::Busy(cause)) if cause.contains(says)))
+        );
+    }
+}
