@@ -1,6 +1,6 @@
 //! The limits that are attached to a request's route.
 
-use crate::layer::{Chosen, Picked, Settings};
+use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
 use ratelimit_core::Decision;
 use ratelimit_core::http::AttachedLimit;
@@ -15,6 +15,24 @@ pub(crate) struct Attached {
     /// None if the limit was not asked.
     pub(crate) decision: Option<Decision>,
     outer: Option<Arc<Attached>>,
+}
+
+/// Returns what the limits around a handler decided about its request, outermost first, also in a dry run. A limit that
+/// was not asked has no decision: the request was skipped, was free, or had no key.
+///
+/// ```
+/// async fn quota(extensions: axum::http::Extensions) -> String {
+///     let decisions = ratelimit_tower::decisions(&extensions);
+///     decisions.last().map_or("no limit".to_owned(), |decision| format!("{} left", decision.remaining))
+/// }
+/// let app: axum::Router = axum::Router::new().route("/quota", axum::routing::get(quota));
+/// ```
+#[must_use]
+pub fn decisions(extensions: &Extensions) -> Vec<Decision> {
+    let limits = std::iter::successors(extensions.get::<Attached>(), |one| one.outer.as_deref());
+    let mut all: Vec<_> = limits.filter_map(|one| one.decision).collect();
+    all.reverse();
+    all
 }
 
 impl Attached {

@@ -4,8 +4,8 @@ use crate::attached::Attached;
 use crate::body::RefusalBody;
 use crate::fields;
 use crate::key::RequestKey;
-use crate::layer::{Chosen, Picked, Settings};
 use crate::limited::Limited;
+use crate::settings::{Chosen, Picked, Settings};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::request::Parts;
@@ -39,7 +39,7 @@ pub(crate) fn decide(
     outer: Option<Arc<Attached>>,
 ) -> Charge {
     let decision = match (settings.picked(&picked), &key) {
-        (Some(Chosen::Memory(limited)), Some(key)) => Some(check(limited, key, settings.cost(parts))),
+        (Some(Chosen::Memory(limited)), Some(key)) => settings.cost(parts).map(|cost| check(limited, key, cost)),
         _ => None,
     };
     follow(settings, picked, key, decision, outer)
@@ -54,7 +54,13 @@ pub(crate) async fn decide_later(
     outer: Option<Arc<Attached>>,
 ) -> Charge {
     let decision = match (settings.picked(&picked), &key) {
-        (Some(Chosen::Shared(limited)), Some(key)) => Some(limited.check(key, settings.cost(Some(parts))).await),
+        (Some(Chosen::Shared(limited)), Some(key)) => {
+            settings.warn_of_ignored_options(&picked);
+            match settings.cost(Some(parts)) {
+                Some(cost) => Some(limited.check(key, cost).await),
+                None => None,
+            }
+        }
         _ => return decide(settings, picked, key, Some(parts), outer),
     };
     follow(settings, picked, key, decision, outer)
@@ -72,7 +78,7 @@ fn follow(
     let has_limit = settings.picked(&picked).is_some();
     let would_be_refused = match &decision {
         Some(decision) => !decision.is_allowed(),
-        None => has_limit && settings.on_missing_key == OnMissingKey::Deny,
+        None => has_limit && key.is_none() && settings.on_missing_key == Some(OnMissingKey::Deny),
     };
     let is_refused = would_be_refused && !is_dry_run(settings, decision.as_ref());
     // References are counted after the lock was taken: before, the processor would wait for both writes.
@@ -115,12 +121,18 @@ fn check(limited: &Limited, key: &RequestKey, cost: NonZeroU32) -> Decision {
 pub(crate) fn refuse<B: RefusalBody>(charge: &Charge, parts: &Parts) -> Response<B> {
     let accept: Vec<&[u8]> = parts.headers.get_all(ACCEPT).into_iter().map(HeaderValue::as_bytes).collect();
     let own = charge.attached.settings.on_denied.as_ref();
+    let refusal =
+        || charge.attached.with_all(|limits| respond(limits, &accept).refusal).map_or_else(empty, response_of);
     let mut response = match (&charge.attached.decision, own) {
-        (Some(decision), Some(function)) => function(parts, decision).map(B::of),
-        (Some(_), None) => {
-            let refusal = charge.attached.with_all(|limits| respond(limits, &accept).refusal);
-            refusal.map_or_else(empty, response_of)
+        (Some(decision), Some(function)) => {
+            let mut response = function(parts, decision).map(B::of);
+            // With a header, 200 can be meant: gRPC and GraphQL report errors so.
+            if response.status() == StatusCode::OK && response.headers().is_empty() {
+                *response.status_mut() = refusal().status();
+            }
+            response
         }
+        (Some(_), None) => refusal(),
         (None, _) => response_of(Refusal::missing_key(&accept)),
     };
     charge.finish(&mut response, None, true);

@@ -2,6 +2,7 @@
 
 use crate::peer;
 use crate::warning::Warned;
+use http::header::HOST;
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderName};
 use ratelimit_core::http::{Address, AddressKey, ByIp, ClientOptions, UNTRUSTED_FIELD, header_key, join};
@@ -113,9 +114,15 @@ impl KeyFrom {
         Ok(KeyFrom(Source::Ip(Arc::new(FromIp { by_ip, field, warned_of_field, warned_of_peer }))))
     }
 
-    /// Uses the value of a header, without blanks at both ends. If it is missing or empty, the request has no key.
+    /// Uses the first line of a header that is not empty, without blanks at both ends. If there is none, the request
+    /// has no key.
     #[must_use]
     pub fn header(name: HeaderName) -> KeyFrom {
+        if name == HOST {
+            // HTTP/2 has the host in the URI.
+            let in_uri = |parts: &Parts| parts.uri.authority().map(|host| host.as_str().into());
+            return KeyFrom::request(move |parts| header(&parts.headers, &HOST).or_else(|| in_uri(parts)));
+        }
         KeyFrom(Source::Header(name))
     }
 

@@ -13,7 +13,7 @@
 //! let by_ip = KeyFrom::ip(&ClientOptions::default())?;
 //! let site = RateLimitLayer::new(limited("100/minute", "site")?, by_ip.clone());
 //! let logins = RateLimitLayer::new(limited("sliding 5/hour", "login")?, by_ip)
-//!     .refund_if(|status| status.as_u16() < 400); // Only failures count.
+//!     .refund_if(|status| status.is_success()); // Only failures count.
 //!
 //! let app: Router = Router::new()
 //!     .route("/login", post(|| async { "welcome" }).layer(logins))
@@ -45,9 +45,11 @@ mod layer;
 mod limited;
 mod peer;
 mod service;
+mod settings;
 mod shared;
 mod warning;
 
+pub use attached::decisions;
 pub use body::RefusalBody;
 pub use key::{BoxFuture, KeyFrom, RequestKey};
 pub use layer::RateLimitLayer;

@@ -4,7 +4,7 @@ use crate::attached::Attached;
 use crate::body::RefusalBody;
 use crate::charge::{Charge, decide, decide_later, refuse, skip};
 use crate::key::BoxFuture;
-use crate::layer::{Picked, Settings};
+use crate::settings::{Picked, Settings};
 use http::request::Parts;
 use http::{Request, Response};
 use pin_project_lite::pin_project;
@@ -88,7 +88,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         let picked = if skips { Picked::default() } else { settings.pick(&parts) };
         let charge = if skips || settings.picked(&picked).is_none() {
             skip(settings, picked, outer)
-        } else if settings.is_async() {
+        } else if settings.is_async(&picked) {
             return self.decide_later(picked, outer, parts, body);
         } else {
             decide(settings, picked, settings.key_now(&parts), Some(&parts), outer)

@@ -2,11 +2,15 @@
 
 use crate::key::{BoxFuture, RequestKey};
 use crate::limited::terms_of;
+use crate::warning::Warned;
 use ratelimit_core::http::{Terms, TermsOptions};
 use ratelimit_core::{Decision, Error, Policy};
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::task::{Context, Waker};
+
+const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
 /// A limiter that several processes share. With the crate feature `shared` these are the limiters of `ratelimit-shared`
 /// (Redis, a cluster, your own store) and `ratelimit-host`.
@@ -19,6 +23,11 @@ pub trait SharedLimiter: Send + Sync + 'static {
 
     /// Gives back what a request took.
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()>;
+
+    /// Returns whether the store can only count requests: each takes one permit, and none is refunded.
+    fn only_counts(&self) -> bool {
+        false
+    }
 }
 
 /// A shared limiter with its terms: how responses report it. Clones share the limiter.
@@ -28,6 +37,7 @@ pub struct SharedLimited(Arc<Inside>);
 struct Inside {
     limiter: Arc<dyn SharedLimiter>,
     terms: Terms,
+    warned_of_runtime: Warned,
 }
 
 impl SharedLimited {
@@ -37,7 +47,7 @@ impl SharedLimited {
     /// If a name or the status for saturated requests is invalid. The error names it.
     pub fn new(limiter: Arc<impl SharedLimiter>, options: &TermsOptions) -> Result<SharedLimited, Error> {
         let terms = terms_of(limiter.policies(), options)?;
-        Ok(SharedLimited(Arc::new(Inside { limiter, terms })))
+        Ok(SharedLimited(Arc::new(Inside { limiter, terms, warned_of_runtime: Warned::default() })))
     }
 
     /// Returns the terms.
@@ -50,11 +60,23 @@ impl SharedLimited {
         self.0.limiter.check(key, cost).await
     }
 
-    /// Gives back permits in the background, because the response is ready.
+    pub(crate) fn only_counts(&self) -> bool {
+        self.0.limiter.only_counts()
+    }
+
+    /// Gives back permits. It begins at once, so that it comes before the client's next request, and ends in the
+    /// background, because the response is ready.
     pub(crate) fn refund(&self, key: &RequestKey, decision: &Decision) {
+        if self.only_counts() {
+            return;
+        }
         let (shared, key, decision) = (self.clone(), key.clone(), *decision);
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { shared.0.limiter.refund(&key, &decision).await });
+        let mut refund = Box::pin(async move { shared.0.limiter.refund(&key, &decision).await });
+        if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+            match tokio::runtime::Handle::try_current() {
+                Ok(runtime) => drop(runtime.spawn(refund)),
+                Err(_) => self.0.warned_of_runtime.warn(NO_RUNTIME),
+            }
         }
     }
 }
@@ -87,7 +109,7 @@ impl SharedLimiter for ratelimit_shared::Shared {
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if let Err(error) = ratelimit_shared::Shared::refund(self, key, decision).await {
-                log::warn!("a request is not refunded: {error}");
+                log::warn!("refund_failed: permits were not given back: {error}");
             }
         })
     }

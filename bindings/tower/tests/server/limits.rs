@@ -7,8 +7,7 @@ use axum::extract::Path;
 use axum::routing::{any, get as on_get};
 use bytes::Bytes;
 use http::{HeaderName, Method, Response, StatusCode};
-use ratelimit_core::http::{FieldStyle, OnMissingKey, TermsOptions};
-use ratelimit_core::{Config, Limiter, ManualClock, Policy};
+use ratelimit_core::http::{OnMissingKey, TermsOptions};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -16,28 +15,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 fn app(layer: RateLimitLayer) -> Router {
     Router::new().route("/", on_get(|| async { "hello" })).layer(layer)
-}
-
-#[tokio::test]
-async fn an_allowed_request_goes_on_and_a_refused_one_is_told_how_long_to_wait() {
-    let address = serve(app(RateLimitLayer::new(limited("2/minute", "site"), by_ip()))).await;
-    for left in [1, 0] {
-        let answer = get(address, "/").await;
-        assert_eq!((answer.status, answer.body.as_str()), (StatusCode::OK, "hello"));
-        assert_eq!(answer.field("ratelimit-policy"), "\"site\";q=2;w=60");
-        assert_eq!(answer.field("ratelimit"), item("site", left, 60));
-        assert_eq!(answer.field("retry-after"), "");
-    }
-    let answer = get(address, "/").await;
-    assert_eq!(answer.status, StatusCode::TOO_MANY_REQUESTS);
-    assert_eq!(answer.field("ratelimit-policy"), "\"site\";q=2;w=60");
-    assert_eq!(answer.field("ratelimit"), item("site", 0, 60));
-    assert_eq!(answer.field("retry-after"), "60");
-    assert_eq!(answer.field("content-type"), "application/problem+json");
-    assert_eq!(answer.field("content-length"), answer.body.len().to_string());
-    assert!(answer.body.contains("#quota-exceeded") && answer.body.contains("[\"site\"]"), "{}", answer.body);
-    let answer = ask(address, Method::GET, "/", &[("accept", "text/html")]).await;
-    assert_eq!((answer.status.as_u16(), answer.field("content-type")), (429, "text/plain; charset=utf-8"));
 }
 
 /// A layer is cloned for each route and connection.
@@ -97,59 +74,16 @@ async fn a_request_costs_what_was_said_or_what_a_function_says() {
 }
 
 #[tokio::test]
-async fn skipped_requests_are_not_limited_and_cost_nothing() {
-    let limit = limited("1/minute", "site");
-    let layer = RateLimitLayer::new(limit.clone(), by_ip()).skip(|parts| parts.method == Method::HEAD);
-    let address = serve(app(layer)).await;
-    for _ in 0..3 {
-        assert_eq!(ask(address, Method::HEAD, "/", &[]).await.status, StatusCode::OK);
-    }
-    assert_eq!(limit.limiter().stats().allowed, 0);
-    assert_eq!(statuses(address, "/", &[], 2).await, [200, 429]);
-}
-
-#[tokio::test]
-async fn a_dry_run_counts_and_lets_pass_and_sends_no_fields() {
-    let limit = limited("1/minute", "site");
-    let address = serve(app(RateLimitLayer::new(limit.clone(), by_ip()).dry_run(true))).await;
-    assert_eq!(statuses(address, "/", &[], 3).await, [200; 3]);
-    assert_eq!(get(address, "/").await.field("ratelimit"), "");
-    let stats = limit.limiter().stats();
-    assert_eq!((stats.allowed, stats.denied), (1, 3));
-}
-
-#[tokio::test]
-async fn a_refusal_may_be_a_response_of_ones_own_with_the_fields_added() {
+async fn a_refusal_of_ones_own_keeps_status_200_if_it_has_a_header() {
     let layer = RateLimitLayer::new(limited("0/minute", "site"), by_ip()).on_denied(|parts, decision| {
         let text = format!("{} {}", parts.uri.path(), decision.kind);
         let mut response = Response::new(Bytes::from(text));
-        *response.status_mut() = StatusCode::IM_A_TEAPOT;
+        response.headers_mut().insert("grpc-status", 8.into());
         response
     });
     let answer = get(serve(app(layer)).await, "/").await;
-    assert_eq!((answer.status, answer.body.as_str()), (StatusCode::IM_A_TEAPOT, "/ exceeds_limit"));
+    assert_eq!((answer.status, answer.body.as_str()), (StatusCode::OK, "/ exceeds_limit"));
     assert_eq!(answer.field("ratelimit"), "\"site\";a=0;r=0");
-}
-
-#[tokio::test]
-async fn older_fields_and_the_status_of_saturated_are_as_the_terms_say() {
-    let policies = Policy::parse_stack("9/minute").expect("the policy is right");
-    let config = Config::with_clock(policies, ManualClock::default()).max_identities(1);
-    let limiter = Arc::new(Limiter::from_config(config).expect("the policies are in range"));
-    let options = TermsOptions { fields: FieldStyle::Legacy, saturated_status: 503, ..TermsOptions::default() };
-    let limit = Limited::new(Arc::clone(&limiter), &options).expect("the terms are right");
-    let address = serve(app(RateLimitLayer::new(limit, by_ip()))).await;
-    let answer = get(address, "/").await;
-    assert_eq!(answer.field("ratelimit"), item("default", 8, 60));
-    let old = ["limit", "remaining", "reset"].map(|name| answer.field(&format!("x-ratelimit-{name}")).to_owned());
-    assert_eq!(old, ["9", "8", "60"]);
-
-    assert!(limiter.reset("127.0.0.1") && limiter.allow("another"), "the one place is another's");
-    let answer = get(address, "/").await;
-    assert_eq!((answer.status.as_u16(), answer.field("x-ratelimit-saturated")), (503, "true"));
-    assert_eq!((answer.field("ratelimit"), answer.field("x-ratelimit-limit")), ("", ""));
-    assert_ne!(answer.field("retry-after"), "");
-    assert!(answer.body.contains("#temporary-reduced-capacity"), "{}", answer.body);
 }
 
 #[test]

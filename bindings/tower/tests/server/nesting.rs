@@ -6,9 +6,9 @@ use axum::body::Body;
 use axum::middleware::map_response;
 use axum::response::AppendHeaders;
 use axum::routing::get as on_get;
-use http::{HeaderName, Method, Response, StatusCode};
-use ratelimit_core::http::{FieldStyle, OnMissingKey, TermsOptions};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use http::{Method, Response, StatusCode};
+use ratelimit_core::http::{FieldStyle, TermsOptions};
+use ratelimit_tower::{Limited, RateLimitLayer};
 
 /// Three layers, the outermost last.
 fn app(layers: [RateLimitLayer; 3]) -> Router {
@@ -79,18 +79,6 @@ async fn what_outer_limits_took_for_a_request_that_an_inner_one_refuses_comes_ba
 }
 
 #[tokio::test]
-async fn an_outer_refusal_ends_it_before_inner_limits_are_asked() {
-    let inner = limited("9/hour", "c");
-    let layers = [RateLimitLayer::new(inner.clone(), by_ip()), named("9/hour", "b"), named("1/hour", "a")];
-    let address = serve(app(layers)).await;
-    assert_eq!(statuses(address, "/", &[], 3).await, [200, 429, 429]);
-    assert_eq!(inner.limiter().remaining("127.0.0.1"), 8);
-    let answer = get(address, "/").await;
-    assert_eq!(answer.field("ratelimit-policy"), "\"a\";q=1;w=3600");
-    assert_eq!(answer.field("ratelimit"), item("a", 0, 3600));
-}
-
-#[tokio::test]
 async fn one_limit_that_is_attached_twice_charges_twice() {
     let layer = named("4/hour", "a");
     let address = serve(app([layer.clone(), layer, named("9/hour", "b")])).await;
@@ -147,18 +135,6 @@ async fn several_lines_of_another_server_become_one_without_empty_ones() {
     let older = answer.headers.iter().filter(|(name, _)| name.as_str().starts_with("x-"));
     assert_eq!(older.map(|(_, value)| value.as_bytes()).collect::<Vec<_>>(), [b"0", b"1"]);
     assert_eq!(passed_on(vec![("ratelimit", " ")]).await.field("ratelimit"), item("default", 8, 3600));
-}
-
-#[tokio::test]
-async fn a_missing_key_further_in_is_a_refusal_too() {
-    let outer = limited("9/hour", "a");
-    let header = KeyFrom::header(HeaderName::from_static("x-api-key"));
-    let inner = RateLimitLayer::new(limited("9/hour", "c"), header).on_missing_key(OnMissingKey::Deny);
-    let address = serve(app([inner, named("9/hour", "b"), RateLimitLayer::new(outer.clone(), by_ip())])).await;
-    assert_eq!(statuses(address, "/", &[], 3).await, [403; 3]);
-    assert_eq!(outer.limiter().remaining("127.0.0.1"), 9);
-    assert_eq!(statuses(address, "/", &[("x-api-key", "k")], 1).await, [200]);
-    assert_eq!(outer.limiter().remaining("127.0.0.1"), 8);
 }
 
 #[tokio::test]

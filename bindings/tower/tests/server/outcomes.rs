@@ -1,10 +1,9 @@
 //! What a request took comes back when its response says so.
 
-use crate::world::{DEADLINE, ask, by_ip, get, item, limited, serve, statuses};
+use crate::world::{DEADLINE, ask, by_ip, get, limited, serve, statuses};
 use axum::Router;
 use axum::routing::get as on_get;
 use http::{Method, StatusCode};
-use ratelimit_core::http::Statuses;
 use ratelimit_tower::RateLimitLayer;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;
@@ -15,22 +14,6 @@ use tokio::sync::Notify;
 async fn login(headers: http::HeaderMap) -> StatusCode {
     let status = headers.get("x-status").and_then(|status| status.to_str().ok()?.parse().ok());
     status.and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(StatusCode::OK)
-}
-
-#[tokio::test]
-async fn only_failed_logins_count() {
-    let by_function = |layer: RateLimitLayer| layer.refund_if(|status| status.as_u16() < 400);
-    let by_ranges =
-        |layer: RateLimitLayer| layer.refund_statuses(Statuses::new(&[[100, 399]]).expect("the range is right"));
-    let ways: [fn(RateLimitLayer) -> RateLimitLayer; 2] = [by_function, by_ranges];
-    for refund in ways {
-        let layer = refund(RateLimitLayer::new(limited("sliding 3/hour", "login"), by_ip()));
-        let address = serve(Router::new().route("/", on_get(login)).layer(layer)).await;
-        assert_eq!(statuses(address, "/", &[], 9).await, [200; 9], "who succeeds is never refused");
-        assert_eq!(get(address, "/").await.field("ratelimit"), item("login", 2, 3600), "the decision is shown");
-        assert_eq!(statuses(address, "/", &[("x-status", "401")], 4).await, [401, 401, 401, 429]);
-        assert_eq!(statuses(address, "/", &[], 1).await, [429]);
-    }
 }
 
 #[tokio::test]

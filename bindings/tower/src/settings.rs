@@ -1,0 +1,230 @@
+//! What the options of a layer mean for a request.
+
+use crate::key::{KeyFrom, RequestKey};
+use crate::limited::Limited;
+use crate::shared::SharedLimited;
+use crate::warning::Warned;
+use bytes::Bytes;
+use http::header::{ACCESS_CONTROL_REQUEST_METHOD, ORIGIN};
+use http::request::Parts;
+use http::{Extensions, HeaderMap, Method, Response, StatusCode};
+use ratelimit_core::Decision;
+use ratelimit_core::http::{OnMissingKey, Outcome, Statuses, Terms, missing_header_warning};
+use std::num::NonZeroU32;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+const MISSING_KEY: &str = "missing_key: a request for which the key function returns None is not limited; set \
+    on_missing_key to Deny to refuse such requests, or to Allow if they are meant to pass";
+const REFUND_PANICKED: &str =
+    "refund_failed: permits were not given back, because refund_if panicked; let it return true or false";
+
+type Choose = dyn Fn(&Parts) -> Picked + Send + Sync;
+type Cost = dyn Fn(&Parts) -> u32 + Send + Sync;
+type Skip = dyn Fn(&Parts) -> bool + Send + Sync;
+type OnDenied = dyn Fn(&Parts, &Decision) -> Response<Bytes> + Send + Sync;
+type RefundIf = dyn Fn(StatusCode) -> bool + Send + Sync;
+
+#[derive(Clone)]
+pub(crate) struct Settings {
+    limit: Limit,
+    pub(crate) key: KeyFrom,
+    pub(crate) cost: Price,
+    pub(crate) skip: Option<Arc<Skip>>,
+    pub(crate) dry_run: bool,
+    pub(crate) on_denied: Option<Arc<OnDenied>>,
+    /// None: the request passes with a warning.
+    pub(crate) on_missing_key: Option<OnMissingKey>,
+    pub(crate) refund: Refund,
+    pub(crate) count_preflight: bool,
+    pub(crate) enabled: bool,
+    pub(crate) warned_of_names: Warned,
+    warned_of_key: Warned,
+    warned_of_option: Warned,
+    warned_of_refund: Warned,
+    /// Whether a function has to be asked before a request is decided.
+    pub(crate) asks_functions: bool,
+}
+
+#[derive(Clone)]
+pub(crate) enum Limit {
+    One(Limited),
+    Shared(SharedLimited),
+    Chosen(Arc<Choose>),
+}
+
+/// The limit that a function chose for a request. None for the limit of the settings: to count references to it, all
+/// threads would write the same word.
+#[derive(Clone, Default)]
+pub(crate) enum Picked {
+    #[default]
+    None,
+    Memory(Limited),
+    Shared(SharedLimited),
+}
+
+/// The limit of a request.
+#[derive(Clone, Copy)]
+pub(crate) enum Chosen<'a> {
+    Memory(&'a Limited),
+    Shared(&'a SharedLimited),
+}
+
+impl<'a> Chosen<'a> {
+    pub(crate) fn terms(self) -> &'a Terms {
+        match self {
+            Chosen::Memory(limited) => limited.terms(),
+            Chosen::Shared(limited) => limited.terms(),
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(crate) enum Price {
+    Fixed(NonZeroU32),
+    Function(Arc<Cost>),
+}
+
+#[derive(Clone)]
+pub(crate) enum Refund {
+    Statuses(Statuses),
+    Function(Arc<RefundIf>),
+}
+
+impl Settings {
+    pub(crate) fn new(limit: Limit, key: KeyFrom) -> Settings {
+        let asks_functions = !matches!(limit, Limit::One(_)) || key.asks_functions();
+        Settings {
+            limit,
+            key,
+            cost: Price::Fixed(NonZeroU32::MIN),
+            skip: None,
+            dry_run: false,
+            on_denied: None,
+            on_missing_key: None,
+            refund: Refund::Statuses(Statuses::default()),
+            count_preflight: false,
+            enabled: true,
+            warned_of_names: Warned::default(),
+            warned_of_key: Warned::default(),
+            warned_of_option: Warned::default(),
+            warned_of_refund: Warned::default(),
+            asks_functions,
+        }
+    }
+
+    /// Returns whether a request passes without asking the limit: it is off, or this is a preflight that is free.
+    pub(crate) fn exempts(&self, method: &Method, headers: &HeaderMap) -> bool {
+        !self.enabled
+            || *method == Method::OPTIONS
+                && !self.count_preflight
+                && headers.contains_key(ORIGIN)
+                && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
+    }
+
+    /// Returns whether a request passes without asking the limit, also if a function says so.
+    pub(crate) fn skips(&self, parts: &Parts) -> bool {
+        self.exempts(&parts.method, &parts.headers) || self.skip.as_ref().is_some_and(|skip| skip(parts))
+    }
+
+    /// Returns the key of a request if no function computes it.
+    pub(crate) fn key_of(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
+        let key = self.key.found(headers, extensions);
+        if key.is_none() {
+            self.warn_of_missing_key(headers);
+        }
+        key
+    }
+
+    /// Returns the key of a request if no function has to be awaited.
+    pub(crate) fn key_now(&self, parts: &Parts) -> Option<RequestKey> {
+        let key = self.key.now(parts);
+        if key.is_none() {
+            self.warn_of_missing_key(&parts.headers);
+        }
+        key
+    }
+
+    /// Returns the key of a request.
+    pub(crate) async fn key_later(&self, parts: &Parts) -> Option<RequestKey> {
+        let key = self.key.later(parts).await;
+        if key.is_none() {
+            self.warn_of_missing_key(&parts.headers);
+        }
+        key
+    }
+
+    /// Warns of a request without a key, unless the settings say what happens to it.
+    #[cold]
+    fn warn_of_missing_key(&self, headers: &HeaderMap) {
+        if self.on_missing_key.is_none() && self.warned_of_key.is_due() {
+            let of_header = self.key.missing_header(headers).map(|name| missing_header_warning(name.as_str()));
+            self.warned_of_key.warn(of_header.as_deref().unwrap_or(MISSING_KEY));
+        }
+    }
+
+    /// Warns of settings that the store of a limit cannot follow.
+    pub(crate) fn warn_of_ignored_options(&self, picked: &Picked) {
+        let only_counts = matches!(self.picked(picked), Some(Chosen::Shared(limited)) if limited.only_counts());
+        if !(only_counts && self.enabled && self.warned_of_option.is_due()) {
+            return;
+        }
+        let has_cost = !matches!(self.cost, Price::Fixed(NonZeroU32::MIN));
+        let has_refund = !matches!(&self.refund, Refund::Statuses(statuses) if *statuses == Statuses::default());
+        let ignored = match (has_cost, has_refund) {
+            (true, true) => "cost and refund_if",
+            (true, false) => "cost",
+            (false, true) => "refund_if",
+            (false, false) => return,
+        };
+        self.warned_of_option.warn(&format!(
+            "ignored_option: the store of this limit only counts requests, so each takes one permit and keeps it; \
+             leave out {ignored}, or use a folder, Redis or a cluster"
+        ));
+    }
+
+    /// Picks the limit of a request.
+    pub(crate) fn pick(&self, parts: &Parts) -> Picked {
+        match &self.limit {
+            Limit::One(_) | Limit::Shared(_) => Picked::None,
+            Limit::Chosen(choose) => choose(parts),
+        }
+    }
+
+    /// Returns what was picked; none if the request has no limit.
+    pub(crate) fn picked<'a>(&'a self, picked: &'a Picked) -> Option<Chosen<'a>> {
+        match (picked, &self.limit) {
+            (Picked::Memory(limited), _) | (Picked::None, Limit::One(limited)) => Some(Chosen::Memory(limited)),
+            (Picked::Shared(limited), _) | (Picked::None, Limit::Shared(limited)) => Some(Chosen::Shared(limited)),
+            (Picked::None, Limit::Chosen(_)) => None,
+        }
+    }
+
+    /// Returns whether the key or the decision has to be awaited.
+    pub(crate) fn is_async(&self, picked: &Picked) -> bool {
+        self.key.is_async() || matches!(self.picked(picked), Some(Chosen::Shared(_)))
+    }
+
+    /// Returns the cost of a request; none if it is free. The parts are needed only if a function computes it.
+    pub(crate) fn cost(&self, parts: Option<&Parts>) -> Option<NonZeroU32> {
+        match (&self.cost, parts) {
+            (Price::Fixed(permits), _) => Some(*permits),
+            (Price::Function(function), Some(parts)) => NonZeroU32::new(function(parts)),
+            (Price::Function(_), None) => Some(NonZeroU32::MIN),
+        }
+    }
+
+    /// Returns whether a request is refunded.
+    pub(crate) fn refunds(&self, outcome: Outcome) -> bool {
+        match (&self.refund, outcome) {
+            (Refund::Function(function), Outcome::Status(status)) => {
+                let ask = || StatusCode::from_u16(status).is_ok_and(|status| function(status));
+                catch_unwind(AssertUnwindSafe(ask))
+                    .inspect_err(|_| self.warned_of_refund.warn(REFUND_PANICKED))
+                    .unwrap_or(false)
+            }
+            (Refund::Function(_), other) => Statuses::default().refunds(other),
+            (Refund::Statuses(statuses), outcome) => statuses.refunds(outcome),
+        }
+    }
+}
