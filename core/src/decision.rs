@@ -36,6 +36,34 @@ impl fmt::Display for Kind {
     }
 }
 
+/// Who made a decision.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
+pub enum DecidedBy {
+    /// The place where the limiter keeps its counts: memory, a folder, a server or a cluster.
+    #[default]
+    Store,
+    /// A limiter in this process, because the store was busy or had failed.
+    Local,
+    /// Nothing counted the call: `on_store_error` allowed or denied it.
+    Nobody,
+}
+
+impl DecidedBy {
+    /// All values, in the order of their numbers.
+    pub const ALL: [DecidedBy; 3] = [DecidedBy::Store, DecidedBy::Local, DecidedBy::Nobody];
+
+    /// Returns the name, the same in every language.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            DecidedBy::Store => "store",
+            DecidedBy::Local => "local",
+            DecidedBy::Nobody => "nobody",
+        }
+    }
+}
+
 /// The answer to a call: whether it is allowed, what is left, and how long to wait.
 ///
 /// Waits are milliseconds from the caller's own `now_ms`. A refusal is a value, not an error, and takes nothing.
@@ -73,14 +101,17 @@ pub struct Decision {
     /// The time of the decision: the latest of `now_ms`, the key's last allowed call and the last sweep. Saturated and
     /// exceeds_limit: `now_ms`.
     pub at_ms: u64,
-    /// Whether a shared store could not be used, so that its `on_store_error` decided. False for a
-    /// [`Limiter`](crate::Limiter).
+    /// Whether the decision may not be exact: a shared store was busy or had failed, or a cluster has lost a process.
+    /// False for a [`Limiter`](crate::Limiter).
     #[cfg_attr(feature = "serde", serde(default))]
     pub degraded: bool,
     /// Whether a call that waits, such as [`consume_blocking`](crate::Limiter::consume_blocking), gave up because its
     /// timeout is too short. False for all other calls.
     #[cfg_attr(feature = "serde", serde(default))]
     pub timed_out: bool,
+    /// Who made the decision. A refund goes there.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub decided_by: DecidedBy,
 }
 
 impl Decision {

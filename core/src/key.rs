@@ -186,6 +186,15 @@ impl Digested {
     }
 }
 
+impl StoredKey<LONG> {
+    /// Reads a key, or the digest of one that is too long.
+    pub(crate) fn of_any_length(key: KeyRef<'_>) -> StoredKey<LONG> {
+        let key = RowKey::new(key);
+        let digest = (key.len() > MAX_WHOLE).then(|| key.digest());
+        StoredKey::new(digest.as_ref().map_or(key, Digested::key))
+    }
+}
+
 impl<const N: usize> StoredKey<N> {
     /// Reads a key of at most `8 * N` bytes.
     #[inline(always)]

@@ -53,7 +53,7 @@ mod table;
 
 pub use clock::{Clock, ManualClock};
 pub use config::{Config, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS};
-pub use decision::{Decision, Kind};
+pub use decision::{DecidedBy, Decision, Kind};
 pub use error::{Error, Field};
 #[cfg(not(feature = "std"))]
 pub use hash::seed_hash;

@@ -31,6 +31,12 @@ pub struct Stats {
     pub saturated: u64,
     /// Calls that asked for more than a limit.
     pub exceeds_limit: u64,
+    /// Of all these, the decisions that were made without the store because it was busy. 0 in memory.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub busy: u64,
+    /// Of all these, the decisions that were made without the store because it had failed. 0 in memory.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub failed: u64,
 }
 
 /// A rate limiter: one policy, or up to four that must all allow a call, for at most `max_identities` keys.
@@ -337,7 +343,7 @@ impl Limiter {
     /// Returns the decisions counted since the limiter was created.
     pub fn stats(&self) -> Stats {
         let [allowed, denied, saturated, exceeds_limit] = with_table!(self, table => table.counts());
-        Stats { allowed, denied, saturated, exceeds_limit }
+        Stats { allowed, denied, saturated, exceeds_limit, busy: 0, failed: 0 }
     }
 
     /// Forgets every key and every time that was seen. The counts of [`stats`](Limiter::stats) stay.

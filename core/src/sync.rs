@@ -186,6 +186,12 @@ pub(crate) trait Shared {}
 #[cfg(not(feature = "std"))]
 impl<T> Shared for T {}
 
+#[cfg(not(feature = "std"))]
+pub(crate) use Shared as Movable;
+/// What can move to another thread. Without `std` this is anything.
+#[cfg(feature = "std")]
+pub(crate) use core::marker::Send as Movable;
+
 /// Callers that sleep. The clock and the table wake them.
 pub(crate) trait Sleepers: Shared {
     /// Wakes those whose time has come.

@@ -91,11 +91,15 @@ fn decisions_of_every_kind_read_back() {
     let denied = json!({
         "kind": "denied", "policy": 0, "limit": 1, "remaining": 0, "cost": 1,
         "reset_after_ms": 59_000, "retry_after_ms": 59_000, "at_ms": 1000, "degraded": false, "timed_out": false,
+        "decided_by": "store",
     });
     assert_eq!(to_value(decisions[1]).unwrap(), denied);
     assert_eq!(to_value(decisions[3]).unwrap()["retry_after_ms"], json!(null));
     let stats = limiter.stats();
-    assert_eq!(to_value(stats).unwrap(), json!({"allowed": 1, "denied": 1, "saturated": 1, "exceeds_limit": 1}));
+    assert_eq!(
+        to_value(stats).unwrap(),
+        json!({"allowed": 1, "denied": 1, "saturated": 1, "exceeds_limit": 1, "busy": 0, "failed": 0})
+    );
     assert_eq!(from_str::<Stats>(&to_string(&stats).unwrap()).unwrap(), stats);
 }
 

@@ -1,7 +1,7 @@
 //! From an algorithm's answer to a decision with every field.
 
 use super::{Algorithm, Call, Left};
-use crate::decision::{Decision, Kind};
+use crate::decision::{DecidedBy, Decision, Kind};
 
 /// Decides a call at `call.now`, and takes its permits if they are there and `take` says so. Waits are counted from
 /// `now_ms`, the caller's own time.
@@ -44,6 +44,7 @@ pub(crate) fn allowed(left: Left, call: Call, now_ms: u64) -> Decision {
         at_ms: call.now,
         degraded: false,
         timed_out: false,
+        decided_by: DecidedBy::Store,
     }
 }
 

@@ -4,12 +4,13 @@ use super::operation::Failure;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::format;
 use alloc::string::{String, ToString};
-use core::fmt;
+use alloc::sync::Arc;
+use core::{fmt, mem};
 
 /// After so many failures in a row a store is skipped.
 const MAX_FAILURES: u32 = 5;
 /// How often a store that is skipped is tried.
-pub(super) const PROBE_MS: u64 = 1_000;
+const PROBE_MS: u64 = 1_000;
 /// A timer that is later than this shows that the process itself had no time.
 const LATE_MS: u64 = 100;
 
@@ -33,6 +34,7 @@ struct State {
     missed_ms: Option<u64>,
     failures: u32,
     is_busy: bool,
+    is_probed: bool,
     probe_at_ms: u64,
     last_error: Option<String>,
 }
@@ -123,6 +125,31 @@ impl Health {
             state.probe_at_ms = now_ms + PROBE_MS;
         }
         is_due
+    }
+
+    /// Returns the right to try the server in the background, unless another task has it.
+    pub fn begin_probing(self: &Arc<Health>) -> Option<Probing> {
+        let is_probed = mem::replace(&mut self.state.lock().is_probed, true);
+        (!is_probed).then(|| Probing(Arc::clone(self)))
+    }
+
+    /// Keeps an error for the next warning, and counts no failure.
+    pub fn note(&self, cause: &str) {
+        self.state.lock().last_error = Some(cause.into());
+    }
+
+    pub(super) fn last_error(&self) -> Option<String> {
+        self.state.lock().last_error.clone()
+    }
+}
+
+/// The right to try a server in the background. It ends when this value is dropped.
+#[derive(Debug)]
+pub struct Probing(pub Arc<Health>);
+
+impl Drop for Probing {
+    fn drop(&mut self) {
+        self.0.state.lock().is_probed = false;
     }
 }
 

@@ -1,10 +1,31 @@
 //! What all stores have in common: the operations, and the rules for a store that is slow or has failed.
 //!
-//! This module is for stores and bindings. It is no part of the released interface. It does no I/O, and the time is an
-//! argument.
+//! This module is for stores and bindings. It is no part of the released interface. It does no I/O, starts no timer, and
+//! reads the time from a [`Clock`](crate::Clock) that it is given.
 
+#![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
+
+mod backend;
+mod call;
+mod degraded;
+mod error;
 mod health;
+mod limit;
+mod many;
 mod operation;
+mod question;
+mod ready;
+mod refusals;
+mod settings;
+mod supervisor;
+mod wait;
 
-pub use health::Health;
+pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, apply_in_memory};
+pub use call::{Call, Step};
+pub use error::CallError;
+pub use health::{Health, Probing};
+pub use limit::Limit;
 pub use operation::{Failure, Operation, OwnedKey, Reply};
+pub use settings::{DEFAULT_DEADLINE_MS, OnFailure, Settings};
+pub use supervisor::Supervisor;
+pub use wait::wait_in_memory;

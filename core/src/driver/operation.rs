@@ -1,7 +1,9 @@
 //! What a limiter asks of its store, and what it gets.
 
 use crate::decision::Decision;
+use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
+use crate::limiter::validate_cost;
 use alloc::boxed::Box;
 use alloc::string::String;
 use core::fmt;
@@ -26,6 +28,16 @@ pub enum Operation<K> {
 }
 
 impl<K> Operation<K> {
+    /// Returns a check or a peek, for a call at the time `at_ms`.
+    ///
+    /// # Errors
+    /// If the time or the cost is out of range.
+    #[inline]
+    pub fn decide(key: K, cost: u64, take: bool, at_ms: Option<u64>) -> Result<Operation<K>, Error> {
+        validate_time(at_ms)?;
+        Ok(Operation::Decide { key, cost: validate_cost(cost)?, take })
+    }
+
     /// Returns the key, if the operation is about one.
     pub fn key(&self) -> Option<&K> {
         match self {
@@ -49,6 +61,11 @@ impl<K> Operation<K> {
             Operation::Len => Operation::Len,
         }
     }
+}
+
+#[inline]
+pub(super) fn validate_time(at_ms: Option<u64>) -> Result<(), Error> {
+    at_ms.map_or(Ok(()), |at_ms| Field::NowMs.judge(at_ms).map(drop))
 }
 
 /// The result of an [`Operation`].
@@ -106,6 +123,12 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Returns whether the store works.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        matches!(self, Failure::Busy(_))
+    }
+
     /// Returns the text.
     #[must_use]
     pub fn cause(&self) -> &str {

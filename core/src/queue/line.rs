@@ -1,9 +1,9 @@
 //! Who tries next, and when.
 
 use super::error::WaitError;
-use super::state::{At, NEVER, State, Wakers};
+use super::state::{At, State, Wakers};
 use crate::hash::Seed;
-use crate::key::{AsKey, KeyRef, LONG, MAX_WHOLE, RowKey, StoredKey};
+use crate::key::{AsKey, KeyRef, StoredKey};
 use crate::sync::{AtomicU64, Lock, Ordering, Sleepers, fence};
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -15,7 +15,7 @@ use core::{fmt, mem};
 /// [`wake`](Queue::wake). The others sleep. The queue makes no try, reads no clock and sets no timer: a waiter asks
 /// [`Place::turn`] what to do.
 pub struct Queue {
-    max_waiters: u32,
+    pub(super) max_waiters: u32,
     seed: Seed,
     /// How many callers wait, and one more if the queue is closed. It is read without the lock.
     busy: AtomicU64,
@@ -63,17 +63,22 @@ impl Queue {
     /// # Errors
     /// If the queue is closed, or as many callers wait as it allows.
     pub fn join(self: &Arc<Queue>, key: impl AsKey, deadline_ms: u64) -> Result<Place, WaitError> {
+        self.join_up_to(key, deadline_ms, self.max_waiters)
+    }
+
+    pub(super) fn join_up_to(
+        self: &Arc<Queue>,
+        key: impl AsKey,
+        deadline_ms: u64,
+        max_waiters: u32,
+    ) -> Result<Place, WaitError> {
         let key = self.hash(key.as_key());
         self.update(|state| {
             if state.is_closed {
                 return Err(WaitError::Closed);
             }
-            if state.waiters.len() as u64 >= self.max_waiters.into() {
-                return Err(WaitError::TooManyWaiters { max_waiters: self.max_waiters });
-            }
-            let at = (key, state.next);
-            state.next += 1;
-            state.insert(at, deadline_ms);
+            state.require_room(max_waiters)?;
+            let at = state.push(key, deadline_ms);
             Ok(Place { queue: Arc::clone(self), at, deadline_ms })
         })
     }
@@ -102,13 +107,15 @@ impl Queue {
         }
     }
 
+    /// Has every waiter polled again, without a try.
+    pub(crate) fn wake_everyone(&self) {
+        self.update(|state| state.take_wakers(|_, _| true)).into_iter().for_each(Waker::wake);
+    }
+
     /// Ends all waiting, now and later: every [`Place::turn`] returns [`Turn::Closed`].
     pub fn close(&self) {
-        let wakers = self.update(|state| {
-            state.is_closed = true;
-            state.take_wakers(|_, _| true)
-        });
-        wakers.into_iter().for_each(Waker::wake);
+        self.update(|state| state.is_closed = true);
+        self.wake_everyone();
     }
 
     /// Returns whether the queue is closed.
@@ -150,26 +157,19 @@ impl Queue {
                 // Their wakers belong to threads that do not exist here, so no code of theirs runs.
                 mem::forget(mem::take(&mut state.waiters));
                 state.saturated.clear();
+                (state.passing, state.grants) = (0, 0);
             }
         });
     }
 
-    fn hash(&self, key: KeyRef<'_>) -> u64 {
-        let key = RowKey::new(key);
-        let digest;
-        let key = if key.len() <= MAX_WHOLE {
-            key
-        } else {
-            digest = key.digest();
-            digest.key()
-        };
-        let key = StoredKey::<LONG>::new(key);
+    pub(super) fn hash(&self, key: KeyRef<'_>) -> u64 {
+        let key = StoredKey::of_any_length(key);
         // The tag tells a list of parts from a plain key.
         self.seed.hash(&[self.seed.hash(key.used_words()), key.tag])
     }
 
     /// Changes the state, and then what is read without the lock.
-    fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    pub(super) fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock();
         let result = change(&mut state);
         self.busy.store(state.waiters.len() as u64 + u64::from(state.is_closed), Ordering::Relaxed);
@@ -197,36 +197,15 @@ impl Sleepers for Queue {
 
 /// A caller's place in a [`Queue`]. Dropping it leaves the queue, and the next one moves up.
 pub struct Place {
-    queue: Arc<Queue>,
-    at: At,
-    deadline_ms: u64,
+    pub(super) queue: Arc<Queue>,
+    pub(super) at: At,
+    pub(super) deadline_ms: u64,
 }
 
 impl Place {
     /// Returns what to do at `now_ms`. If it is to sleep, the waker is called when this changes.
     pub fn turn(&self, now_ms: u64, waker: &Waker) -> Turn {
-        let (turn, _last) = self.queue.update(|state| {
-            if state.is_closed {
-                return (Turn::Closed, None);
-            }
-            if !state.waiters.contains_key(&self.at) {
-                // The process has forked since.
-                state.insert(self.at, self.deadline_ms);
-            }
-            let is_first = state.first(self.at.0) == Some(self.at);
-            let stays_until_ms = if is_first { None } else { Some(state.stays_until_ms(self.at, now_ms)) };
-            let Some(waiter) = state.waiters.get_mut(&self.at) else { return (Turn::Closed, None) };
-            let until_ms = stays_until_ms.unwrap_or(waiter.due_ms());
-            if until_ms <= now_ms {
-                // A wake-up from now on is for the next try.
-                waiter.try_at_ms = NEVER;
-                return (if is_first { Turn::Try } else { Turn::TimedOut }, None);
-            }
-            let is_known = waiter.waker.as_ref().is_some_and(|known| known.will_wake(waker));
-            // The last waker is dropped without the lock, because that can run the caller's code.
-            let last = if is_known { None } else { waiter.waker.replace(waker.clone()) };
-            (Turn::Sleep { until_ms: Some(until_ms).filter(|time| *time != NEVER) }, last)
-        });
+        let (turn, _last) = self.queue.update(|state| state.turn(self.at, self.deadline_ms, now_ms, waker));
         turn
     }
 
@@ -259,7 +238,7 @@ impl Drop for Place {
     }
 }
 
-fn wake(wakers: Wakers) {
+pub(super) fn wake(wakers: Wakers) {
     wakers.into_iter().flatten().for_each(Waker::wake);
 }
 

@@ -4,13 +4,16 @@
 //! Who may try next and when is decided by [`Queue`]. It makes no try itself, so it also serves limiters whose answers
 //! come over a network. [`Waiting`] is one caller of a limiter that answers at once. Both start no thread and no timer.
 
+mod caller;
 mod consume;
 pub(crate) mod error;
 mod line;
+mod remote;
 #[cfg(not(feature = "std"))]
 mod sorted;
 mod state;
 mod waiting;
 
+pub(crate) use caller::{Caller, Line, Next};
 pub use line::{Place, Queue, Turn};
 pub use waiting::{Permits, Step, Waiting, retry_at, timed_out, timeout_ms};

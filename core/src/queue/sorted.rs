@@ -2,7 +2,7 @@
 
 use super::state::{At, Waiter};
 use alloc::vec::Vec;
-use core::ops::RangeFrom;
+use core::ops::{Bound, RangeBounds};
 
 /// The waiters of a queue without `std`, with the methods of a `BTreeMap`.
 #[derive(Default)]
@@ -26,8 +26,11 @@ impl Waiters {
         self.0.get_mut(index).filter(|(found, _)| found == at).map(|(_, waiter)| waiter)
     }
 
-    pub(super) fn range(&self, from: RangeFrom<At>) -> impl Iterator<Item = (&At, &Waiter)> {
-        self.0[self.index(&from.start)..].iter().map(|(at, waiter)| (at, waiter))
+    /// Returns the waiters of `from..` or `..before`.
+    pub(super) fn range(&self, range: impl RangeBounds<At>) -> impl DoubleEndedIterator<Item = (&At, &Waiter)> {
+        let start = if let Bound::Included(from) = range.start_bound() { self.index(from) } else { 0 };
+        let end = if let Bound::Excluded(before) = range.end_bound() { self.index(before) } else { self.0.len() };
+        self.0[start..end].iter().map(|(at, waiter)| (at, waiter))
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&At, &mut Waiter)> {

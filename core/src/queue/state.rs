@@ -1,5 +1,8 @@
 //! The waiters of a queue, and who of them may try.
 
+use super::error::WaitError;
+use super::line::Turn;
+use super::remote::Remote;
 #[cfg(not(feature = "std"))]
 use super::sorted::Waiters;
 use alloc::vec::Vec;
@@ -33,7 +36,10 @@ pub(super) struct State {
     /// The first waiters that found the table full, in the order of joining.
     pub(super) saturated: Saturated,
     /// The number of the next waiter.
-    pub(super) next: u64,
+    next: u64,
+    /// How many waiters of a remote limiter do not count for `max_waiters`, and how many have a grant.
+    pub(super) passing: usize,
+    pub(super) grants: usize,
     pub(super) is_closed: bool,
     /// The latest time at which a waiter outlived its deadline, until the one in front was refused.
     late_ms: Option<u64>,
@@ -44,6 +50,7 @@ pub(super) struct Waiter {
     pub(super) try_at_ms: u64,
     pub(super) deadline_ms: u64,
     pub(super) waker: Option<Waker>,
+    pub(super) remote: Remote,
 }
 
 impl Waiter {
@@ -58,16 +65,54 @@ impl State {
         self.waiters.range((key, 0)..).next().map(|(at, _)| *at).filter(|at| at.0 == key)
     }
 
-    pub(super) fn insert(&mut self, at: At, deadline_ms: u64) {
+    pub(super) fn require_room(&self, max_waiters: u32) -> Result<(), WaitError> {
+        let is_full = (self.waiters.len() - self.passing) as u64 >= max_waiters.into();
+        if is_full { Err(WaitError::TooManyWaiters { max_waiters }) } else { Ok(()) }
+    }
+
+    /// Adds a waiter behind the others of its key.
+    pub(super) fn push(&mut self, key: u64, deadline_ms: u64) -> At {
+        let at = (key, self.next);
+        self.next += 1;
+        self.insert(at, deadline_ms);
+        at
+    }
+
+    /// Returns what a waiter has to do, and the waker that it had before.
+    pub(super) fn turn(&mut self, at: At, deadline_ms: u64, now_ms: u64, waker: &Waker) -> (Turn, Option<Waker>) {
+        if self.is_closed {
+            return (Turn::Closed, None);
+        }
+        if !self.waiters.contains_key(&at) {
+            // The process has forked since.
+            self.insert(at, deadline_ms);
+        }
+        let is_first = self.first(at.0) == Some(at);
+        let stays_until_ms = if is_first { None } else { Some(self.stays_until_ms(at, now_ms)) };
+        let Some(waiter) = self.waiters.get_mut(&at) else { return (Turn::Closed, None) };
+        let until_ms = stays_until_ms.unwrap_or(waiter.due_ms());
+        if until_ms <= now_ms {
+            // A wake-up from now on is for the next try.
+            waiter.try_at_ms = NEVER;
+            return (if is_first { Turn::Try } else { Turn::TimedOut }, None);
+        }
+        let is_known = waiter.waker.as_ref().is_some_and(|known| known.will_wake(waker));
+        // The last waker is dropped without the lock, because that can run the caller's code.
+        let last = if is_known { None } else { waiter.waker.replace(waker.clone()) };
+        (Turn::Sleep { until_ms: Some(until_ms).filter(|time| *time != NEVER) }, last)
+    }
+
+    fn insert(&mut self, at: At, deadline_ms: u64) {
         let is_first = self.first(at.0).is_none_or(|first| first.1 > at.1);
         let try_at_ms = if is_first { 0 } else { NEVER };
-        self.waiters.insert(at, Waiter { try_at_ms, deadline_ms, waker: None });
+        self.waiters.insert(at, Waiter { try_at_ms, deadline_ms, waker: None, remote: Remote::default() });
     }
 
     /// Removes a waiter. The next one of its key moves up. If it waited for room, the next one that does so may try.
     pub(super) fn remove(&mut self, at: At) -> (Option<Waiter>, Wakers) {
         let was_first = self.first(at.0) == Some(at);
         let waiter = self.waiters.remove(&at);
+        self.passing -= usize::from(waiter.as_ref().is_some_and(|waiter| waiter.remote.is_passing));
         let next = if was_first { self.wake_first(at.0) } else { None };
         (waiter, [next, self.leave_saturated(at)])
     }
@@ -101,7 +146,7 @@ impl State {
     }
 
     /// Returns until when a waiter that is not the first one stays at `now_ms`.
-    pub(super) fn stays_until_ms(&mut self, at: At, now_ms: u64) -> u64 {
+    fn stays_until_ms(&mut self, at: At, now_ms: u64) -> u64 {
         let deadline_ms = self.waiters.get(&at).map_or(0, |waiter| waiter.deadline_ms);
         let first = self.first(at.0).and_then(|first| self.waiters.get(&first));
         let is_moving = first.is_some_and(|first| first.due_ms() <= now_ms || first.try_at_ms == NEVER);

@@ -1,14 +1,15 @@
 //! One caller that waits for a limiter that answers at once.
 
+use super::caller::{Caller, Line, Next};
 use super::error::WaitError;
-use super::line::{Place, Queue, Turn};
+use super::line::Queue;
 use crate::decision::{Decision, Kind};
+use crate::driver::OwnedKey;
 use crate::error::Error;
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::validate_cost;
 #[cfg(feature = "std")]
 use crate::sync::{park, thread_waker};
-use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::fmt;
 use core::future::{Future, poll_fn};
@@ -31,6 +32,13 @@ pub trait Permits {
 
     /// Decides like `check_at` or, without `take`, like `peek_at`. Counts nothing in `stats`.
     fn attempt(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool) -> Decision;
+
+    /// Does the same for a call that has `left_ms` of its timeout left. A store that cannot be used answers it
+    /// differently from a check.
+    #[doc(hidden)]
+    fn attempt_waiting(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool, _left_ms: Option<u64>) -> Decision {
+        self.attempt(key, now_ms, cost, take)
+    }
 
     /// Counts the answer of a call that waited.
     fn count(&self, decision: &Decision);
@@ -55,17 +63,8 @@ pub enum Step {
 ///
 /// It keeps no reference to the limiter, so that other languages can store it. Pass the same limiter to each call.
 pub struct Waiting {
-    key: Box<[u8]>,
-    is_parts: bool,
-    cost: u32,
-    timeout_ms: u64,
-    state: State,
-}
-
-enum State {
-    New,
-    Waits(Place),
-    Over(Result<Decision, WaitError>),
+    caller: Caller,
+    answer: Option<Result<Decision, WaitError>>,
 }
 
 impl Waiting {
@@ -76,14 +75,8 @@ impl Waiting {
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
     pub fn new(key: impl AsKey, cost: u64, timeout: Option<Duration>) -> Result<Waiting, Error> {
-        let (key, cost) = (key.as_key(), validate_cost(cost)?);
-        Ok(Waiting {
-            key: key.bytes().into(),
-            is_parts: key.is_parts(),
-            cost,
-            timeout_ms: timeout_ms(timeout),
-            state: State::New,
-        })
+        let cost = validate_cost(cost)?;
+        Ok(Waiting { caller: Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), answer: None })
     }
 
     /// Tries to take the permits if it is this caller's turn. Returns the answer, or how long to sleep.
@@ -112,65 +105,32 @@ impl Waiting {
     /// # Errors
     /// As for [`poll`](Waiting::poll).
     pub fn poll_at(&mut self, limiter: &impl Permits, now_ms: u64, waker: &Waker) -> Result<Step, WaitError> {
-        loop {
-            let answer = match &self.state {
-                State::Over(answer) => return answer.clone().map(Step::Done),
-                State::New => match self.join(limiter, now_ms) {
-                    Ok(place) => {
-                        self.state = State::Waits(place);
-                        continue;
-                    }
-                    Err(answer) => answer,
-                },
-                State::Waits(place) => match place.turn(now_ms, waker) {
-                    Turn::Sleep { until_ms } => {
-                        return Ok(Step::Sleep { wait_ms: until_ms.map(|until_ms| until_ms - now_ms) });
-                    }
-                    Turn::Try => {
-                        let decision = self.attempt(limiter, now_ms, true);
-                        match retry_at(&decision, now_ms) {
-                            None => Ok(decision),
-                            Some(retry_at_ms) if place.refuse(retry_at_ms, decision.kind == Kind::Saturated) => {
-                                continue;
-                            }
-                            Some(_) => Ok(timed_out(decision)),
-                        }
-                    }
-                    Turn::TimedOut => Ok(timed_out(self.attempt(limiter, now_ms, false))),
-                    Turn::Closed => Err(WaitError::Closed),
-                },
+        if let Some(answer) = &self.answer {
+            return answer.clone().map(Step::Done);
+        }
+        let (queue, caller, mut decided) = (limiter.queue(), &mut self.caller, None);
+        let line = Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false };
+        let answer = loop {
+            let take = match caller.next(&line, decided, now_ms, waker) {
+                Next::Try => true,
+                Next::Look => false,
+                Next::Sleep(wait_ms) => return Ok(Step::Sleep { wait_ms }),
+                Next::Done(answer) => break answer,
             };
-            if let Ok(decision) = &answer {
-                limiter.count(decision);
-            }
-            self.state = State::Over(answer);
+            let left_ms = caller.left_ms(now_ms);
+            decided = Some(limiter.attempt_waiting(caller.key.as_key(), now_ms, caller.cost, take, left_ms));
+        };
+        if let Ok(decision) = &answer {
+            limiter.count(decision);
         }
-    }
-
-    /// Joins the queue, unless the answer is known at once.
-    fn join(&self, limiter: &impl Permits, now_ms: u64) -> Result<Place, Result<Decision, WaitError>> {
-        let (queue, deadline_ms) = (limiter.queue(), now_ms.saturating_add(self.timeout_ms));
-        if self.timeout_ms == 0 {
-            return Err(Ok(self.attempt(limiter, now_ms, true)));
-        }
-        if queue.is_closed() {
-            return Err(Err(WaitError::Closed));
-        }
-        // A caller that has to stand behind others only looks.
-        let is_alone = !queue.has_waiters(self.key());
-        let decision = self.attempt(limiter, now_ms, is_alone);
-        match retry_at(&decision, now_ms) {
-            Some(retry_at_ms) if retry_at_ms > deadline_ms => return Err(Ok(timed_out(decision))),
-            None if is_alone || !decision.is_allowed() => return Err(Ok(decision)),
-            _ => {}
-        }
-        queue.join(self.key(), deadline_ms).map_err(Err)
+        caller.leave();
+        self.answer.insert(answer).clone().map(Step::Done)
     }
 
     /// Gives back the permits, if the answer was a grant that the caller can no longer receive; returns how many.
     pub fn refund(self, limiter: &impl Permits) -> u32 {
-        match &self.state {
-            State::Over(Ok(decision)) => limiter.give_back(self.key(), decision),
+        match &self.answer {
+            Some(Ok(decision)) => limiter.give_back(self.caller.key.as_key(), decision),
             _ => 0,
         }
     }
@@ -230,14 +190,6 @@ impl Waiting {
             }
         }
     }
-
-    fn attempt(&self, limiter: &impl Permits, now_ms: u64, take: bool) -> Decision {
-        limiter.attempt(self.key(), now_ms, self.cost, take)
-    }
-
-    fn key(&self) -> KeyRef<'_> {
-        if self.is_parts { KeyRef::parts(&self.key) } else { KeyRef::plain(&self.key) }
-    }
 }
 
 /// Returns a timeout in milliseconds, rounded up; `u64::MAX` if there is none.
@@ -269,6 +221,6 @@ pub fn timed_out(mut decision: Decision) -> Decision {
 
 impl fmt::Debug for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Waiting").field("cost", &self.cost).finish_non_exhaustive()
+        f.debug_struct("Waiting").field("cost", &self.caller.cost).finish_non_exhaustive()
     }
 }

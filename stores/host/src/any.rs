@@ -3,7 +3,7 @@
 use crate::limiter::HostLimiter;
 use ratelimit_core::{AsKey, Decision, Error, Limiter, Policy, Stats};
 
-/// A limiter in memory or in a folder. Bindings use it; in Rust, choose one of the two types.
+/// A limiter in memory or in a folder. Deprecated: `Handle` of the crate `ratelimit-any` has all stores.
 ///
 /// Each method does what it does for a [`Limiter`].
 #[derive(Debug)]

@@ -18,6 +18,7 @@
 //! supported. On other systems `open` returns an error.
 
 mod any;
+mod backend;
 mod limiter;
 mod options;
 mod waiting;
@@ -56,6 +57,7 @@ mod table;
 mod tree;
 
 pub use any::AnyLimiter;
+pub use backend::open_backend;
 pub use limiter::HostLimiter;
 pub use options::OpenOptions;
 pub use ratelimit_shared::{OnStoreError, OpenError};

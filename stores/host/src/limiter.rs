@@ -1,16 +1,13 @@
 //! The limiter: the verbs of core's `Limiter`, over a file.
 
+use crate::backend::open_backend;
 use crate::options::OpenOptions;
-use crate::store::Store;
-use ratelimit_core::driver::{Operation, Reply};
-use ratelimit_core::queue::Queue;
-use ratelimit_core::{AsKey, Decision, Error, Field, KeyRef, Policy, Records, Stats};
-use ratelimit_shared::{Fallback, OpenError};
+use ratelimit_core::driver::{Operation, Reply, Supervisor};
+use ratelimit_core::{AsKey, Decision, Error, Field, KeyRef, Policy, Stats};
+use ratelimit_shared::OpenError;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 /// A rate limiter that all processes of a machine share. It has the methods of core's
 /// [`Limiter`](ratelimit_core::Limiter), and decides the same.
@@ -19,15 +16,9 @@ use std::time::Duration;
 /// [`on_store_error`](OpenOptions::on_store_error) decides, and the decision is marked
 /// [`degraded`](Decision::degraded).
 pub struct HostLimiter {
-    name: String,
     path: PathBuf,
-    store: Store,
-    deadline: Duration,
-    fallback: Fallback,
-    /// Decisions of this process by [`Kind`].
-    counts: [AtomicU64; 4],
-    /// The calls of this process that wait.
-    pub(crate) queue: Arc<Queue>,
+    #[doc(hidden)]
+    pub supervisor: Arc<Supervisor>,
 }
 
 impl HostLimiter {
@@ -48,17 +39,9 @@ impl HostLimiter {
         policies: &[Policy],
         options: &OpenOptions,
     ) -> Result<HostLimiter, OpenError> {
-        let records = Records::new(policies)?;
-        let max_identities = Field::MaxIdentities.judge(options.fallback.max_identities)?;
-        if name.is_empty() {
-            return Err(OpenError::EmptyName);
-        }
-        let fallback = Fallback::new("file", policies, &options.fallback)?;
-        let max_identities = u32::try_from(max_identities).unwrap_or(u32::MAX);
-        let store = Store::open(path, name, records, max_identities, options)?;
-        let (name, path) = (name.to_owned(), path.to_owned());
-        let queue = Queue::new(options.max_waiters);
-        Ok(HostLimiter { name, path, store, deadline: options.deadline, fallback, counts: Default::default(), queue })
+        let backend = open_backend(path, name, policies, &options.settings)?;
+        let supervisor = Arc::new(Supervisor::alone(name, policies, backend, options.settings.clone())?);
+        Ok(HostLimiter { path: path.to_owned(), supervisor })
     }
 
     /// Decides now, and takes one permit if allowed.
@@ -95,7 +78,7 @@ impl HostLimiter {
     /// If `cost` is not in `1 ..= 2^32-1`. Then nothing changes.
     pub fn check_many<K: AsKey>(&self, keys: &[K], cost: u64) -> Result<Vec<Decision>, Error> {
         let mut decisions = Vec::with_capacity(keys.len());
-        self.check_each_at(keys, self.store.now_ms(), cost, |decision| decisions.push(decision))?;
+        self.check_each_at(keys, self.now_ms(), cost, |decision| decisions.push(decision))?;
         Ok(decisions)
     }
 
@@ -141,7 +124,7 @@ impl HostLimiter {
     /// Returns the largest cost that a check would allow now. It is 0 if there is none, and for a new key if the table
     /// is full.
     pub fn remaining(&self, key: impl AsKey) -> u32 {
-        self.remaining_when(key.as_key(), None)
+        self.run(Operation::Remaining(key.as_key()), None).permits()
     }
 
     /// Does the same as [`remaining`](HostLimiter::remaining), at `now_ms`.
@@ -149,13 +132,13 @@ impl HostLimiter {
     /// # Errors
     /// If `now_ms` is out of range.
     pub fn remaining_at(&self, key: impl AsKey, now_ms: u64) -> Result<u32, Error> {
-        Ok(self.remaining_when(key.as_key(), Some(Field::NowMs.judge(now_ms)?)))
+        self.run_at(Operation::Remaining(key.as_key()), now_ms).map(Reply::permits)
     }
 
     /// Gives back what an allowed decision took, like the [`refund`](ratelimit_core::Limiter::refund) of core; returns
     /// the permits. It is 0 if the file cannot be used.
     pub fn refund(&self, key: impl AsKey, decision: &Decision) -> u32 {
-        self.refund_when(key.as_key(), decision, None)
+        self.run(Operation::Refund { key: key.as_key(), decision: *decision }, None).permits()
     }
 
     /// Does the same as [`refund`](HostLimiter::refund), at `now_ms`.
@@ -163,21 +146,17 @@ impl HostLimiter {
     /// # Errors
     /// If `now_ms` is out of range.
     pub fn refund_at(&self, key: impl AsKey, decision: &Decision, now_ms: u64) -> Result<u32, Error> {
-        Ok(self.refund_when(key.as_key(), decision, Some(Field::NowMs.judge(now_ms)?)))
+        self.run_at(Operation::Refund { key: key.as_key(), decision: *decision }, now_ms).map(Reply::permits)
     }
 
     /// Forgets a key for all processes; returns whether it was stored. It is false if the file cannot be used.
     pub fn reset(&self, key: impl AsKey) -> bool {
-        let key = key.as_key();
-        self.fallback.reset(key);
-        let had_row = self.apply(Operation::Reset(key), None).is_some_and(|reply| reply.count() > 0);
-        self.queue.wake(key);
-        had_row
+        self.run(Operation::Reset(key.as_key()), None).count() > 0
     }
 
     /// Removes every key that has its full limit again; returns how many. You never need to call it.
     pub fn sweep(&self) -> u64 {
-        self.sweep_when(None)
+        self.run(Operation::Sweep, None).count()
     }
 
     /// Does the same as [`sweep`](HostLimiter::sweep), at `now_ms`. Later calls are not decided at an earlier time.
@@ -185,12 +164,12 @@ impl HostLimiter {
     /// # Errors
     /// If `now_ms` is out of range.
     pub fn sweep_at(&self, now_ms: u64) -> Result<u64, Error> {
-        Ok(self.sweep_when(Some(Field::NowMs.judge(now_ms)?)))
+        self.run_at(Operation::Sweep, now_ms).map(Reply::count)
     }
 
     /// Returns how many keys are stored, for all processes. It is 0 if the file cannot be used.
     pub fn len(&self) -> u64 {
-        self.apply(Operation::Len, None).map_or(0, Reply::count)
+        self.run(Operation::Len, None).count()
     }
 
     /// Returns whether no key is stored.
@@ -200,27 +179,22 @@ impl HostLimiter {
 
     /// Returns the decisions of this process, counted since the limiter was opened.
     pub fn stats(&self) -> Stats {
-        let mut stats = Stats::default();
-        [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit] =
-            self.counts.each_ref().map(|count| count.load(Ordering::Relaxed));
-        stats
+        self.supervisor.stats()
     }
 
     /// Forgets every key, for all processes. The counts of [`stats`](HostLimiter::stats) stay.
     pub fn clear(&self) {
-        self.fallback.clear();
-        self.apply(Operation::Clear, None);
-        self.queue.wake_all();
+        self.run(Operation::Clear, None);
     }
 
     /// Returns the limiter's time: Unix time in milliseconds.
     pub fn now_ms(&self) -> u64 {
-        self.store.now_ms()
+        self.supervisor.time_ms()
     }
 
     /// Returns the name.
     pub fn name(&self) -> &str {
-        &self.name
+        self.supervisor.name()
     }
 
     /// Returns the folder.
@@ -230,55 +204,24 @@ impl HostLimiter {
 
     /// Returns the policies. A decision's `policy` is an index into them.
     pub fn policies(&self) -> &[Policy] {
-        self.store.records().policies()
+        self.supervisor.policies()
     }
 
     /// Returns how many keys the file can store.
     pub fn max_identities(&self) -> u64 {
-        self.store.max_identities().into()
-    }
-
-    fn apply(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
-        let apply = || self.store.apply(operation, at_ms, self.deadline);
-        self.fallback.attempt(|| apply().map_err(|failure| failure.cause().to_owned()))
+        self.supervisor.capabilities().max_identities().unwrap_or_default()
     }
 
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Decision {
-        let decision = self.decide_uncounted(key, now_ms, cost, take);
-        if take {
-            self.count(&decision);
-        }
-        decision
+        self.run(Operation::Decide { key, cost, take }, now_ms).decision()
     }
 
-    pub(crate) fn decide_uncounted(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Decision {
-        let decided = self.apply(Operation::Decide { key, cost, take }, now_ms).map(Reply::decision);
-        decided.unwrap_or_else(|| self.fallback.decide(key, now_ms.unwrap_or_else(|| self.store.now_ms()), cost, take))
+    fn run_at(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Result<Reply, Error> {
+        Ok(self.run(operation, Some(Field::NowMs.judge(now_ms)?)))
     }
 
-    pub(crate) fn count(&self, decision: &Decision) {
-        self.counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);
-    }
-
-    fn sweep_when(&self, now_ms: Option<u64>) -> u64 {
-        let removed = self.apply(Operation::Sweep, now_ms).map_or(0, Reply::count);
-        self.queue.wake_for_room();
-        removed
-    }
-
-    fn remaining_when(&self, key: KeyRef<'_>, now_ms: Option<u64>) -> u32 {
-        let remaining = self.apply(Operation::Remaining(key), now_ms).map(Reply::permits);
-        remaining.unwrap_or_else(|| self.fallback.remaining(key, now_ms.unwrap_or_else(|| self.store.now_ms())))
-    }
-
-    fn refund_when(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> u32 {
-        let permits = if decision.degraded {
-            self.fallback.refund(key, decision, now_ms.unwrap_or_else(|| self.store.now_ms()))
-        } else {
-            self.apply(Operation::Refund { key, decision: *decision }, now_ms).map_or(0, Reply::permits)
-        };
-        self.queue.wake(key);
-        permits
+    fn run(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Reply {
+        self.supervisor.start_valid(operation, at_ms).wait()
     }
 }
 
@@ -290,7 +233,7 @@ fn validate_cost(cost: u64) -> Result<u32, Error> {
 impl fmt::Debug for HostLimiter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut debug = f.debug_struct("HostLimiter");
-        debug.field("name", &self.name).field("path", &self.path);
+        debug.field("name", &self.name()).field("path", &self.path);
         debug.field("policies", &self.policies()).field("max_identities", &self.max_identities());
         debug.finish_non_exhaustive()
     }

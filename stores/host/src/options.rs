@@ -1,9 +1,12 @@
 //! How a limiter is opened.
 
 use crate::limiter::HostLimiter;
-use ratelimit_core::{DEFAULT_MAX_WAITERS, Policy};
-use ratelimit_shared::{FallbackOptions, OnStoreError, OpenError, Warner};
+use ratelimit_core::Policy;
+use ratelimit_core::driver::Settings;
+use ratelimit_core::queue::timeout_ms;
+use ratelimit_shared::{OnStoreError, OpenError, default_settings};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Options of a [`HostLimiter`], with defaults.
@@ -20,18 +23,12 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct OpenOptions {
-    pub(crate) max_waiters: u32,
-    pub(crate) deadline: Duration,
-    pub(crate) fallback: FallbackOptions,
+    pub(crate) settings: Settings,
 }
 
 impl Default for OpenOptions {
     fn default() -> OpenOptions {
-        OpenOptions {
-            max_waiters: DEFAULT_MAX_WAITERS,
-            deadline: Duration::from_millis(50),
-            fallback: FallbackOptions::default(),
-        }
+        OpenOptions { settings: default_settings() }
     }
 }
 
@@ -44,11 +41,11 @@ impl OpenOptions {
 
     /// Sets how many keys can be stored, by all processes together: `1 ..= 2^32-1`, by default 100,000.
     ///
-    /// The file gets 128 bytes for each when it is created. Another value than the file has takes effect when no other
+    /// The file grows as keys come. Another value than the file has takes effect when no other
     /// process has the file open, and if there are not more keys.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> OpenOptions {
-        self.fallback.max_identities = max_identities;
+        self.settings.max_identities = max_identities;
         self
     }
 
@@ -56,21 +53,21 @@ impl OpenOptions {
     /// wait.
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> OpenOptions {
-        self.max_waiters = max_waiters;
+        self.settings.max_waiters = max_waiters;
         self
     }
 
-    /// Sets how long a call may wait for the file's lock. Default: 50 ms.
+    /// Sets how long a call may wait for the file's lock. Default: one second.
     #[must_use]
     pub fn deadline(mut self, deadline: Duration) -> OpenOptions {
-        self.deadline = deadline;
+        self.settings.deadline_ms = timeout_ms(Some(deadline));
         self
     }
 
-    /// Sets what a call answers after the deadline, or if the file cannot be used.
+    /// Sets what a call answers if a stopped process holds the lock, or the file cannot be used.
     #[must_use]
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> OpenOptions {
-        self.fallback.on_store_error = on_store_error;
+        self.settings.on_failure = on_store_error.into();
         self
     }
 
@@ -79,7 +76,7 @@ impl OpenOptions {
     /// It must not use the limiter that is being opened.
     #[must_use]
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> OpenOptions {
-        self.fallback.warner = Warner::new(warn);
+        self.settings.warn = Arc::new(warn);
         self
     }
 

@@ -62,7 +62,7 @@ impl Store {
         max_identities: u32,
         options: &OpenOptions,
     ) -> Result<Store, OpenError> {
-        let warner = options.fallback.warner.clone();
+        let warner = Warner::from(&options.settings);
         let map = open::open(&Request { folder, name, records: &records, max_identities, warner: &warner })?;
         let unreadable = open::io_error("read", folder);
         let limits = records.policies().iter().map(|policy| policy.data().limit);

@@ -5,10 +5,11 @@
 
 use crate::any::AnyLimiter;
 use crate::limiter::HostLimiter;
+use ratelimit_core::driver::Operation;
 use ratelimit_core::queue::{Permits, Queue, Waiting};
 use ratelimit_core::{AsKey, Decision, KeyRef, WaitError};
+use ratelimit_shared::process_id;
 use std::future::Future;
-use std::process;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,8 +60,9 @@ impl HostLimiter {
 
 impl Permits for HostLimiter {
     fn queue(&self) -> &Arc<Queue> {
-        self.queue.enter_process(process::id());
-        &self.queue
+        let queue = self.supervisor.queue();
+        queue.enter_process(process_id());
+        queue
     }
 
     fn now_ms(&self) -> u64 {
@@ -68,11 +70,15 @@ impl Permits for HostLimiter {
     }
 
     fn attempt(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool) -> Decision {
-        self.decide_uncounted(key, Some(now_ms), cost, take)
+        self.attempt_waiting(key, now_ms, cost, take, None)
+    }
+
+    fn attempt_waiting(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool, left_ms: Option<u64>) -> Decision {
+        self.supervisor.attempt(Operation::Decide { key, cost, take }, now_ms, left_ms)
     }
 
     fn count(&self, decision: &Decision) {
-        HostLimiter::count(self, decision);
+        self.supervisor.count_attempt(decision);
     }
 
     fn give_back(&self, key: KeyRef<'_>, decision: &Decision) -> u32 {
@@ -106,7 +112,7 @@ impl AnyLimiter {
 impl Permits for AnyLimiter {
     fn queue(&self) -> &Arc<Queue> {
         let queue = self.permits().queue();
-        queue.enter_process(process::id());
+        queue.enter_process(process_id());
         queue
     }
 
@@ -120,6 +126,10 @@ impl Permits for AnyLimiter {
 
     fn attempt(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool) -> Decision {
         self.permits().attempt(key, now_ms, cost, take)
+    }
+
+    fn attempt_waiting(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool, left_ms: Option<u64>) -> Decision {
+        self.permits().attempt_waiting(key, now_ms, cost, take, left_ms)
     }
 
     fn count(&self, decision: &Decision) {

@@ -1,6 +1,6 @@
 //! Why a limiter cannot be opened.
 
-use ratelimit_core::Error;
+use ratelimit_core::{Error, IncrementsError};
 use std::path::PathBuf;
 use std::{fmt, io};
 
@@ -23,6 +23,8 @@ pub enum OpenError {
     Unsupported(String),
     /// The address of a store is wrong. The text says what to write instead.
     Address(String),
+    /// An option is unknown, or its value is wrong. The text says what to write instead.
+    Option(String),
     /// The system refused an operation on the folder or the file.
     Io {
         /// What was tried, such as "create the folder".
@@ -61,7 +63,7 @@ impl fmt::Display for OpenError {
             OpenError::UnknownOnStoreError { value } => {
                 write!(f, "on_store_error is {value:?}, must be allow, deny or local")
             }
-            OpenError::Unsupported(text) | OpenError::Address(text) => f.write_str(text),
+            OpenError::Unsupported(text) | OpenError::Address(text) | OpenError::Option(text) => f.write_str(text),
             OpenError::UnsupportedSystem => f.write_str(
                 "limits in a folder need Linux on a little-endian processor; leave out the path to limit in memory",
             ),
@@ -97,5 +99,14 @@ impl std::error::Error for OpenError {
 impl From<Error> for OpenError {
     fn from(error: Error) -> OpenError {
         OpenError::Config(error)
+    }
+}
+
+impl From<IncrementsError> for OpenError {
+    fn from(error: IncrementsError) -> OpenError {
+        match error {
+            IncrementsError::Argument(error) => OpenError::Config(error),
+            error => OpenError::Unsupported(error.to_string()),
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::error::OpenError;
 use crate::store::{Answer, Counts, Store, StoreError};
-use ratelimit_core::{Clock, Decision, Hit, Increments, IncrementsError, KeyRef, Policy};
+use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
@@ -70,10 +70,7 @@ impl Increment {
 
 impl Store for Increment {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        let increments = Increments::new(name, policies).map_err(|error| match error {
-            IncrementsError::Argument(error) => OpenError::Config(error),
-            error => OpenError::Unsupported(error.to_string()),
-        })?;
+        let increments = Increments::new(name, policies)?;
         Ok(Arc::new(Counted {
             function: Arc::clone(&self.0),
             increments: Arc::new(increments),
@@ -95,7 +92,6 @@ impl Counts for Counted {
         Box::pin(async move { Ok(increments.decide(count.await?, now_ms)) })
     }
 
-    /// A late permit stays taken.
     fn refund(&self, _: KeyRef<'_>, _: &Decision, _: Option<u64>) -> Answer<u32> {
         Box::pin(std::future::ready(Ok(0)))
     }

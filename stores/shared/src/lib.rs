@@ -11,31 +11,33 @@ mod limiter;
 mod names;
 #[cfg(feature = "network")]
 mod options;
-#[cfg(feature = "network")]
-mod pending;
 mod process;
 #[cfg(feature = "network")]
-mod refusals;
+mod remote;
 #[cfg(feature = "runtime")]
 mod runtime;
 #[cfg(feature = "network")]
 mod store;
-#[cfg(feature = "network")]
-mod waiting;
 
 pub use clock::now_ms;
 pub use error::OpenError;
-pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner};
+pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
 pub use increment::Increment;
 pub use key::StoredKey;
 #[cfg(feature = "network")]
-pub use limiter::{CallError, Shared};
-pub use names::{hex, identity, plain_letters};
+pub use limiter::Shared;
+pub use names::{hex, identity, plain_letters, validate};
 #[cfg(feature = "network")]
 pub use options::SharedOptions;
 pub use process::{PerProcess, process_id};
+#[doc(inline)]
+pub use ratelimit_core::driver::CallError;
+#[doc(hidden)]
+pub use ratelimit_core::driver::Times;
+#[cfg(feature = "network")]
+pub use remote::Remote;
 #[cfg(feature = "runtime")]
 pub use runtime::runtime;
 #[cfg(feature = "network")]
-pub use store::{Answer, Applied, Apply, Counts, Store, StoreError, Times};
+pub use store::{Answer, Applied, Apply, Counts, Store, StoreError};

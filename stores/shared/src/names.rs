@@ -1,7 +1,19 @@
 //! What files and servers call a limiter. The names are part of stored data, so they never change.
 
-use ratelimit_core::Policy;
+use crate::error::OpenError;
+use ratelimit_core::{Field, Policy, Records};
 use sha2::{Digest, Sha256};
+
+/// Validates what each limiter in a store has, before anything is opened.
+///
+/// # Errors
+/// If a number is out of range, or the name is empty.
+#[doc(hidden)]
+pub fn validate(name: &str, policies: &[Policy], max_identities: u64) -> Result<Records, OpenError> {
+    let records = Records::new(policies)?;
+    Field::MaxIdentities.judge(max_identities)?;
+    if name.is_empty() { Err(OpenError::EmptyName) } else { Ok(records) }
+}
 
 /// Returns the SHA-256 of a limiter's name and policies. For stores.
 #[must_use]

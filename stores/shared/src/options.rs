@@ -1,29 +1,24 @@
 //! How a shared limiter is made.
 
 use crate::error::OpenError;
-use crate::fallback::{FallbackOptions, OnStoreError, Warner};
+use crate::fallback::{OnStoreError, default_settings};
 use crate::limiter::Shared;
 use crate::store::Store;
-use ratelimit_core::{DEFAULT_MAX_WAITERS, Policy};
+use ratelimit_core::Policy;
+use ratelimit_core::driver::Settings;
+use ratelimit_core::queue::timeout_ms;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Options of a [`Shared`] limiter, with defaults.
 #[derive(Clone, Debug)]
 pub struct SharedOptions {
-    pub(crate) deadline: Duration,
-    pub(crate) refusal_memory: Duration,
-    pub(crate) max_waiters: u32,
-    pub(crate) fallback: FallbackOptions,
+    pub(crate) settings: Settings,
 }
 
 impl Default for SharedOptions {
     fn default() -> SharedOptions {
-        SharedOptions {
-            deadline: Duration::from_millis(50),
-            refusal_memory: Duration::from_secs(1),
-            max_waiters: DEFAULT_MAX_WAITERS,
-            fallback: FallbackOptions::default(),
-        }
+        SharedOptions { settings: default_settings() }
     }
 }
 
@@ -34,17 +29,17 @@ impl SharedOptions {
         SharedOptions::default()
     }
 
-    /// Sets how long a call may wait for the store. Default: 50 ms.
+    /// Sets how long a call may wait for the store. Default: one second.
     #[must_use]
     pub fn deadline(mut self, deadline: Duration) -> SharedOptions {
-        self.deadline = deadline;
+        self.settings.deadline_ms = timeout_ms(Some(deadline));
         self
     }
 
-    /// Sets what a call answers after the deadline, or if the store fails.
+    /// Sets what a call answers while the store has failed.
     #[must_use]
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> SharedOptions {
-        self.fallback.on_store_error = on_store_error;
+        self.settings.on_failure = on_store_error.into();
         self
     }
 
@@ -52,29 +47,28 @@ impl SharedOptions {
     /// ends. Another process can give permits back in this time. Zero asks the store each time.
     #[must_use]
     pub fn refusal_memory(mut self, refusal_memory: Duration) -> SharedOptions {
-        self.refusal_memory = refusal_memory;
+        self.settings.refusal_memory_ms = timeout_ms(Some(refusal_memory));
         self
     }
 
-    /// Sets how many keys this process can store while the store fails, if [`OnStoreError::Local`] is set. Default:
-    /// 100,000.
+    /// Sets how many keys this process can store while it decides without the store. Default: 100,000.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> SharedOptions {
-        self.fallback.max_identities = max_identities;
+        self.settings.max_identities = max_identities;
         self
     }
 
     /// Sets how many calls of this process can [wait](Shared::consume). Default: 10,000.
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> SharedOptions {
-        self.max_waiters = max_waiters;
+        self.settings.max_waiters = max_waiters;
         self
     }
 
     /// Sets a function that receives warnings. By default they go to the crate `log`.
     #[must_use]
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> SharedOptions {
-        self.fallback.warner = Warner::new(warn);
+        self.settings.warn = Arc::new(warn);
         self
     }
 

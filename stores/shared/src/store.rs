@@ -2,7 +2,7 @@
 
 use crate::error::OpenError;
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{Failure, Health, Operation, Reply};
+use ratelimit_core::driver::{DEFAULT_DEADLINE_MS, Failure, Health, Operation, Reply, Times};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
@@ -24,18 +24,6 @@ pub trait Store: fmt::Debug + Send + Sync {
     fn describe(&self) -> String {
         "your own store".to_owned()
     }
-}
-
-/// The times of one call, in milliseconds.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug)]
-pub struct Times {
-    /// Replaces the store's clock. Only tests set it.
-    pub at_ms: Option<u64>,
-    /// The deadline of the limiter, as a length of time.
-    pub deadline_ms: u64,
-    /// After this time of [`now_ms`](crate::now_ms) the call is not sent. It ends with [`StoreError::not_sent`].
-    pub send_until_ms: u64,
 }
 
 /// The counts of one limiter in a store. Each method is one atomic step for all processes.
@@ -105,7 +93,11 @@ pub struct Applied<A>(pub A);
 
 impl<A: Apply> Applied<A> {
     fn ask<T: 'static>(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>, read: fn(Reply) -> T) -> Answer<T> {
-        Box::pin(self.0.apply(operation, Times { at_ms, deadline_ms: 1_000, send_until_ms: u64::MAX }).map_ok(read))
+        Box::pin(
+            self.0
+                .apply(operation, Times { at_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX })
+                .map_ok(read),
+        )
     }
 }
 

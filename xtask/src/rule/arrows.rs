@@ -23,10 +23,11 @@ const TIME_MODULE: &str = "clock";
 
 /// The crates of the workspace from the bottom up, by path. A crate may depend on those below its own. The command is
 /// also a library that other bindings use. The stores share a crate, and so do the bindings.
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "core/Cargo.toml",
     "stores/shared/",
     "stores/",
+    "stores/any/",
     "bindings/cli/",
     "bindings/network/",
     "bindings/javascript/",
@@ -107,7 +108,10 @@ fn check_crates(tree: &Tree) -> Vec<Finding> {
         .collect();
     // A fuzz crate is in the folder of the crate that it tests, and depends on it.
     let is_fuzzer = |path: &str| path.ends_with("/fuzz/Cargo.toml");
-    let level_of = |path: &str| CRATES.iter().position(|crates| path.starts_with(crates) && !is_fuzzer(path));
+    let level_of = |path: &str| {
+        let levels = (0..CRATES.len()).filter(|level| path.starts_with(CRATES[*level]) && !is_fuzzer(path));
+        levels.max_by_key(|level| CRATES[*level].len())
+    };
     let name_of = |manifest: &toml::Table| manifest.get("package")?.get("name")?.as_str().map(str::to_owned);
     let levels: BTreeMap<String, usize> =
         manifests.iter().filter_map(|(file, manifest)| Some((name_of(manifest)?, level_of(&file.path)?))).collect();

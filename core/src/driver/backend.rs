@@ -1,0 +1,192 @@
+//! What the supervisor needs of a store, and the stores that need no I/O.
+
+use super::health::Health;
+use super::operation::{Failure, Operation, Reply};
+use crate::clock::Clock;
+use crate::error::Error;
+use crate::increments::Increments;
+use crate::key::KeyRef;
+use crate::limiter::Limiter;
+use crate::queue::{Permits, Queue};
+use crate::sync::Shared;
+use alloc::boxed::Box;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use core::fmt;
+use core::pin::Pin;
+
+/// Work that ends later.
+#[cfg(feature = "std")]
+pub type Task<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+#[cfg(not(feature = "std"))]
+pub type Task<T> = Pin<Box<dyn Future<Output = T>>>;
+
+/// What a store can do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Capabilities {
+    /// It is on this machine: it answers at once, and has all operations.
+    Direct { max_identities: u64 },
+    /// It answers later, and does not count its keys.
+    Remote,
+    /// It answers later, and only takes single permits.
+    OnlyCounts,
+}
+
+impl Capabilities {
+    /// Returns how many keys the store can hold, if this process knows it.
+    #[must_use]
+    pub fn max_identities(self) -> Option<u64> {
+        match self {
+            Capabilities::Direct { max_identities } => Some(max_identities),
+            Capabilities::Remote | Capabilities::OnlyCounts => None,
+        }
+    }
+}
+
+/// The times of one call, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Times {
+    /// Replaces the store's clock. Only tests set it.
+    pub at_ms: Option<u64>,
+    /// How long the call may take.
+    pub deadline_ms: u64,
+    /// A remote store does not send the call after this time. It ends the call with [`Failure::Silence`].
+    pub send_until_ms: u64,
+}
+
+/// An operation that has begun.
+pub enum Sent {
+    Done(Result<Reply, Failure>),
+    Later(Task<Result<Reply, Failure>>),
+    /// The caller's own function has to count the call at this time.
+    ToCount(Arc<Increments>, u64),
+}
+
+/// The counts of one limit in a store.
+#[allow(private_bounds, reason = "it is Send and Sync where there are threads")]
+pub trait Backend: Shared {
+    fn capabilities(&self) -> Capabilities;
+
+    /// Returns what warnings call the store. It contains no password.
+    fn describe(&self) -> String;
+
+    /// Begins an operation.
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent;
+
+    /// Returns the store's time, if this process can read it.
+    fn time_ms(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns the queue of the store, if it wakes waiters itself.
+    fn own_queue(&self) -> Option<Arc<Queue>> {
+        None
+    }
+
+    /// Returns the state of the server that has a key, if the store reports to one. Such a store also keeps the order of
+    /// the operations on a key, and ends each of them at some time.
+    fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        None
+    }
+
+    /// Tries that server in the background until it answers.
+    fn probe(&self, _key: Option<KeyRef<'_>>, _health: &Arc<Health>, _deadline_ms: u64) {}
+
+    /// Runs a task in the background, at most for so long. Only a store that returns [`Sent::Later`] needs it.
+    fn spawn(&self, _task: Task<()>, _at_most_ms: u64) {}
+}
+
+/// Runs an operation on a limiter in memory.
+///
+/// # Errors
+/// If the time or the cost is out of range.
+pub fn apply_in_memory(
+    limiter: &Limiter,
+    operation: Operation<KeyRef<'_>>,
+    at_ms: Option<u64>,
+) -> Result<Reply, Error> {
+    let now_ms = || at_ms.unwrap_or_else(|| limiter.clock().now_ms());
+    Ok(match operation {
+        Operation::Decide { key, cost, take } => Reply::Decision(match (take, at_ms) {
+            (true, None) => limiter.check_cost(key, cost.into())?,
+            (true, Some(at_ms)) => limiter.check_at(key, at_ms, cost.into())?,
+            (false, _) => limiter.peek_at(key, now_ms(), cost.into())?,
+        }),
+        Operation::Remaining(key) => Reply::Count(limiter.remaining_at(key, now_ms())?.into()),
+        Operation::Refund { key, decision } => Reply::Count(limiter.refund_at(key, &decision, now_ms())?.into()),
+        Operation::Reset(key) => Reply::Count(limiter.reset(key).into()),
+        Operation::Clear => {
+            limiter.clear();
+            Reply::Done
+        }
+        Operation::Sweep => Reply::Count(limiter.sweep_at(now_ms())?),
+        Operation::Len => Reply::Count(limiter.len()),
+    })
+}
+
+impl Backend for Limiter {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Direct { max_identities: self.max_identities() }
+    }
+
+    fn describe(&self) -> String {
+        "memory://".into()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.to_string())))
+    }
+
+    fn time_ms(&self) -> Option<u64> {
+        Some(self.clock().now_ms())
+    }
+
+    fn own_queue(&self) -> Option<Arc<Queue>> {
+        Some(Arc::clone(self.queue()))
+    }
+}
+
+/// A function of the user's, which the thread that polls a call runs: see [`Step::Count`](super::Step::Count).
+#[derive(Debug)]
+pub struct Function(pub Arc<Increments>, pub Clock);
+
+impl Backend for Function {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::OnlyCounts
+    }
+
+    fn describe(&self) -> String {
+        "your own store".into()
+    }
+
+    fn send(&self, _: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        Sent::ToCount(Arc::clone(&self.0), times.at_ms.unwrap_or_else(|| self.1.now_ms()))
+    }
+}
+
+/// A store that could not be opened. Each operation fails.
+#[derive(Debug)]
+pub struct Broken {
+    pub store: String,
+    pub cause: String,
+}
+
+impl Backend for Broken {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn describe(&self) -> String {
+        self.store.clone()
+    }
+
+    fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {
+        Sent::Done(Err(Failure::Error(self.cause.clone())))
+    }
+}
+
+impl fmt::Debug for Sent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Sent")
+    }
+}

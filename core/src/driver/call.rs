@@ -1,0 +1,174 @@
+//! A call that may have no answer yet. Any thread, task or event loop can move it on.
+
+use crate::increments::Hit;
+use crate::sync::Movable;
+#[cfg(feature = "std")]
+use crate::sync::{park, thread_waker};
+use alloc::boxed::Box;
+use alloc::string::String;
+use core::future::poll_fn;
+use core::pin::{Pin, pin};
+use core::task::{Context, Poll, Waker};
+use core::time::Duration;
+use core::{fmt, mem};
+
+/// What a caller has to do.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Step<T> {
+    /// Nothing more: this is the answer.
+    Done(T),
+    /// Poll again when the waker is called, or after so many milliseconds.
+    Sleep(Option<u64>),
+    /// Run the store's function, for at most so many milliseconds. Pass its result to [`Call::counted`], if it has one
+    /// by then, and poll again.
+    Count(Hit, u64),
+}
+
+impl<T> Step<T> {
+    /// Returns the answer, or else the same step for a call with another kind of answer.
+    pub fn answer<U>(self) -> Result<T, Step<U>> {
+        match self {
+            Step::Done(answer) => Ok(answer),
+            Step::Sleep(wait_ms) => Err(Step::Sleep(wait_ms)),
+            Step::Count(hit, wait_ms) => Err(Step::Count(hit, wait_ms)),
+        }
+    }
+}
+
+/// A call under way. `poll` returns the answer, or else what to do; it is not called again after the answer.
+pub(super) trait Work<T>: Movable {
+    fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
+
+    fn counted(&mut self, _count: Result<u64, String>) {}
+}
+
+/// A call. Poll it at once. If it is dropped while it waits, permits that it gets are given back.
+#[must_use = "a call that is dropped has no answer"]
+pub struct Call<T>(State<T>);
+
+enum State<T> {
+    Done(T),
+    Running(Box<dyn Work<T>>),
+    Over,
+}
+
+impl<T: 'static> Call<T> {
+    /// Returns a call that has its answer.
+    #[inline]
+    pub fn done(answer: T) -> Call<T> {
+        Call(State::Done(answer))
+    }
+
+    pub(super) fn running(work: impl Work<T> + 'static) -> Call<T> {
+        Call(State::Running(Box::new(work)))
+    }
+
+    /// Moves the call on. It returns its answer once; after that it sleeps for ever.
+    #[inline]
+    pub fn poll(&mut self, waker: &Waker) -> Step<T> {
+        match mem::replace(&mut self.0, State::Over) {
+            State::Done(answer) => Step::Done(answer),
+            State::Running(mut work) => work.poll(waker).map(Step::Done).unwrap_or_else(|step| {
+                self.0 = State::Running(work);
+                step
+            }),
+            State::Over => Step::Sleep(None),
+        }
+    }
+
+    /// Passes on the new count that the store's function returned, or why it failed.
+    pub fn counted(&mut self, count: Result<u64, String>) {
+        if let State::Running(work) = &mut self.0 {
+            work.counted(count);
+        }
+    }
+
+    /// Converts the answer.
+    #[inline]
+    pub fn map<U: 'static>(self, convert: fn(T) -> U) -> Call<U> {
+        match self.0 {
+            State::Done(answer) => Call::done(convert(answer)),
+            State::Running(work) => Call::running(Mapped(work, convert)),
+            State::Over => Call(State::Over),
+        }
+    }
+
+    /// Blocks the thread until there is an answer. `count` is the store's function.
+    #[cfg(feature = "std")]
+    #[inline]
+    pub fn block(mut self, mut count: impl FnMut(&Hit) -> Result<u64, String>) -> T {
+        if let State::Done(answer) = self.0 {
+            return answer;
+        }
+        let waker = thread_waker();
+        loop {
+            match self.poll(&waker) {
+                Step::Done(answer) => return answer,
+                Step::Sleep(wait_ms) => park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
+                Step::Count(hit, _) => self.counted(count(&hit)),
+            }
+        }
+    }
+
+    /// Does the same as [`block`](Call::block), for a store that is no function.
+    #[cfg(feature = "std")]
+    #[inline]
+    pub fn wait(self) -> T {
+        self.block(|_| Err(NO_FUNCTION.into()))
+    }
+
+    /// Waits for the answer. `sleep` returns a future that ends after some time.
+    pub async fn finish<S: Future>(mut self, sleep: impl Fn(Duration) -> S) -> T {
+        let mut timer = pin!(None);
+        poll_fn(|context| self.poll_with(context, timer.as_mut(), &sleep)).await
+    }
+
+    /// Polls the call as a future does. `timer` keeps what `sleep` returned.
+    pub fn poll_with<S: Future>(
+        &mut self,
+        context: &mut Context<'_>,
+        mut timer: Pin<&mut Option<S>>,
+        sleep: impl Fn(Duration) -> S,
+    ) -> Poll<T> {
+        loop {
+            match self.poll(context.waker()) {
+                Step::Done(answer) => return Poll::Ready(answer),
+                Step::Count(..) => self.counted(Err(NO_FUNCTION.into())),
+                Step::Sleep(wait_ms) => {
+                    timer.set(wait_ms.map(|wait_ms| sleep(Duration::from_millis(wait_ms))));
+                    if timer.as_mut().as_pin_mut().is_none_or(|timer| timer.poll(context).is_pending()) {
+                        return Poll::Pending;
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl<T: 'static, E: 'static> Call<Result<T, E>> {
+    /// Returns the call that `begin` makes, or one whose answer is its error.
+    #[inline]
+    pub fn or_error(begin: impl FnOnce() -> Result<Call<Result<T, E>>, E>) -> Call<Result<T, E>> {
+        begin().unwrap_or_else(|error| Call::done(Err(error)))
+    }
+}
+
+const NO_FUNCTION: &str = "this caller cannot run the store's function";
+
+struct Mapped<T, U>(Box<dyn Work<T>>, fn(T) -> U);
+
+impl<T, U> Work<U> for Mapped<T, U> {
+    fn poll(&mut self, waker: &Waker) -> Result<U, Step<U>> {
+        self.0.poll(waker).or_else(Step::answer).map(self.1)
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        self.0.counted(count);
+    }
+}
+
+impl<T> fmt::Debug for Call<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Call")
+    }
+}

@@ -1,0 +1,86 @@
+//! A check of many keys, in their order.
+
+use super::call::{Call, Step, Work};
+use super::error::CallError;
+use super::operation::{Operation, OwnedKey, validate_time};
+use super::question::{Outcome, Purpose};
+use super::supervisor::Supervisor;
+use crate::decision::Decision;
+use crate::key::AsKey;
+use crate::limiter::validate_cost;
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::task::Waker;
+
+type Answer = Result<Vec<Decision>, CallError>;
+
+struct Many {
+    supervisor: Arc<Supervisor>,
+    keys: Vec<OwnedKey>,
+    cost: u32,
+    at_ms: Option<u64>,
+    /// How many checks can be under way: all if the store keeps their order, else one.
+    at_once: usize,
+    calls: VecDeque<Call<Outcome>>,
+    decisions: Vec<Decision>,
+}
+
+impl Supervisor {
+    /// Begins to check each key in order. A key that is repeated is checked again.
+    pub fn start_many<K: AsKey>(self: &Arc<Self>, keys: &[K], cost: u64, at_ms: Option<u64>) -> Call<Answer> {
+        Call::or_error(|| {
+            let cost = validate_time(at_ms).and_then(|()| validate_cost(cost))?;
+            self.validate(&Operation::Decide { key: (), cost, take: true }, at_ms)?;
+            let mut many = Many {
+                supervisor: Arc::clone(self),
+                keys: keys.iter().map(OwnedKey::new).collect(),
+                cost,
+                // A store on this machine decides all keys at one time.
+                at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
+                at_once: if self.backend.health(None).is_some() { keys.len() } else { 1 },
+                calls: VecDeque::new(),
+                decisions: Vec::with_capacity(keys.len()),
+            };
+            many.send();
+            Ok(Call::running(many))
+        })
+    }
+}
+
+impl Many {
+    fn send(&mut self) {
+        let unsent = &self.keys[self.decisions.len() + self.calls.len()..];
+        for key in unsent.iter().take(self.at_once - self.calls.len()) {
+            let check = Operation::Decide { key: key.as_key(), cost: self.cost, take: true };
+            self.calls.push_back(self.supervisor.ask(check, self.at_ms, Purpose::Call));
+        }
+    }
+}
+
+impl Work<Answer> for Many {
+    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        while let Some(call) = self.calls.front_mut() {
+            self.decisions.push(call.poll(waker).answer()?.reply.decision());
+            self.calls.pop_front();
+            self.send();
+        }
+        Ok(Ok(mem::take(&mut self.decisions)))
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        if let Some(call) = self.calls.front_mut() {
+            call.counted(count);
+        }
+    }
+}
+
+impl Drop for Many {
+    fn drop(&mut self) {
+        for (key, decision) in self.keys.iter().zip(&self.decisions) {
+            self.supervisor.give_back(key.as_key(), *decision, self.at_ms);
+        }
+    }
+}

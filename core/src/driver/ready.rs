@@ -1,0 +1,85 @@
+//! A test whether the store works: it takes a permit of a key of its own, and forgets that key again.
+
+use super::backend::Capabilities;
+use super::call::{Call, Step, Work};
+use super::degraded::PAUSE_MS;
+use super::error::CallError;
+use super::operation::{Failure, Operation};
+use super::question::{Outcome, Purpose};
+use super::supervisor::Supervisor;
+use crate::hash::Seed;
+use crate::key::AsKey;
+use crate::queue::timeout_ms;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::task::Waker;
+use core::time::Duration;
+
+type Answer = Result<(), CallError>;
+
+struct Ready {
+    supervisor: Arc<Supervisor>,
+    key: String,
+    has_taken: bool,
+    call: Option<Call<Outcome>>,
+    failure: Option<Failure>,
+    try_at_ms: u64,
+    ends_ms: u64,
+}
+
+impl Supervisor {
+    /// Begins to wait until a write has worked. With a timeout of 0 it tries once, for the deadline.
+    pub fn start_ready(self: &Arc<Self>, timeout: Option<Duration>) -> Call<Answer> {
+        let now_ms = self.limit.clock.now_ms();
+        // A refusal writes nothing, so each test has its own key. But a function counts all calls, and forgets no key.
+        let number =
+            if self.capabilities() == Capabilities::OnlyCounts { 0 } else { Seed::default().hash(&[now_ms, 0]) };
+        Call::running(Ready {
+            supervisor: Arc::clone(self),
+            key: format!("ratelimit-ready-{number:x}"),
+            has_taken: false,
+            call: None,
+            failure: None,
+            try_at_ms: now_ms,
+            ends_ms: now_ms.saturating_add(timeout_ms(timeout)),
+        })
+    }
+}
+
+impl Work<Answer> for Ready {
+    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        let (supervisor, key) = (&self.supervisor, self.key.as_key());
+        loop {
+            let now_ms = supervisor.limit.clock.now_ms();
+            if let (Some(failure), None, true) = (&self.failure, &self.call, now_ms >= self.ends_ms) {
+                let state = format!("is not ready: {}", failure.cause());
+                return Ok(Err(CallError::NotReady(supervisor.message(&state))));
+            }
+            if now_ms < self.try_at_ms {
+                return Err(Step::Sleep(Some(self.try_at_ms.min(self.ends_ms) - now_ms)));
+            }
+            let operation =
+                if self.has_taken { Operation::Reset(key) } else { Operation::Decide { key, cost: 1, take: true } };
+            let left_ms = if now_ms < self.ends_ms { self.ends_ms - now_ms } else { supervisor.settings.deadline_ms };
+            let call = self.call.get_or_insert_with(|| supervisor.ask(operation, None, Purpose::Internal { left_ms }));
+            let failure = call.poll(waker).answer()?.failure;
+            self.call = None;
+            match failure {
+                None if self.has_taken || supervisor.capabilities() == Capabilities::OnlyCounts => return Ok(Ok(())),
+                None => (self.has_taken, self.failure) = (true, None),
+                Some(failure) => {
+                    // The timeout can end the last try. Then an earlier cause tells more.
+                    self.failure = self.failure.take().filter(|_| now_ms >= self.ends_ms).or(Some(failure));
+                    self.try_at_ms = now_ms + PAUSE_MS;
+                }
+            }
+        }
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        if let Some(call) = &mut self.call {
+            call.counted(count);
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! One handle of a limit in a store.
+
+use super::backend::{Backend, Capabilities};
+use super::call::Call;
+use super::error::CallError;
+use super::limit::Limit;
+use super::operation::{Operation, Reply, validate_time};
+use super::question::Purpose;
+use super::settings::Settings;
+use crate::clock::Clock;
+use crate::decision::Decision;
+use crate::error::Field;
+use crate::key::KeyRef;
+use crate::limiter::Stats;
+use crate::policy::Policy;
+use crate::queue::Queue;
+use crate::sync::{AtomicU64, Ordering};
+use alloc::sync::Arc;
+use core::fmt;
+
+/// A longer deadline counts as this one, 366 days, so that no timer overflows.
+const LONGEST_MS: u64 = 31_622_400_000;
+
+/// Stands between the callers and a store: it validates their calls, bounds the wait for the store, decides without it if
+/// that is necessary, and counts and reports what happens.
+pub struct Supervisor {
+    pub(super) limit: Arc<Limit>,
+    pub(super) backend: Arc<dyn Backend>,
+    pub(super) settings: Settings,
+    capabilities: Capabilities,
+    /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
+    counts: [AtomicU64; 6],
+    closed: AtomicU64,
+    /// Is called when the handle and all its calls have ended.
+    pub on_drop: Option<fn()>,
+}
+
+impl Supervisor {
+    /// Makes a handle of a limit that can have others.
+    pub fn new(limit: Arc<Limit>, backend: Arc<dyn Backend>, mut settings: Settings) -> Supervisor {
+        settings.deadline_ms = settings.deadline_ms.min(LONGEST_MS);
+        let capabilities = backend.capabilities();
+        Supervisor {
+            limit,
+            backend,
+            settings,
+            capabilities,
+            counts: Default::default(),
+            closed: AtomicU64::new(0),
+            on_drop: None,
+        }
+    }
+
+    /// Makes the only handle of a limit.
+    ///
+    /// # Errors
+    /// If a policy is out of range.
+    #[cfg(feature = "std")]
+    pub fn alone(
+        name: &str,
+        policies: &[Policy],
+        backend: Arc<dyn Backend>,
+        settings: Settings,
+    ) -> Result<Supervisor, crate::Error> {
+        let limit = Limit::new(name, policies, &*backend, settings.max_waiters, Clock::system())?;
+        Ok(Supervisor::new(limit, backend, settings))
+    }
+
+    /// Begins an operation. `at_ms` replaces the store's clock.
+    #[inline]
+    pub fn start(
+        self: &Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+    ) -> Call<Result<Reply, CallError>> {
+        match self.validate(&operation, at_ms) {
+            Ok(()) => self.ask(operation, at_ms, Purpose::Call).map(|outcome| Ok(outcome.reply)),
+            Err(error) => Call::done(Err(error)),
+        }
+    }
+
+    /// Begins an operation that the store has, and whose numbers are in range.
+    #[inline]
+    pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
+        self.ask(operation, at_ms, Purpose::Call).map(|outcome| outcome.reply)
+    }
+
+    /// Ends the waiting calls of this handle, and lets later ones fail at once.
+    pub fn close(&self) {
+        self.closed.store(1, Ordering::SeqCst);
+        self.limit.queue.wake_everyone();
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::SeqCst) != 0
+    }
+
+    pub fn stats(&self) -> Stats {
+        let [allowed, denied, saturated, exceeds_limit, busy, failed] =
+            self.counts.each_ref().map(|count| count.load(Ordering::Relaxed));
+        Stats { allowed, denied, saturated, exceeds_limit, busy, failed }
+    }
+
+    /// Counts a decision. `was_busy` is set for one without the store.
+    #[inline]
+    pub(super) fn count(&self, decision: &Decision, was_busy: Option<bool>) {
+        self.counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);
+        if let Some(was_busy) = was_busy {
+            self.counts[if was_busy { 4 } else { 5 }].fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Goes on with the stats and the state of the same handle in the parent process.
+    pub fn inherit(&self, parent: &Supervisor) {
+        for (own, parent) in self.counts.iter().zip(&parent.counts).chain([(&self.closed, &parent.closed)]) {
+            own.store(parent.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        &self.limit.name
+    }
+
+    pub fn policies(&self) -> &[Policy] {
+        self.limit.records.policies()
+    }
+
+    pub fn capabilities(&self) -> Capabilities {
+        self.capabilities
+    }
+
+    pub fn backend(&self) -> &Arc<dyn Backend> {
+        &self.backend
+    }
+
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    pub fn queue(&self) -> &Arc<Queue> {
+        &self.limit.queue
+    }
+
+    /// Returns the time of decisions, as well as this process knows it.
+    pub fn time_ms(&self) -> u64 {
+        self.given_time_ms().or_else(|| self.backend.time_ms()).unwrap_or_else(|| self.limit.clock.now_ms())
+    }
+
+    pub(super) fn given_time_ms(&self) -> Option<u64> {
+        self.settings.clock.as_ref().map(Clock::now_ms)
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        !matches!(self.capabilities, Capabilities::Direct { .. })
+    }
+
+    #[inline]
+    pub(super) fn validate<K>(&self, operation: &Operation<K>, at_ms: Option<u64>) -> Result<(), CallError> {
+        validate_time(at_ms)?;
+        let only_counts = self.capabilities == Capabilities::OnlyCounts;
+        let (is_missing, text) = match *operation {
+            Operation::Decide { cost, take, .. } if Field::Cost.judge(cost.into())? != 1 || take => {
+                (only_counts && cost != 1, "this store counts single calls only, so cost must be 1")
+            }
+            Operation::Decide { .. }
+            | Operation::Remaining(_)
+            | Operation::Refund { .. }
+            | Operation::Reset(_)
+            | Operation::Clear => (
+                only_counts,
+                "this store can only count calls: check works, but not peek, remaining, refund, reset and clear",
+            ),
+            Operation::Len => (self.is_remote(), "a server does not tell how many keys a limit has"),
+            Operation::Sweep => return Ok(()),
+        };
+        if is_missing { Err(CallError::Unsupported(text)) } else { Ok(()) }
+    }
+}
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        self.on_drop.inspect(|ended| ended());
+    }
+}
+
+/// Shows the configuration. Keys can be secrets, so they are not shown.
+impl fmt::Debug for Supervisor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut debug = f.debug_struct("Limit");
+        debug.field("name", &self.name()).field("policies", &self.policies()).field("store", &self.backend.describe());
+        debug.finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,170 @@
+//! A call that waits for permits. The queue says when to try, and this file makes the tries.
+
+use super::call::{Call, Step, Work};
+use super::error::CallError;
+use super::operation::{Failure, Operation, OwnedKey, Reply};
+use super::question::{Outcome, Purpose};
+use super::refusals::Id;
+use super::supervisor::Supervisor;
+use crate::decision::{DecidedBy, Decision};
+use crate::key::{AsKey, KeyRef};
+use crate::limiter::{Limiter, validate_cost};
+use crate::queue::{self, Caller, Line, Next, Waiting, timeout_ms};
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::task::Waker;
+use core::time::Duration;
+
+type Answer = Result<Decision, CallError>;
+
+struct Wait {
+    supervisor: Arc<Supervisor>,
+    caller: Caller,
+    /// The try or look that is under way.
+    call: Option<Call<Outcome>>,
+    /// Set if the store did not answer the last try.
+    was_busy: Option<bool>,
+    /// What was found before the first poll, unless it was to sleep.
+    first: Option<Step<Answer>>,
+}
+
+impl Supervisor {
+    /// Begins to wait until `cost` permits are taken. The call has its place in the queue when this returns.
+    pub fn wait(self: &Arc<Self>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Answer> {
+        Call::or_error(|| {
+            let cost = validate_cost(cost)?;
+            self.validate(&Operation::Decide { key, cost, take: true }, None)?;
+            let caller = Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout));
+            let mut wait = Wait { supervisor: Arc::clone(self), caller, call: None, was_busy: None, first: None };
+            let first = wait.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
+            wait.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
+            Ok(Call::running(wait))
+        })
+    }
+
+    /// Makes one try or look for [`Waiting`], in a store that answers at once.
+    #[cfg(feature = "std")]
+    pub fn attempt(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, now_ms: u64, left_ms: Option<u64>) -> Decision {
+        self.ask(operation, Some(now_ms), purpose(left_ms)).wait().reply.decision()
+    }
+
+    /// Counts the last of these.
+    pub fn count_attempt(&self, decision: &Decision) {
+        self.count(decision, decision.degraded.then(|| !self.limit.health.is_troubled()));
+    }
+}
+
+fn purpose(left_ms: Option<u64>) -> Purpose {
+    left_ms.map_or(Purpose::Part, |left_ms| Purpose::Wait { left_ms })
+}
+
+impl Wait {
+    fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        let (supervisor, cost) = (&self.supervisor, self.caller.cost);
+        let (limit, max_waiters) = (&supervisor.limit, supervisor.settings.max_waiters);
+        // A cost above the limit is refused at once.
+        let is_remote = supervisor.is_remote() && u64::from(cost) <= limit.max_cost;
+        loop {
+            let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
+            self.call = None;
+            let decided = outcome.map(|outcome| {
+                self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
+                outcome.reply.decision()
+            });
+            let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
+            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote };
+            let take = match self.caller.next(&line, decided, now_ms, waker) {
+                Next::Try => true,
+                Next::Look => false,
+                // `close` may have come too early to find the waker.
+                Next::Sleep(_) if supervisor.is_closed() => continue,
+                Next::Sleep(wait_ms) => return Err(Step::Sleep(wait_ms)),
+                Next::Done(answer) => {
+                    self.leave();
+                    return Ok(answer.map_err(CallError::from));
+                }
+            };
+            let key = self.caller.key.as_key();
+            self.call = Some(if take || !is_remote {
+                supervisor.ask(Operation::Decide { key, cost, take }, None, purpose(self.caller.left_ms(now_ms)))
+            } else {
+                // A look sends nothing, or each caller of a long queue would load the store.
+                let known = limit.refusals.lock().last(&Id::new(key), cost, now_ms);
+                let decision = known.unwrap_or_else(|| limit.plain_decision(cost, now_ms));
+                Call::done(Outcome { reply: Reply::Decision(decision), failure: None })
+            });
+        }
+    }
+
+    fn leave(&mut self) {
+        if let Some(grant) = self.caller.take_kept_grant() {
+            self.supervisor.give_back(self.caller.key.as_key(), grant, None);
+        }
+        self.caller.leave();
+    }
+}
+
+impl Work<Answer> for Wait {
+    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        let answer = match self.first.take() {
+            Some(first) => first.answer()?,
+            None => self.advance(waker)?,
+        };
+        if let Ok(decision) = &answer {
+            // A grant can come from the try of another caller.
+            let is_local = decision.decided_by == DecidedBy::Local;
+            self.supervisor.count(decision, self.was_busy.or(is_local.then_some(false)).filter(|_| decision.degraded));
+        }
+        Ok(answer)
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        if let Some(call) = &mut self.call {
+            call.counted(count);
+        }
+    }
+}
+
+impl Drop for Wait {
+    fn drop(&mut self) {
+        if let Some(Step::Done(Ok(decision))) = self.first {
+            self.supervisor.give_back(self.caller.key.as_key(), decision, None);
+        }
+        self.leave();
+    }
+}
+
+/// Does the same as [`Supervisor::wait`] for a limiter in memory, which needs no supervisor.
+pub fn wait_in_memory(limiter: &Arc<Limiter>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Answer> {
+    Call::or_error(|| {
+        let mut waiting = Waiting::new(key, cost, timeout)?;
+        waiting.poll(&**limiter, Waker::noop())?;
+        Ok(Call::running(InMemory { limiter: Arc::clone(limiter), waiting: Some(waiting) }))
+    })
+}
+
+struct InMemory {
+    limiter: Arc<Limiter>,
+    /// Nothing after the caller has got its answer.
+    waiting: Option<Waiting>,
+}
+
+impl Work<Answer> for InMemory {
+    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        let answer = match self.waiting.as_mut().ok_or(Step::Sleep(None))?.poll(&*self.limiter, waker) {
+            Ok(queue::Step::Sleep { wait_ms }) => return Err(Step::Sleep(wait_ms)),
+            Ok(queue::Step::Done(decision)) => Ok(decision),
+            Err(error) => Err(error.into()),
+        };
+        self.waiting = None;
+        Ok(answer)
+    }
+}
+
+impl Drop for InMemory {
+    fn drop(&mut self) {
+        if let Some(waiting) = self.waiting.take() {
+            waiting.refund(&*self.limiter);
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! The rules for one caller that waits, for every kind of limiter. It says when to try, and makes no try itself.
+
+use super::error::WaitError;
+use super::line::{Place, Queue, Turn};
+use super::waiting::{retry_at, timed_out};
+use crate::decision::{Decision, Kind};
+use crate::driver::OwnedKey;
+use alloc::sync::Arc;
+use core::task::Waker;
+
+/// A caller that waits for permits.
+pub(crate) struct Caller {
+    pub(crate) key: OwnedKey,
+    pub(crate) cost: u32,
+    timeout_ms: u64,
+    deadline_ms: u64,
+    place: Option<Place>,
+    stage: Stage,
+}
+
+/// What the next decision answers.
+#[derive(Clone, Copy)]
+enum Stage {
+    New,
+    /// The only try of a caller with a timeout of 0.
+    Checks,
+    /// A try, or a look from behind others, that shows whether waiting can help.
+    Joins {
+        is_alone: bool,
+    },
+    /// A try in the queue.
+    Waits,
+    /// The last look, after the timeout.
+    Leaves,
+}
+
+/// What a caller has to do.
+pub(crate) enum Next {
+    /// Try to take the permits, and pass on the decision.
+    Try,
+    /// Pass on the decision of a peek.
+    Look,
+    /// Ask again when the waker is called, or after so many milliseconds.
+    Sleep(Option<u64>),
+    /// Leave with this answer.
+    Done(Result<Decision, WaitError>),
+}
+
+/// Where a caller waits. Several handles can share a queue, each with options of its own.
+pub(crate) struct Line<'a> {
+    pub(crate) queue: &'a Arc<Queue>,
+    pub(crate) max_waiters: u32,
+    pub(crate) is_closed: bool,
+    /// Whether a try takes a round trip. Then several callers of a key can try at the same time.
+    pub(crate) is_remote: bool,
+}
+
+impl Caller {
+    pub(crate) fn new(key: OwnedKey, cost: u32, timeout_ms: u64) -> Caller {
+        Caller { key, cost, timeout_ms, deadline_ms: 0, place: None, stage: Stage::New }
+    }
+
+    /// Returns how much of the timeout is left. Nothing if it is 0: then the call is a plain check.
+    pub(crate) fn left_ms(&self, now_ms: u64) -> Option<u64> {
+        (self.timeout_ms > 0).then(|| self.deadline_ms.saturating_sub(now_ms))
+    }
+
+    /// Moves the caller on. After [`Next::Try`] and [`Next::Look`] it needs their decision.
+    // Inlined, so that a program with only limiters in memory has no code for remote ones.
+    #[inline(always)]
+    pub(crate) fn next(&mut self, line: &Line<'_>, decided: Option<Decision>, now_ms: u64, waker: &Waker) -> Next {
+        let ended = match (self.stage, decided) {
+            (Stage::New, _) => self.begin(line, now_ms),
+            (_, None) => None,
+            (Stage::Checks, Some(decision)) => Some(Next::Done(Ok(decision))),
+            (Stage::Joins { is_alone }, Some(decision)) => self.join(line, decision, is_alone, now_ms).map(Next::Done),
+            (Stage::Waits, Some(decision)) => self.tried(line, decision, now_ms).map(Next::Done),
+            (Stage::Leaves, Some(decision)) => Some(Next::Done(Ok(timed_out(decision)))),
+        };
+        match ended {
+            Some(next) => next,
+            None => self.turn(line, now_ms, waker),
+        }
+    }
+
+    /// Leaves the queue.
+    pub(crate) fn leave(&mut self) {
+        self.place = None;
+    }
+
+    /// Removes a grant that was kept for this caller until those in front have theirs.
+    pub(crate) fn take_kept_grant(&mut self) -> Option<Decision> {
+        self.place.as_ref()?.take_kept_grant()
+    }
+
+    #[inline(always)]
+    fn begin(&mut self, line: &Line<'_>, now_ms: u64) -> Option<Next> {
+        self.deadline_ms = now_ms.saturating_add(self.timeout_ms);
+        if self.timeout_ms == 0 {
+            self.stage = Stage::Checks;
+            return Some(Next::Try);
+        }
+        if line.is_closed || line.queue.is_closed() {
+            return Some(Next::Done(Err(WaitError::Closed)));
+        }
+        if line.is_remote {
+            // The place comes before the first try, or a later caller could pass this one meanwhile.
+            let (place, may_try) = line.queue.join_remote(&self.key, self.cost, self.deadline_ms);
+            self.place = Some(place);
+            self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
+            return (!may_try).then_some(Next::Look);
+        }
+        let is_alone = !line.queue.has_waiters(&self.key);
+        self.stage = Stage::Joins { is_alone };
+        Some(if is_alone { Next::Try } else { Next::Look })
+    }
+
+    /// Begins to wait, unless the answer is known at once.
+    #[inline(always)]
+    fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<Answer> {
+        match retry_at(&decision, now_ms) {
+            Some(retry_at_ms) if retry_at_ms > self.deadline_ms => return Some(Ok(timed_out(decision))),
+            None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
+            _ => self.stage = Stage::Waits,
+        }
+        let joined = match &self.place {
+            Some(place) if line.is_remote => place.count_as_waiter(line.max_waiters),
+            _ => {
+                let place = line.queue.join_up_to(&self.key, self.deadline_ms, line.max_waiters);
+                place.map(|place| self.place = Some(place))
+            }
+        };
+        joined.err().map(Err)
+    }
+
+    /// Returns the answer, if the waiting ends with this try.
+    #[inline(always)]
+    fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<Answer> {
+        let place = self.place.as_ref()?;
+        let Some(retry_at_ms) = retry_at(&decision, now_ms) else {
+            if line.is_remote && decision.is_allowed() {
+                place.keep_grant(decision);
+                return None;
+            }
+            return Some(Ok(decision));
+        };
+        let is_in_time = match line.is_remote && !place.end_try() {
+            true => retry_at_ms <= self.deadline_ms,
+            false => place.refuse(retry_at_ms, decision.kind == Kind::Saturated),
+        };
+        if !is_in_time || (line.is_remote && now_ms > self.deadline_ms) {
+            return Some(Ok(timed_out(decision)));
+        }
+        if line.is_remote { place.count_as_waiter(line.max_waiters).err().map(Err) } else { None }
+    }
+
+    #[inline(always)]
+    fn turn(&mut self, line: &Line<'_>, now_ms: u64, waker: &Waker) -> Next {
+        let turn = match &self.place {
+            Some(place) if !line.is_closed && line.is_remote => match place.remote_turn(now_ms, waker) {
+                Ok(grant) => return Next::Done(Ok(grant)),
+                Err(turn) => turn,
+            },
+            Some(place) if !line.is_closed => place.turn(now_ms, waker),
+            _ => Turn::Closed,
+        };
+        match turn {
+            Turn::Try => Next::Try,
+            Turn::Sleep { until_ms } => Next::Sleep(until_ms.map(|until_ms| until_ms - now_ms)),
+            Turn::TimedOut => {
+                self.stage = Stage::Leaves;
+                Next::Look
+            }
+            Turn::Closed => Next::Done(Err(WaitError::Closed)),
+        }
+    }
+}
+
+type Answer = Result<Decision, WaitError>;

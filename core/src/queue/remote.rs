@@ -1,0 +1,169 @@
+//! Waiters whose tries take a round trip.
+//!
+//! One try after the other would pass only a few calls a second. So waiters of equal cost try at the same time until
+//! their key is refused. After a refusal one tries alone, and its grant shows how many can follow. A grant is kept in
+//! the queue until its waiter is the first one, or the first one takes it after a refusal.
+
+use super::error::WaitError;
+use super::line::{Place, Queue, Turn, wake};
+use super::state::{At, NEVER, State};
+use crate::decision::Decision;
+use crate::key::AsKey;
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use core::mem;
+use core::task::Waker;
+
+/// The part of a waiter that only remote limiters use.
+#[derive(Default)]
+pub(super) struct Remote {
+    cost: u32,
+    /// How many waiters can try after this one without its answer. Only the last one that tried has them.
+    followers: u32,
+    /// Whether its try is under way, or was granted.
+    has_tried: bool,
+    /// Whether it has not had to wait for permits so far. Then it does not count for `max_waiters`.
+    pub(super) is_passing: bool,
+    grant: Option<Box<Decision>>,
+}
+
+impl Queue {
+    /// Adds a caller; returns whether it may try at once.
+    pub(super) fn join_remote(self: &Arc<Queue>, key: impl AsKey, cost: u32, deadline_ms: u64) -> (Place, bool) {
+        let key = self.hash(key.as_key());
+        self.update(|state| {
+            let at = state.push(key, deadline_ms);
+            let is_first = state.first(key) == Some(at);
+            if let Some(remote) = state.remote(at) {
+                (remote.cost, remote.is_passing) = (cost, true);
+                remote.followers = if is_first { u32::MAX } else { 0 };
+                state.passing += 1;
+            }
+            (Place { queue: Arc::clone(self), at, deadline_ms }, is_first || state.leader(at).is_some())
+        })
+    }
+}
+
+impl Place {
+    /// Returns the caller's grant, or else what to do.
+    pub(super) fn remote_turn(&self, now_ms: u64, waker: &Waker) -> Result<Decision, Turn> {
+        let (at, is_late) = (self.at, now_ms > self.deadline_ms);
+        let (turn, follower, _last) = self.queue.update(|state| {
+            if let Some(grant) = state.receive(at, now_ms >= self.deadline_ms) {
+                return (Ok(grant), None, None);
+            }
+            let leader = state.leader(at);
+            let (turn, last) = match leader {
+                _ if is_late => (Turn::TimedOut, None),
+                Some(_) => (Turn::Try, None),
+                None => state.turn(at, self.deadline_ms, now_ms, waker),
+            };
+            (Err(turn), if turn == Turn::Try { state.begin_try(at, leader) } else { None }, last)
+        });
+        wake([follower, None]);
+        turn
+    }
+
+    /// Notes that the caller's try was granted.
+    pub(super) fn keep_grant(&self, grant: Decision) {
+        let first = self.queue.update(|state| {
+            state.remote(self.at)?.grant = Some(Box::new(grant));
+            state.grants += 1;
+            let first = state.waiters.get_mut(&state.first(self.at.0)?)?;
+            if first.remote.has_tried { None } else { first.waker.take() }
+        });
+        wake([first, None]);
+    }
+
+    /// Notes that the caller's try was refused; returns whether it is the first one of its key.
+    pub(super) fn end_try(&self) -> bool {
+        self.queue.update(|state| {
+            state.end_try(self.at);
+            state.first(self.at.0) == Some(self.at)
+        })
+    }
+
+    pub(super) fn take_kept_grant(&self) -> Option<Decision> {
+        self.queue.update(|state| state.take_grant(self.at))
+    }
+
+    /// Notes that the caller has to wait for permits.
+    pub(super) fn count_as_waiter(&self, max_waiters: u32) -> Result<(), WaitError> {
+        self.queue.update(|state| {
+            let room = state.require_room(max_waiters);
+            if let Some(remote) = state.remote(self.at).filter(|remote| remote.is_passing) {
+                room?;
+                remote.is_passing = false;
+                state.passing -= 1;
+            }
+            Ok(())
+        })
+    }
+}
+
+impl State {
+    fn remote(&mut self, at: At) -> Option<&mut Remote> {
+        self.waiters.get_mut(&at).map(|waiter| &mut waiter.remote)
+    }
+
+    /// Returns the next waiter of the same key.
+    fn behind(&self, at: At) -> Option<At> {
+        self.waiters.range((at.0, at.1 + 1)..).next().map(|(next, _)| *next).filter(|next| next.0 == at.0)
+    }
+
+    /// Returns the waiter in front, if this one can try without waiting for its answer.
+    fn leader(&self, at: At) -> Option<At> {
+        let (before, leader) = self.waiters.range(..at).next_back().filter(|(before, _)| before.0 == at.0)?;
+        let (leader, own) = (&leader.remote, &self.waiters.get(&at)?.remote);
+        let is_refused = !self.waiters.get(&self.first(at.0)?)?.remote.has_tried;
+        let follows = leader.has_tried && leader.followers > 0 && leader.cost == own.cost;
+        (follows && !own.has_tried && !is_refused).then_some(*before)
+    }
+
+    /// Returns the waker of the next waiter, if that one can follow.
+    fn begin_try(&mut self, at: At, leader: Option<At>) -> Option<Waker> {
+        let followers =
+            leader.and_then(|leader| self.remote(leader)).map(|leader| mem::take(&mut leader.followers) - 1);
+        let waiter = self.waiters.get_mut(&at)?;
+        (waiter.try_at_ms, waiter.remote.has_tried) = (NEVER, true);
+        waiter.remote.followers = followers.unwrap_or(waiter.remote.followers);
+        let next = self.behind(at).filter(|next| self.leader(*next).is_some())?;
+        self.waiters.get_mut(&next)?.waker.take()
+    }
+
+    fn end_try(&mut self, at: At) {
+        if let Some(remote) = self.remote(at) {
+            (remote.has_tried, remote.followers) = (false, 0);
+        }
+    }
+
+    fn take_grant(&mut self, at: At) -> Option<Decision> {
+        let grant = self.remote(at)?.grant.take()?;
+        self.grants -= 1;
+        Some(*grant)
+    }
+
+    /// Returns the oldest grant of a key to its first waiter. Another waiter gets its own when its timeout ends.
+    fn receive(&mut self, at: At, is_at_timeout: bool) -> Option<Decision> {
+        if self.grants == 0 {
+            return None;
+        }
+        if self.first(at.0) != Some(at) {
+            return if is_at_timeout { self.take_grant(at) } else { None };
+        }
+        let cost = self.remote(at)?.cost;
+        let owner = {
+            let mut equal =
+                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.cost == cost);
+            *equal.find(|(_, waiter)| waiter.remote.grant.is_some())?.0
+        };
+        let grant = self.take_grant(owner)?;
+        if owner != at {
+            self.end_try(owner);
+        }
+        if let Some(next) = self.behind(at).and_then(|next| self.remote(next)).filter(|next| !next.has_tried) {
+            next.followers = (grant.remaining / next.cost.max(1)).saturating_sub(1);
+        }
+        Some(grant)
+    }
+}

@@ -1,0 +1,58 @@
+//! Which store an address names. This is the only place that reads a scheme.
+
+use percent_encoding::percent_decode_str;
+use ratelimit_shared::{OpenError, Store};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+const EXAMPLES: &str = "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946";
+
+pub(crate) enum Address {
+    Memory,
+    Folder(PathBuf),
+    Redis,
+    Cluster,
+}
+
+impl Address {
+    /// The message of an error shows nothing that could be a password.
+    pub(crate) fn parse(text: &str) -> Result<Address, OpenError> {
+        let wrong = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
+        let is_scheme =
+            |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
+        let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
+            return wrong(if text.is_empty() { "is empty" } else { "has no scheme" });
+        };
+        match scheme.to_ascii_lowercase().as_str() {
+            "memory" if rest.is_empty() => Ok(Address::Memory),
+            "memory" => wrong("has text after memory://"),
+            "file" => match percent_decode_str(rest.strip_prefix("localhost").unwrap_or(rest)).decode_utf8() {
+                Ok(_) if rest.contains('?') => wrong(&format!("is {text:?}, but a folder has no options")),
+                Ok(path) if path.starts_with('/') => Ok(Address::Folder(PathBuf::from(&*path))),
+                _ => wrong(&format!("is {text:?}, but a folder needs its whole path, after three slashes")),
+            },
+            "cluster" => Ok(Address::Cluster),
+            scheme if ["redis", "valkey", "unix"].iter().any(|known| scheme.starts_with(known)) => Ok(Address::Redis),
+            _ => wrong(&format!("begins with {scheme}://, which is unknown")),
+        }
+    }
+
+    /// Returns the server or cluster at the address `text`.
+    #[cfg_attr(not(any(feature = "redis", feature = "cluster")), allow(unused_variables, reason = "there is none"))]
+    pub(crate) fn connect(&self, text: &str) -> Result<Arc<dyn Store>, OpenError> {
+        match self {
+            #[cfg(feature = "redis")]
+            Address::Redis => Ok(Arc::new(ratelimit_redis::Redis::new(text)?)),
+            #[cfg(feature = "cluster")]
+            Address::Cluster => {
+                let config = ratelimit_cluster::ClusterConfig::from_address(text)?;
+                Ok(Arc::new(ratelimit_cluster::Cluster::join(config.runtime(crate::source::runtime()))?))
+            }
+            _ => Err(missing_feature(if matches!(self, Address::Cluster) { "cluster" } else { "redis" })),
+        }
+    }
+}
+
+pub(crate) fn missing_feature(feature: &str) -> OpenError {
+    OpenError::Unsupported(format!("this store needs the feature \"{feature}\" of the crate ratelimit-any"))
+}

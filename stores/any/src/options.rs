@@ -1,0 +1,191 @@
+//! The options of a limiter in every language: their names, ranges and messages.
+
+use crate::handle::Handle;
+use crate::source::{Request, Source};
+use ratelimit_core::driver::Settings;
+use ratelimit_core::queue::timeout_ms;
+use ratelimit_core::{Clock, Error, Field, Policy};
+use ratelimit_shared::{OnStoreError, OpenError, Store, default_settings, validate};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The longest duration as text: each language can write it exactly.
+const MAX_MS: u64 = (1 << 52) - 1;
+
+/// How an option is read from text.
+#[derive(Clone, Copy)]
+enum Setter {
+    /// An integer from 0 to this one.
+    Integer(u64, fn(&mut Settings, u64)),
+    Text(fn(Options, &str) -> Result<Options, OpenError>),
+}
+
+const OPTIONS: &[(&str, Setter)] = &[
+    ("name", Setter::Text(|options, text| Ok(options.name(text)))),
+    ("store", Setter::Text(|options, text| Ok(options.address(text)))),
+    ("deadline_ms", Setter::Integer(MAX_MS, |settings, ms| settings.deadline_ms = ms)),
+    ("on_store_error", Setter::Text(|options, text| Ok(options.on_store_error(text.parse()?)))),
+    ("refusal_memory_ms", Setter::Integer(MAX_MS, |settings, ms| settings.refusal_memory_ms = ms)),
+    ("max_identities", Setter::Text(|options, text| Ok(options.max_identities(integer(Field::MaxIdentities, text)?)))),
+    (
+        "max_waiters",
+        Setter::Integer(u32::MAX as u64, |settings, most| settings.max_waiters = most.try_into().unwrap_or(0)),
+    ),
+];
+
+/// Options of a [`Handle`], with defaults. Every store accepts every option, so a program can change its address alone.
+///
+/// ```
+/// use ratelimit_any::{OnStoreError, Options, Policy};
+///
+/// let options = Options::new().name("login").address("memory://").on_store_error(OnStoreError::Deny);
+/// let limiter = options.open(&Policy::parse_stack("sliding 5/minute")?)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Options {
+    name: String,
+    source: Option<Source>,
+    settings: Settings,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options { name: String::new(), source: None, settings: default_settings() }
+    }
+}
+
+impl Options {
+    /// Returns the defaults. Without a store the limiter is in memory, and shares its counts with no other one.
+    pub fn new() -> Options {
+        Options::default()
+    }
+
+    /// Sets the name. Limiters with equal store, name and policies share their counts. A store needs one.
+    pub fn name(mut self, name: &str) -> Options {
+        self.name = name.to_owned();
+        self
+    }
+
+    /// Sets the store by its address: `memory://`, `file://`, `redis://` or `cluster://`.
+    pub fn address(self, address: &str) -> Options {
+        self.source(Source::Address(address.trim().to_owned()))
+    }
+
+    /// Sets a folder as the store. Unlike with `file://`, the file is closed as soon as the handle is dropped.
+    pub fn folder(self, path: impl Into<PathBuf>) -> Options {
+        self.source(Source::Folder(path.into()))
+    }
+
+    /// Sets a store that you have made, such as a cluster or an [`Increment`](crate::Increment).
+    pub fn store(self, store: Arc<dyn Store>) -> Options {
+        self.source(Source::Store(store))
+    }
+
+    /// Sets a function as the store, which the caller runs when a call asks for it.
+    #[doc(hidden)]
+    pub fn function(self) -> Options {
+        self.source(Source::Function)
+    }
+
+    /// Sets how long a call may wait for the store, connecting included. Default: one second.
+    pub fn deadline(mut self, deadline: Duration) -> Options {
+        self.settings.deadline_ms = timeout_ms(Some(deadline));
+        self
+    }
+
+    /// Sets what a check answers while the store has failed. Default: it is allowed.
+    pub fn on_store_error(mut self, on_store_error: OnStoreError) -> Options {
+        self.settings.on_failure = on_store_error.into();
+        self
+    }
+
+    /// Sets how long a denied key is denied without asking a store behind a network again. Default: one second.
+    pub fn refusal_memory(mut self, refusal_memory: Duration) -> Options {
+        self.settings.refusal_memory_ms = timeout_ms(Some(refusal_memory));
+        self
+    }
+
+    /// Sets how many keys memory or a folder holds, and this process while it decides without its store. Default: 100,000.
+    pub fn max_identities(mut self, max_identities: u64) -> Options {
+        self.settings.max_identities = max_identities;
+        self
+    }
+
+    /// Sets how many calls of this process can [wait](Handle::consume). Default: 10,000.
+    pub fn max_waiters(mut self, max_waiters: u32) -> Options {
+        self.settings.max_waiters = max_waiters;
+        self
+    }
+
+    /// Replaces the clock of decisions, for tests. Other processes use the store's clock.
+    pub fn clock(mut self, clock: impl Into<Clock>) -> Options {
+        self.settings.clock = Some(clock.into());
+        self
+    }
+
+    /// Sets a function that receives warnings. By default they go to the crate `log`.
+    pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> Options {
+        self.settings.warn = Arc::new(warn);
+        self
+    }
+
+    /// Sets an option from text, as a file of settings has it: `name`, `store`, `deadline_ms`, `on_store_error`,
+    /// `refusal_memory_ms`, `max_identities` or `max_waiters`.
+    ///
+    /// # Errors
+    /// If the option is unknown or its value is wrong.
+    pub fn set(mut self, name: &str, value: &str) -> Result<Options, OpenError> {
+        match setter(name)? {
+            Setter::Text(set) => set(self, value),
+            Setter::Integer(greatest, set) => {
+                let wrong = || OpenError::Option(format!("{name} is {value}, must be an integer from 0 to {greatest}"));
+                set(
+                    &mut self.settings,
+                    value.trim().parse().ok().filter(|number| *number <= greatest).ok_or_else(wrong)?,
+                );
+                Ok(self)
+            }
+        }
+    }
+
+    /// Returns the greatest value of an option that is an integer from 0.
+    ///
+    /// # Errors
+    /// If the option is unknown.
+    #[doc(hidden)]
+    pub fn greatest(name: &str) -> Result<Option<u64>, OpenError> {
+        Ok(if let Setter::Integer(greatest, _) = setter(name)? { Some(greatest) } else { None })
+    }
+
+    /// Opens a limiter. It returns at once, also if a server cannot be reached: see [`Handle::ready`].
+    ///
+    /// # Errors
+    /// If a policy, the name or the address is wrong, or a folder cannot be used.
+    pub fn open(&self, policies: &[Policy]) -> Result<Handle, OpenError> {
+        let request = Request { name: &self.name, policies, settings: &self.settings, inherited: None };
+        let Some(source) = &self.source else { return Ok(request.in_memory(self.settings.clock.clone())?.into()) };
+        validate(&self.name, policies, self.settings.max_identities)?;
+        Ok(Handle::stored(Arc::new(source.open(&request)?), Some(source.clone())))
+    }
+
+    fn source(mut self, source: Source) -> Options {
+        self.source = Some(source);
+        self
+    }
+}
+
+fn setter(name: &str) -> Result<Setter, OpenError> {
+    OPTIONS.iter().find(|(known, _)| *known == name).map(|(_, setter)| *setter).ok_or_else(|| {
+        let names: Vec<_> = OPTIONS.iter().map(|(name, _)| *name).collect();
+        OpenError::Option(format!("unknown option {name}; expected one of {}", names.join(", ")))
+    })
+}
+
+/// Reads a number whose range core knows.
+fn integer(field: Field, text: &str) -> Result<u64, Error> {
+    let number: i128 = text.trim().parse().map_err(|_| Error::not_an_integer(field, text.to_owned()))?;
+    u64::try_from(number).map_err(|_| Error::out_of_range(field, text.to_owned()))
+}
