@@ -6,7 +6,7 @@ use crate::address::{Address, Kind, Node};
 use crate::attempts::patience_ms;
 use crate::call::{Call, Redirect, fail};
 use crate::connection::{Connection, error_text};
-use crate::script::DECISION_BYTES;
+use crate::script::{DECISION_BYTES, Verb};
 use ratelimit_core::driver::Health;
 use ratelimit_shared::{StoreError, now_ms};
 use redis::{Cmd, Value, cmd};
@@ -198,7 +198,10 @@ impl Pipeline {
             if let Some(error) = error {
                 self.refused(calls, &error, redirected);
             } else if let Some(replies) = first.script.replies(first.question, calls.len(), &answer) {
-                self.errors_since_ms = None;
+                // A server that cannot write still answers peeks and refusals, so only a grant ends the errors.
+                if first.question.verb == Verb::Take && replies[0].decision().is_allowed() {
+                    self.errors_since_ms = None;
+                }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
             } else {
                 self.end_with_error(calls, "the answer is none of the script");

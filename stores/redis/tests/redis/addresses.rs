@@ -1,30 +1,13 @@
 //! Each form of address reaches its server.
 
-use crate::server::{Server, free_port};
-use crate::{open, policies};
+use crate::server::Server;
+use crate::{open, take};
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
-use ratelimit_shared::Store;
-use std::path::Path;
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use std::sync::Mutex;
 
-/// Returns the permits left after a call, or the error. On a busy machine a connection can take too long.
 async fn remaining(url: &str) -> Result<u32, String> {
-    let counts = open(url, "addresses", "100/360d");
-    for _ in 0..20 {
-        match counts.decide("ada".as_key(), None, 1, true).await.map_err(|error| error.to_string()) {
-            Err(error) if error.contains("timed out") => {}
-            answer => return answer.map(|decision| decision.remaining),
-        }
-    }
-    Err("timed out 20 times".to_owned())
-}
-
-fn openssl(folder: &Path, arguments: &str) {
-    let status = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).stderr(Stdio::null()).status();
-    assert!(status.is_ok_and(|status| status.success()), "openssl {arguments}");
+    take(&open(url, "addresses", "100/360d"), "ada").await
 }
 
 #[tokio::test]
@@ -44,75 +27,68 @@ async fn databases_passwords_and_unix_sockets_work() {
 }
 
 #[tokio::test]
-async fn tls_checks_the_certificate() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
-    std::fs::write(path("names"), "subjectAltName=IP:127.0.0.1").unwrap();
-    for authority in ["ca", "other"] {
-        let new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=test";
-        openssl(folder.path(), &format!("{new} -keyout {authority}.key -out {authority}.crt"));
+async fn the_documented_rights_are_enough() {
+    let server = Server::start("redis-server", &[]);
+    server.add_documented_user();
+    let counts = open(&format!("redis://limits:password@127.0.0.1:{}/2", server.port), "rights", "sliding 50/s");
+    // The log grows beyond a chunk, which the last call deletes.
+    for now_ms in (1..40).chain([5000]) {
+        counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
     }
-    openssl(
-        folder.path(),
-        "req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=a -keyout a.key -out a.csr",
-    );
-    openssl(
-        folder.path(),
-        "x509 -req -in a.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 -extfile names -out a.crt",
-    );
-    let port = free_port();
-    let (port_text, certificate, key, authority) = (port.to_string(), path("a.crt"), path("a.key"), path("ca.crt"));
-    let tls = ["--tls-port", &port_text, "--tls-cert-file", &certificate, "--tls-key-file", &key];
-    let _server = Server::start(
-        "redis-server",
-        &[&tls[..], &["--tls-ca-cert-file", &authority, "--tls-auth-clients", "optional"]].concat(),
-    );
-    let url = format!("rediss://127.0.0.1:{port}");
-    assert_eq!(remaining(&format!("{url}?ssl_ca_certs={authority}")).await, Ok(99));
-    assert_eq!(remaining(&format!("{url}?ssl_cert_reqs=none")).await, Ok(98));
-    assert_eq!(
-        remaining(&format!("{url}?ssl_ca_certs={authority}&ssl_certfile={certificate}&ssl_keyfile={key}")).await,
-        Ok(97)
-    );
-    for wrong in [url.clone(), format!("{url}?ssl_ca_certs={}", path("other.crt"))] {
-        let error = remaining(&wrong).await.unwrap_err();
-        assert!(error.to_lowercase().contains("certificate"), "{wrong}: {error}");
+    assert_eq!((take(&counts, "eve").await, counts.reset("eve".as_key()).await), (Ok(49), Ok(true)));
+    assert_eq!(server.number("db2:keys="), 1);
+    counts.clear().await.unwrap();
+    assert_eq!((server.number("db2:keys="), server.run("ACL LOG").as_str()), (0, "*0"));
+}
+
+#[tokio::test]
+async fn a_renewed_password_is_read_from_its_file() {
+    let (server, file) = (Server::start("redis-server", &[]), tempfile::NamedTempFile::new().unwrap());
+    let url = format!("redis://ada@127.0.0.1:{}?password_file={}", server.port, file.path().display());
+    let counts = open(&url, "renewed", "100/360d");
+    for (password, left) in [("first", 99), ("second", 98)] {
+        server.run(&format!("ACL SETUSER ada on resetpass >{password} ~* +@all"));
+        server.run("CLIENT KILL USER ada");
+        assert!(take(&counts, "ada").await.unwrap_err().contains("WRONGPASS"));
+        std::fs::write(&file, format!("{password}\n")).unwrap();
+        assert_eq!(take(&counts, "ada").await, Ok(left));
     }
 }
 
 #[tokio::test]
-async fn a_failover_of_sentinels_is_followed() {
-    let first = Server::start("redis-server", &[]);
-    let second = Server::start("redis-server", &["--replicaof", "127.0.0.1", &first.port.to_string()]);
-    let folder = tempfile::tempdir().unwrap();
-    let configuration = folder.path().join("sentinel.conf");
-    let monitor = format!(
-        "sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 300\nsentinel failover-timeout main 2000\n",
-        first.port
+async fn an_error_does_not_quote_the_password() {
+    let server = Server::start("redis-server", &["--rename-command", "AUTH", "OTHER"]);
+    let answer = remaining(&format!("redis://:hidden@127.0.0.1:{}", server.port)).await;
+    assert_eq!(answer.unwrap_err(), "ERR unknown command 'AUTH'");
+}
+
+struct Warnings(Mutex<Vec<String>>);
+
+impl log::Log for Warnings {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        self.0.lock().unwrap().push(format!("{}: {}", record.target(), record.args()));
+    }
+
+    fn flush(&self) {}
+}
+
+#[test]
+fn options_for_tls_without_tls_cause_a_warning() {
+    static WARNINGS: Warnings = Warnings(Mutex::new(Vec::new()));
+    log::set_logger(&WARNINGS).unwrap();
+    log::set_max_level(log::LevelFilter::Warn);
+    for url in
+        ["redis://:hidden@cache?ssl_cert_reqs=none", "redis://cache?ssl=true&ssl_cert_reqs=none", "redis://cache"]
+    {
+        Redis::new(url).unwrap();
+    }
+    let warnings = WARNINGS.0.lock().unwrap().clone();
+    assert_eq!(
+        Vec::from_iter(warnings.iter().filter(|text| text.contains("cache"))),
+        ["ratelimit: redis://cache:6379 does not use TLS and ignores ssl_cert_reqs; for TLS write rediss://"]
     );
-    std::fs::write(&configuration, monitor).unwrap();
-    let sentinel = Server::start_sentinel(configuration.to_str().unwrap());
-    let start = Instant::now();
-    while !sentinel.run("SENTINEL REPLICAS main").contains(&second.port.to_string()) {
-        assert!(start.elapsed() < Duration::from_secs(20), "the Sentinel finds no replica");
-        sleep(Duration::from_millis(50)).await;
-    }
-    let nobody = free_port();
-    let redis = Redis::new(&format!("redis+sentinel://127.0.0.1:{nobody},127.0.0.1:{}/main", sentinel.port)).unwrap();
-    let counts = redis.open("sentinel", &policies("100/360d")).unwrap();
-    assert_eq!(counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining, 99);
-    while second.run("DBSIZE") != ":1" {
-        assert!(start.elapsed() < Duration::from_secs(20), "the replica gets no data");
-        sleep(Duration::from_millis(10)).await;
-    }
-    drop(first);
-    let remaining = loop {
-        assert!(start.elapsed() < Duration::from_secs(40), "no server is used after the failover");
-        match counts.decide("ada".as_key(), None, 1, true).await {
-            Ok(decision) => break decision.remaining,
-            Err(_) => sleep(Duration::from_millis(50)).await,
-        }
-    };
-    assert_eq!(remaining, 98, "the replica has the count");
-    assert!(second.run("ROLE").contains("master"));
 }

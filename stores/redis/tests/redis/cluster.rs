@@ -1,7 +1,8 @@
-//! A cluster of three servers with a replica each, and a failover while limiters use it.
+//! Clusters whose servers fail and whose slots move while limiters use them.
 
-use crate::server::{Server, free_port};
-use crate::{open, policies};
+use crate::server::{Server, free_port, valkey};
+use crate::tls::Certificates;
+use crate::{limiter, open, policies, take, until};
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, Store};
@@ -12,44 +13,96 @@ use tokio::time::sleep;
 
 const KEYS: usize = 60;
 const LIMIT: u32 = 40;
+/// A key of the first server, its slot, and a key of the third.
+const FIRST: &str = "b";
+const SLOT: u16 = 3300;
+const THIRD: &str = "a";
 
-/// Waits until a server answers a command with a text.
-async fn wait_for(server: &Server, command: &str, text: &str) {
-    let start = Instant::now();
-    while !server.run(command).contains(text) {
-        assert!(start.elapsed() < Duration::from_secs(30), "{command} does not answer {text}: {}", server.run(command));
-        sleep(Duration::from_millis(20)).await;
-    }
+fn last_line(server: &Server, command: &str) -> String {
+    server.run(command).lines().last().unwrap().to_owned()
 }
 
-/// Starts a cluster. The first three nodes have the slots, and the others are their replicas, in the same order.
-async fn start_cluster() -> Vec<Server> {
-    let node = |_| {
-        let bus = free_port().to_string();
-        Server::start(
-            "redis-server",
-            &["--cluster-enabled", "yes", "--cluster-node-timeout", "1000", "--cluster-port", &bus],
-        )
-    };
-    let nodes: Vec<_> = (0..6).map(node).collect();
-    for (index, node) in nodes.iter().enumerate() {
-        let bus = node.run("CONFIG GET cluster-port").lines().last().unwrap().to_owned();
-        nodes[0].run(&format!("CLUSTER MEET 127.0.0.1 {} {bus}", node.port));
-        node.run(&format!("CLUSTER SET-CONFIG-EPOCH {}", index + 1));
-    }
+/// Starts a cluster. Three nodes have the slots. A fourth is the replica of the first.
+async fn start_cluster(program: &str, size: usize) -> Vec<Server> {
+    let node = |_| Server::start(program, &["--cluster-enabled", "yes", "--cluster-port", &free_port().to_string()]);
+    let nodes: Vec<_> = (0..size).map(node).collect();
     for (node, slots) in nodes.iter().zip(["0 5460", "5461 10922", "10923 16383"]) {
         node.run(&format!("CLUSTER ADDSLOTSRANGE {slots}"));
     }
-    for node in &nodes {
-        wait_for(node, "CLUSTER INFO", "cluster_known_nodes:6").await;
-        wait_for(node, "CLUSTER INFO", "cluster_state:ok").await;
+    for (index, node) in nodes.iter().enumerate() {
+        node.add_documented_user();
+        node.run(&format!("CLUSTER SET-CONFIG-EPOCH {}", index + 1));
+        for other in &nodes[..index] {
+            other.run(&format!("CLUSTER MEET 127.0.0.1 {} {}", node.port, last_line(node, "CONFIG GET cluster-port")));
+        }
     }
-    for (node, replica) in nodes.iter().zip(&nodes[3..]) {
-        let id = node.run("CLUSTER MYID").lines().last().unwrap().to_owned();
-        wait_for(replica, &format!("CLUSTER REPLICATE {id}"), "OK").await;
-        wait_for(replica, "INFO replication", "master_link_status:up").await;
+    for node in &nodes {
+        node.wait_for("CLUSTER INFO", "cluster_state:ok").await;
+    }
+    if let Some(replica) = nodes.get(3) {
+        replica.wait_for(&format!("CLUSTER REPLICATE {}", last_line(&nodes[0], "CLUSTER MYID")), "OK").await;
+        replica.wait_for("INFO replication", "master_link_status:up").await;
     }
     nodes
+}
+
+fn url(seed: &Server) -> String {
+    format!("redis+cluster://limits:password@127.0.0.1:{}", seed.port)
+}
+
+#[tokio::test]
+async fn a_key_keeps_its_count_while_its_slot_moves() {
+    let nodes = start_cluster("redis-server", 3).await;
+    let [from, to, _] = &nodes[..] else { unreachable!() };
+    let counts = open(&url(from), "moving", "100/360d");
+    for key in [FIRST, THIRD, "", "}", "{x}", "x}y", "{", "203.0.113.7"] {
+        assert_eq!(take(&counts, key).await, Ok(99));
+    }
+    assert!(nodes.iter().all(|node| node.number("errorstat_MOVED:count=") == 0), "each call went to its server");
+
+    let name = last_line(from, &format!("CLUSTER GETKEYSINSLOT {SLOT} 1"));
+    to.run(&format!("CLUSTER SETSLOT {SLOT} IMPORTING {}", last_line(from, "CLUSTER MYID")));
+    from.run(&format!("CLUSTER SETSLOT {SLOT} MIGRATING {}", last_line(to, "CLUSTER MYID")));
+    assert_eq!(take(&counts, FIRST).await, Ok(98));
+    assert_eq!(from.run(&format!("MIGRATE 127.0.0.1 {} {name} 0 20000", to.port)), "+OK");
+    to.run("SCRIPT FLUSH");
+    assert_eq!(take(&counts, FIRST).await, Ok(97));
+    for node in nodes.iter().rev() {
+        node.run(&format!("CLUSTER SETSLOT {SLOT} NODE {}", last_line(to, "CLUSTER MYID")));
+    }
+    assert_eq!(take(&counts, FIRST).await, Ok(96));
+    until("calls go straight to the new server", async || {
+        from.run("CONFIG RESETSTAT");
+        take(&counts, FIRST).await.is_ok() && from.number("errorstat_MOVED:count=") == 0
+    })
+    .await;
+
+    let error = take(&open(&from.url(), "moving", "100/360d"), THIRD).await.unwrap_err();
+    assert!(error.starts_with("MOVED") && error.contains("write redis+cluster://"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hung_primary_concerns_only_its_keys_until_it_is_replaced() {
+    let nodes = start_cluster(&valkey(), 4).await;
+    // The only node that the address names is the one that hangs.
+    let limiter = limiter(&url(&nodes[0]), "100000/360d");
+    assert!(!limiter.check(FIRST).await.degraded);
+    nodes[0].signal("STOP");
+    assert!(limiter.check_many(&[FIRST; 6], 1).await.unwrap().iter().all(|decision| decision.degraded));
+    assert!(!limiter.check(THIRD).await.degraded);
+    nodes[3].run("CLUSTER FAILOVER TAKEOVER");
+    until("the replica decides", async || !limiter.check(FIRST).await.degraded).await;
+}
+
+#[tokio::test]
+async fn a_cluster_is_reached_with_tls() {
+    let (certificates, bus) = (Certificates::new(), free_port().to_string());
+    let options = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", &bus];
+    let (node, port) = certificates.serve("redis-server", &options);
+    node.run("CLUSTER ADDSLOTSRANGE 0 16383");
+    node.wait_for("CLUSTER INFO", "cluster_state:ok").await;
+    let counts = open(&format!("rediss+cluster://127.0.0.1:{port}?{}", certificates.options()), "tls", "100/360d");
+    assert_eq!(take(&counts, "ada").await, Ok(99));
 }
 
 /// Calls each key in turn until told to stop, and counts what is allowed.
@@ -66,7 +119,7 @@ async fn call_all(counts: Arc<dyn Counts>, allowed: Arc<Vec<AtomicU32>>, is_over
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_keeps_its_limits_during_a_failover() {
-    let mut nodes = start_cluster().await;
+    let mut nodes = start_cluster("redis-server", 4).await;
     let url = format!("redis+cluster://127.0.0.1:{},127.0.0.1:{}", nodes[1].port, nodes[2].port);
     let redis = Redis::new(&url).unwrap();
     let limit = format!("{LIMIT}/360d");
@@ -81,7 +134,7 @@ async fn a_cluster_keeps_its_limits_during_a_failover() {
     let lost = nodes.remove(0);
     let lost_keys = lost.run("KEYS *");
     drop(lost);
-    wait_for(&nodes[2], "ROLE", "master").await;
+    nodes[2].run("CLUSTER FAILOVER TAKEOVER");
     // A new client sees the failover, too.
     let start = Instant::now();
     let other = open(&url, "cluster", &limit);

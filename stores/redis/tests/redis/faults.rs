@@ -112,8 +112,6 @@ async fn a_store_starts_before_its_server_and_survives_a_restart() {
     assert!(error.to_string().to_lowercase().contains("refused"), "{error}");
     for _ in 0..2 {
         let server = Server::start_at(port, "redis-server", &[]);
-        // The first call may find the connection to the server that was stopped.
-        let _ = counts.decide("ada".as_key(), None, 1, false).await;
         assert_eq!(take(&counts, "ada").await.remaining, 1);
         server.run("SCRIPT FLUSH");
         assert_eq!(take(&counts, "ada").await.remaining, 0);

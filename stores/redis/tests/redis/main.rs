@@ -4,22 +4,47 @@
 
 mod addresses;
 mod cluster;
+mod commands;
+mod connections;
 mod faults;
 mod format;
+mod network;
 mod random;
+mod sentinels;
 mod server;
 mod shared;
 #[path = "../../../../core/tests/subject/mod.rs"]
 mod subject;
+mod tls;
 mod vectors;
 
-use ratelimit_core::Policy;
+use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, Store};
+use ratelimit_shared::{Counts, Shared, Store};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 fn policies(text: &str) -> Vec<Policy> {
     Policy::parse_stack(text).expect("the text is a limit")
+}
+
+/// Takes a permit at once. The answer has the permits left, or the error.
+fn take(counts: &Arc<dyn Counts>, key: &str) -> impl Future<Output = Result<u32, String>> + use<> {
+    let answer = counts.decide(key.as_key(), None, 1, true);
+    async { answer.await.map(|decision| decision.remaining).map_err(|error| error.to_string()) }
+}
+
+/// Waits until something is so.
+async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+    let start = Instant::now();
+    while !is_so().await {
+        assert!(start.elapsed() < Duration::from_secs(40), "waited in vain until {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+fn limiter(url: &str, limit: &str) -> Shared {
+    Shared::new(&policies(limit), "test", &Redis::new(url).unwrap()).unwrap()
 }
 
 fn open(url: &str, name: &str, limit: &str) -> Arc<dyn Counts> {

@@ -1,7 +1,9 @@
 //! Starts servers on free ports of this machine, and stops them.
 
+use crate::until;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -9,6 +11,9 @@ use tempfile::TempDir;
 
 /// Follows the answer to a command.
 const END: &str = "end-of-answer";
+
+/// The name of the file with the configuration.
+const FILE: &str = "server.conf";
 
 /// A running server. It is stopped when this value is dropped.
 pub(crate) struct Server {
@@ -33,24 +38,66 @@ impl Server {
     }
 
     pub(crate) fn start_at(port: u16, program: &str, options: &[&str]) -> Server {
-        Server::spawn(port, program, &[&["--save", "", "--appendonly", "no"], options].concat())
+        let address = ["--port", &port.to_string(), "--bind", "127.0.0.1"];
+        Server::spawn(
+            port,
+            program,
+            "",
+            &[&address, &["--save", "", "--repl-diskless-sync-delay", "0"], options].concat(),
+        )
     }
 
-    /// Starts a Sentinel. It writes into its configuration.
-    pub(crate) fn start_sentinel(configuration: &str) -> Server {
-        Server::spawn(free_port(), "redis-server", &[configuration, "--sentinel"])
+    /// Starts a Sentinel that calls a server `main`.
+    pub(crate) fn start_sentinel(program: &str, primary: &Server) -> Server {
+        let (port, main) = (free_port(), primary.port);
+        let file = format!("sentinel monitor main 127.0.0.1 {main} 1\nsentinel failover-timeout main 5000\n");
+        Server::spawn(port, program, &file, &[FILE, "--sentinel", "--port", &port.to_string(), "--bind", "127.0.0.1"])
     }
 
-    fn spawn(port: u16, program: &str, options: &[&str]) -> Server {
+    /// Starts twemproxy, which sends each command to the server of its first key.
+    pub(crate) fn start_twemproxy(servers: &[Server]) -> Server {
+        let port = free_port();
+        let list: String = servers.iter().map(|server| format!("   - 127.0.0.1:{}:1\n", server.port)).collect();
+        let file = format!("all:\n  listen: 127.0.0.1:{port}\n  redis: true\n  hash: murmur\n  servers:\n{list}");
+        // Debian puts it where only root looks for programs.
+        let program = Some("/usr/sbin/nutcracker").filter(|path| Path::new(path).exists()).unwrap_or("nutcracker");
+        Server::spawn(
+            port,
+            program,
+            &file,
+            &["-c", FILE, "-o", "log", "-a", "127.0.0.1", "-s", &free_port().to_string()],
+        )
+    }
+
+    fn spawn(port: u16, program: &str, file: &str, options: &[&str]) -> Server {
         let folder = tempfile::tempdir().unwrap();
-        let mut command = Command::new(program);
-        // A Sentinel needs its file first.
-        command.args(options).args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--dir"]).arg(folder.path());
-        let process = command.stdout(Stdio::null()).spawn();
+        std::fs::write(folder.path().join(FILE), file).unwrap();
+        let process = Command::new(program).args(options).current_dir(&folder).stdout(Stdio::null()).spawn();
         let process = process.unwrap_or_else(|error| panic!("{program} cannot be started: {error}"));
-        let server = Server { process, port, _folder: folder };
-        server.wait_until_ready();
+        let (server, start) = (Server { process, port, _folder: folder }, Instant::now());
+        while TcpStream::connect(("127.0.0.1", port)).is_err() {
+            assert!(start.elapsed() < Duration::from_secs(20), "{program} does not start at port {port}");
+            sleep(Duration::from_millis(5));
+        }
         server
+    }
+
+    /// Makes the user `limits` with the line that the manual has for it.
+    pub(crate) fn add_documented_user(&self) {
+        let line =
+            include_str!("../../../../docs/redis.md").lines().find(|line| line.starts_with("ACL SETUSER limits"));
+        assert_eq!(self.run(line.unwrap()), "+OK");
+    }
+
+    /// Waits until the answer to a command contains a text.
+    pub(crate) async fn wait_for(&self, command: &str, text: &str) {
+        until(&format!("{command} answers {text}"), async || self.run(command).contains(text)).await;
+    }
+
+    /// Returns the number after a name in `INFO`, or 0.
+    pub(crate) fn number(&self, name: &str) -> u64 {
+        let info = self.run("INFO all");
+        info.split_once(name).map_or(0, |(_, rest)| rest.split([',', '\r']).next().unwrap().parse().unwrap())
     }
 
     /// Sends the process a signal, such as STOP or CONT.
@@ -70,7 +117,7 @@ impl Server {
 
     fn try_run(&self, command: &str) -> std::io::Result<String> {
         let mut socket = TcpStream::connect(("127.0.0.1", self.port))?;
-        socket.set_read_timeout(Some(Duration::from_secs(5)))?;
+        socket.set_read_timeout(Some(Duration::from_secs(20)))?;
         write!(socket, "{command}\r\nPING {END}\r\n")?;
         let mut answer = Vec::new();
         while !answer.ends_with(format!("{END}\r\n").as_bytes()) {
@@ -88,14 +135,6 @@ impl Server {
             .rsplit_once("\r\n")
             .map_or("", |(answer, _)| answer)
             .to_owned())
-    }
-
-    fn wait_until_ready(&self) {
-        let start = Instant::now();
-        while !self.try_run("PING").is_ok_and(|answer| answer.contains("PONG")) {
-            assert!(start.elapsed() < Duration::from_secs(10), "the server at port {} does not start", self.port);
-            sleep(Duration::from_millis(5));
-        }
     }
 }
 

@@ -12,7 +12,6 @@ use ratelimit_testkit::{
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
-use std::time::Duration;
 use tokio::runtime::Runtime;
 
 /// Makes limiters in one server, each with a name of its own.
@@ -45,8 +44,7 @@ impl<'a> Subject for &'a InRedis {
     fn make(&self, policies: &[Policy], max_identities: Option<u64>) -> Result<OneLimiter<'a>, Failure> {
         let policies: Vec<_> = policies.iter().map(policy).collect();
         let name = self.names.fetch_add(1, Ordering::Relaxed).to_string();
-        let options = SharedOptions::new().deadline(Duration::from_secs(30));
-        let options = options.max_identities(max_identities.unwrap_or(core::DEFAULT_MAX_IDENTITIES));
+        let options = SharedOptions::new().max_identities(max_identities.unwrap_or(core::DEFAULT_MAX_IDENTITIES));
         match options.open(&policies, &name, &self.redis) {
             Ok(shared) => Ok(OneLimiter { runtime: &self.runtime, shared }),
             Err(OpenError::Config(error)) => Err(failure(&error)),

@@ -1,0 +1,65 @@
+//! A primary, its replica and the Sentinels that choose between them.
+
+use crate::server::{Server, free_port, valkey};
+use crate::{limiter, open, take, until};
+use ratelimit_core::AsKey;
+
+/// Returns the primary, the replica and a Sentinel.
+async fn start(program: &str) -> [Server; 3] {
+    let primary = Server::start(program, &[]);
+    let replica = Server::start(program, &["--replicaof", "127.0.0.1", &primary.port.to_string()]);
+    replica.wait_for("INFO replication", "master_link_status:up").await;
+    primary.add_documented_user();
+    replica.add_documented_user();
+    let sentinel = Server::start_sentinel(program, &primary);
+    sentinel.wait_for("SENTINEL REPLICAS main", "master-link-status\r\n$2\r\nok").await;
+    [primary, replica, sentinel]
+}
+
+#[tokio::test]
+async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
+    let [old, new, sentinel] = start("redis-server").await;
+    // Now the Sentinel can neither make it a replica nor end its connections.
+    old.run("ACL SETUSER default -slaveof -replicaof -client|kill");
+    let counts = open(&format!("redis+sentinel://limits:password@127.0.0.1:{}/main/2", sentinel.port), "n", "100/360d");
+    assert_eq!(take(&counts, "ada").await, Ok(99));
+    new.wait_for("INFO keyspace", "db2:keys=1").await;
+    sentinel.wait_for("SENTINEL FAILOVER main", "+OK").await;
+    until("the new primary is asked", async || {
+        counts.decide("ada".as_key(), None, 1, false).await.unwrap();
+        new.number("cmdstat_hget:calls=") > 0
+    })
+    .await;
+    assert_eq!(take(&counts, "ada").await, Ok(98));
+    assert!(old.run("ROLE").contains("master"));
+    counts.clear().await.unwrap();
+    assert_eq!(new.number("db2:keys="), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hung_primary_is_left_although_two_sentinels_are_gone() {
+    let [old, new, sentinel] = start(&valkey()).await;
+    let hung = Server::start("redis-server", &[]);
+    hung.signal("STOP");
+    let nodes = [free_port(), hung.port, sentinel.port].map(|port| format!("127.0.0.1:{port}")).join(",");
+    let limiter = limiter(&format!("redis+sentinel://{nodes}/main"), "100/360d");
+    assert!(!limiter.check("ada").await.degraded);
+    new.wait_for("DBSIZE", ":1").await;
+    old.signal("STOP");
+    sentinel.run("SENTINEL SET main down-after-milliseconds 1500");
+    until("the replica decides", async || !limiter.check("eve").await.degraded).await;
+    drop(sentinel);
+    assert_eq!(limiter.check("ada").await.remaining, 98, "it has the count, and needs no Sentinel");
+}
+
+#[tokio::test]
+async fn an_unknown_service_is_named() {
+    let primary = Server::start("redis-server", &[]);
+    let sentinel = Server::start_sentinel("redis-server", &primary);
+    sentinel.run("ACL SETUSER ada on >secret +sentinel");
+    sentinel.run("ACL SETUSER default off");
+    let url =
+        format!("redis+sentinel://127.0.0.1:{}/other?sentinel_username=ada&sentinel_password=secret", sentinel.port);
+    let error = take(&open(&url, "n", "1/s"), "ada").await.unwrap_err();
+    assert!(error.ends_with("the Sentinel knows no service \"other\""), "{error}");
+}
