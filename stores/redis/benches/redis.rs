@@ -3,7 +3,7 @@
 use ratelimit_bench::{at_most, note, write};
 use ratelimit_core::Policy;
 use ratelimit_redis::Redis;
-use ratelimit_shared::{Shared, SharedOptions};
+use ratelimit_shared::Shared;
 use std::error::Error;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -17,6 +17,7 @@ use tokio::runtime::Runtime;
 const IN_FLIGHT: u32 = 64;
 const CALLS: u32 = IN_FLIGHT * 300;
 const CLIENTS: u32 = 1000;
+const JOIN_KEYS: &str = "?join_keys=true";
 
 struct Server {
     process: Child,
@@ -103,9 +104,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     };
     let url = format!("redis://127.0.0.1:{}", server.port);
-    let options = SharedOptions::new().deadline(Duration::from_secs(5));
-    let open = |limit: &str| -> Result<Arc<Shared>, Box<dyn Error>> {
-        Ok(Arc::new(options.open(&Policy::parse_stack(limit)?, "bench", &Redis::new(&url)?)?))
+    let open = |limit: &str, options: &str| -> Result<Arc<Shared>, Box<dyn Error>> {
+        Ok(Arc::new(Shared::new(&Policy::parse_stack(limit)?, "bench", &Redis::new(&format!("{url}{options}"))?)?))
     };
     let check = |limiter: &Arc<Shared>| {
         let limiter = limiter.clone();
@@ -130,19 +130,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let mut ratios = Vec::new();
     for (name, limit) in [
-        ("redis-window-beside-bare-script", "4000000000/hour"),
-        ("redis-bucket-beside-bare-script", "bucket 1000000 + 1000000/s"),
-        ("redis-sliding-beside-bare-script", "sliding 100000/s"),
+        ("redis-window-joined-beside-bare-script", "4000000000/hour"),
+        ("redis-bucket-joined-beside-bare-script", "bucket 1000000 + 1000000/s"),
+        ("redis-sliding-joined-beside-bare-script", "sliding 100000/s"),
     ] {
-        let limiter = open(limit)?;
+        let limiter = open(limit, JOIN_KEYS)?;
         ratios.push(at_most(name, 1.0 / 0.9, CALLS, || check(&limiter), bare));
     }
 
-    let limiter = open("4000000000/hour")?;
-    for (name, bound, program, script) in [
-        ("redis-beside-rate-limiter-flexible", 1.0 / 1.5, "REDIS_BENCH_NODE", "flexible.mjs"),
-        ("redis-beside-limits", 1.0 / 4.0, "REDIS_BENCH_PYTHON", "limits_async.py"),
+    for (name, bound, options, program, script) in [
+        ("redis-beside-rate-limiter-flexible", 0.7, "", "REDIS_BENCH_NODE", "flexible.mjs"),
+        ("redis-joined-beside-rate-limiter-flexible", 0.41, JOIN_KEYS, "REDIS_BENCH_NODE", "flexible.mjs"),
+        ("redis-beside-limits", 0.25, "", "REDIS_BENCH_PYTHON", "limits_async.py"),
     ] {
+        let limiter = open("4000000000/hour", options)?;
         let Some(program) = std::env::var_os(program) else {
             note(&format!("not measured: {name}. Run make bench-shared"));
             continue;

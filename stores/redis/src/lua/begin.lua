@@ -11,26 +11,19 @@
 --
 -- Every number is an integer below 2^53, which a Lua number holds exactly. Numbers are stored and returned in binary form,
 -- because to write one as text takes as long as a command.
+--
+-- The server runs all of this text for each command, and makes each function and table anew. With small functions that took
+-- twice as long as the commands, so there are few.
 
-local call, floor, ceil, max, min = redis.call, math.floor, math.ceil, math.max, math.min
-local pack, unpack_numbers = struct.pack, struct.unpack
+local call, pack, unpack_numbers = redis.call, struct.pack, struct.unpack
 local argument = ARGV[1]
-local operation, times, has_time, now_ms, cost, refunded_at, position = unpack_numbers('>c1BBI7I4I7', argument)
+local operation, times, has_time, now_ms, cost, refunded_at, policies_at = unpack_numbers('>c1BBI7I4I7', argument)
 
--- Returns a number as text. Without a format some servers write 1700000000000 as 1.7e+12.
-local function text(number)
-  return string.format('%.0f', number)
-end
-
--- Each algorithm is a table with these functions. `now` is never before `clock`, the time of the key's last allowed call.
---   new(policy, key)      the state of a key that has taken nothing. That of a fixed window or bucket is a number
---   check(policy, state, clock, now, cost)
---                         the permits left, when there will be more (0 if all are there) and the new state; nothing if the
---                         call is denied
---   retry_at(policy, state, clock, now, cost)
---                         when a denied call would be allowed
---   ends_at(policy, state, clock)
---                         the time from which on a new state decides the same
---   refund(policy, state, clock, now)
---                         the permits given back, and the new state
+-- Each algorithm is a function of (limit, window, refill, state, clock, now, cost, key, index of the policy). `state` is a
+-- number, or nil for a new key. `now` is never before `clock`, the time of the key's last allowed call. It returns
+--   if it allows the call   the permits left; when there will be more (0 if all are there); the new state; from when on a
+--                           new key decides the same as the new state, and as the old; if it keeps more than its
+--                           state, a function that writes it
+--   if it denies the call   nil, and when it would allow it
+--   for a refund            the permits given back, and the new state
 local fixed_window, token_bucket, sliding_window

@@ -1,7 +1,7 @@
 
--- Sliding window: at most `limit` permits in any span of a window. The state is a log of grants: time and permits, oldest
--- first, 11 bytes each. The newest ones are in the policy's field, after the log's numbers. When there are 32, they move to a
--- field of their own, a chunk. So a call reads and writes at most two chunks of a long log.
+-- Sliding window: at most `limit` permits in any span of a window. Its state is 0. It keeps a log of grants: time and
+-- permits, oldest first, 11 bytes each. The newest ones are in the policy's field, after the log's numbers. When there are
+-- 32, they move to a field of their own, a chunk. So a call reads and writes at most two chunks of a long log.
 local GRANT, BYTES, CHUNK = '>I7I4', 11, 32
 local HEAD, HEAD_BYTES = '>I5I4I4I1', 14
 local FULL_BYTES = 5
@@ -10,35 +10,35 @@ local function grant(grants, index)
   return unpack_numbers(GRANT, grants, index * BYTES + 1)
 end
 
-local function chunk_field(policy, number)
-  return policy.field .. ':' .. text(number)
+local function chunk_field(log, number)
+  return string.format('%s:%.0f', log.field, number)
 end
 
 -- Returns the grants of a chunk and the sum of their permits.
-local function read_chunk(policy, log, number)
+local function read_chunk(log, number)
   if number == log.last then
     return log.grants, 0
   end
-  local value = call('HGET', log.key, chunk_field(policy, number))
+  local value = call('HGET', log.key, chunk_field(log, number))
   if not value or #value < FULL_BYTES then
     return '', 0
   end
   return string.sub(value, FULL_BYTES + 1), (unpack_numbers('>I5', value))
 end
 
-local function write_log(policy, log)
+local function write_log(log)
   local numbers = pack(HEAD, log.sum, log.first, log.last, log.skip)
-  call('HSET', log.key, policy.field, numbers .. log.grants)
+  call('HSET', log.key, log.field, numbers .. log.grants)
 end
 
 -- Passes the oldest grants as long as `passes(time, permits)` holds, with the permits of the grant and all later ones.
 -- Returns the place of the next grant (its chunk, its index there, and those permits), its time, and the time of the
 -- last one that was passed.
-local function pass(policy, log, place, passes)
+local function pass(log, place, passes)
   local number, index, sum, passed = place.chunk, place.index, place.sum, nil
   while true do
-    local grants, chunk_sum = read_chunk(policy, log, number)
-    local count = floor(#grants / BYTES)
+    local grants, chunk_sum = read_chunk(log, number)
+    local count = math.floor(#grants / BYTES)
     if index == 0 and count > 0 and number < log.last then
       -- A log can have a thousand chunks, so one that is passed as a whole is not read grant by grant.
       local time, permits = grant(grants, count - 1)
@@ -61,58 +61,39 @@ local function pass(policy, log, place, passes)
 end
 
 -- Returns the place of the oldest grant that still counts, and its time.
-local function oldest(policy, log, now)
+local function oldest(log, now)
   local place = { chunk = log.first, index = log.skip, sum = log.sum }
   if log.first == log.last and #log.grants > log.skip * BYTES then
     -- Most calls find that no grant is out since the last one.
     local time = grant(log.grants, log.skip)
-    if time + policy.window > now then
+    if time + log.window > now then
       return place, time
     end
   end
-  return pass(policy, log, place, function(time)
-    return time + policy.window <= now
+  return pass(log, place, function(time)
+    return time + log.window <= now
   end)
 end
 
-sliding_window = {
-  new = function(policy, key)
-    return { key = key, sum = 0, first = 0, last = 0, skip = 0, grants = '' }
-  end,
-  -- Reads the log of a key. The numbers of the other algorithms are in the key's first field.
-  read = function(policy, key)
-    local log, value = sliding_window.new(policy, key), call('HGET', key, policy.field)
-    if value and #value >= HEAD_BYTES and (#value - HEAD_BYTES) % BYTES == 0 then
-      local sum, first, last, skip = unpack_numbers(HEAD, value)
-      if sum <= policy.limit and first <= last and last - first <= 100000 then
-        log.sum, log.first, log.last, log.skip = sum, first, last, skip
-        log.grants = string.sub(value, HEAD_BYTES + 1)
-      end
+local function read_log(key, index, limit, window, is_stored)
+  local field = string.char(48 + index)
+  local log = { key = key, field = field, window = window, sum = 0, first = 0, last = 0, skip = 0, grants = '' }
+  local value = is_stored and call('HGET', key, field)
+  if value and #value >= HEAD_BYTES and (#value - HEAD_BYTES) % BYTES == 0 then
+    local sum, first, last, skip = unpack_numbers(HEAD, value)
+    if sum <= limit and first <= last and last - first <= 100000 then
+      log.sum, log.first, log.last, log.skip = sum, first, last, skip
+      log.grants = string.sub(value, HEAD_BYTES + 1)
     end
-    return log
-  end,
-  check = function(policy, log, _, now, cost)
-    local place, time = oldest(policy, log, now)
-    local used = place.sum + cost
-    if used <= policy.limit then
-      log.place = place
-      return policy.limit - used, used == 0 and 0 or (time or now) + policy.window, log
-    end
-  end,
-  retry_at = function(policy, log, _, now, cost)
-    local _, _, passed = pass(policy, log, (oldest(policy, log, now)), function(_, permits)
-      return permits > policy.limit - cost
-    end)
-    return (passed or now) + policy.window
-  end,
-  ends_at = function(policy, _, clock)
-    return clock + policy.window
-  end,
-  -- Adds the permits to the log.
-  take = function(policy, log, now)
-    local place = log.place
+  end
+  return log
+end
+
+if operation ~= 'r' then
+  -- Drops the grants before a place, and adds the permits.
+  local function take(log, place, now)
     for number = log.first, place.chunk - 1 do
-      call('HDEL', log.key, chunk_field(policy, number))
+      call('HDEL', log.key, chunk_field(log, number))
     end
     log.first, log.skip, log.sum = place.chunk, place.index, place.sum + cost
     if log.first == log.last then
@@ -130,44 +111,61 @@ sliding_window = {
           local _, each = grant(log.grants, index)
           sum = sum + each
         end
-        call('HSET', log.key, chunk_field(policy, log.last), pack('>I5', sum) .. log.grants)
+        call('HSET', log.key, chunk_field(log, log.last), pack('>I5', sum) .. log.grants)
         log.last, log.grants = log.last + 1, ''
       end
     end
     log.grants = log.grants .. pack(GRANT, now, permits)
-    write_log(policy, log)
-  end,
-  refund = function(policy, log, _, now)
-    if refunded_at + policy.window <= now then
-      return 0, log
+    write_log(log)
+  end
+
+  function sliding_window(limit, window, _, state, clock, now, cost, key, index)
+    local log = read_log(key, index, limit, window, state)
+    local place, time = oldest(log, now)
+    local used = place.sum + cost
+    if used > limit then
+      local _, _, passed = pass(log, place, function(_, permits)
+        return permits > limit - cost
+      end)
+      return nil, (passed or now) + window
+    end
+    return limit - used, used == 0 and 0 or (time or now) + window, 0, now + window, clock + window, function()
+      take(log, place, now)
+    end
+  end
+else
+  function sliding_window(limit, window, _, state, _, now, cost, key, policy)
+    local log = read_log(key, policy, limit, window, state)
+    if refunded_at + log.window <= now then
+      return 0, 0
     end
     for number = log.last, log.first, -1 do
-      local grants, sum = read_chunk(policy, log, number)
+      local grants, sum = read_chunk(log, number)
       for index = #grants / BYTES - 1, 0, -1 do
         local time, permits = grant(grants, index)
         if time < refunded_at then
-          return 0, log
+          return 0, 0
         elseif time == refunded_at then
-          local back = min(cost, permits)
+          local back = math.min(cost, permits)
           local rest = back < permits and pack(GRANT, time, permits - back) or ''
           grants = string.sub(grants, 1, index * BYTES) .. rest .. string.sub(grants, (index + 1) * BYTES + 1)
           log.sum = log.sum - back
           if number == log.last then
             log.grants = grants
           else
-            call('HSET', log.key, chunk_field(policy, number), pack('>I5', sum - back) .. grants)
+            call('HSET', log.key, chunk_field(log, number), pack('>I5', sum - back) .. grants)
           end
           -- The newest grant is always in the policy's field, so that the next one at the same time is added to it.
           while log.grants == '' and log.first < log.last do
-            log.grants = read_chunk(policy, log, log.last - 1)
+            log.grants = read_chunk(log, log.last - 1)
             log.last = log.last - 1
-            call('HDEL', log.key, chunk_field(policy, log.last))
+            call('HDEL', log.key, chunk_field(log, log.last))
           end
-          write_log(policy, log)
-          return back, log
+          write_log(log)
+          return back, 0
         end
       end
     end
-    return 0, log
-  end,
-}
+    return 0, 0
+  end
+end

@@ -1,38 +1,31 @@
 
 -- Token bucket: it starts full. The state is its level at the key's clock. One permit is `window` units, and one
 -- millisecond brings `refill` units, so nothing is rounded.
-local function level_at(policy, level, clock, now)
-  if now - clock >= ceil((policy.full - level) / policy.refill) then
-    return policy.full
-  end
-  return level + (now - clock) * policy.refill
+
+-- Returns the level now, and when the bucket is full.
+local function level_at(full, refill, level, clock, now)
+  local full_at = clock + math.ceil((full - level) / refill)
+  return now >= full_at and full or level + (now - clock) * refill, full_at
 end
 
-token_bucket = {
-  new = function(policy)
-    return policy.full
-  end,
-  check = function(policy, level, clock, now, cost)
-    local window = policy.window
-    level = level_at(policy, level, clock, now) - cost * window
-    if level == policy.full then
-      return policy.limit, 0, level
-    elseif level >= 0 then
-      local permits = floor(level / window)
-      return permits, now + ceil(((permits + 1) * window - level) / policy.refill), level
+if operation ~= 'r' then
+  function token_bucket(limit, window, refill, stored, clock, now, cost)
+    local full, ceil = limit * window, math.ceil
+    local level, full_at = level_at(full, refill, stored or full, clock, now)
+    level = level - cost * window
+    if level < 0 then
+      return nil, now + ceil(-level / refill)
     end
-  end,
-  retry_at = function(policy, level, clock, now, cost)
-    return now + ceil((cost * policy.window - level_at(policy, level, clock, now)) / policy.refill)
-  end,
-  ends_at = function(policy, level, clock)
-    return clock + ceil((policy.full - level) / policy.refill)
-  end,
-  refund = function(policy, level, clock, now)
-    local units = cost * policy.window
-    local elapsed = min(max(0, now - refunded_at), ceil(units / policy.refill))
-    local unrefilled = max(0, units - elapsed * policy.refill)
-    local rise = min(unrefilled, policy.full - level_at(policy, level, clock, now))
-    return floor(rise / policy.window), level + rise
-  end,
-}
+    local permits = math.floor(level / window)
+    local more_at = level == full and 0 or now + ceil(((permits + 1) * window - level) / refill)
+    return permits, more_at, level, now + ceil((full - level) / refill), full_at
+  end
+else
+  function token_bucket(limit, window, refill, level, clock, now)
+    local full, units = limit * window, cost * window
+    local elapsed = math.min(math.max(0, now - refunded_at), math.ceil(units / refill))
+    local unrefilled = math.max(0, units - elapsed * refill)
+    local rise = math.min(unrefilled, full - level_at(full, refill, level, clock, now))
+    return math.floor(rise / window), level + rise
+  end
+end
