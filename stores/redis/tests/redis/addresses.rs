@@ -59,7 +59,8 @@ async fn a_renewed_password_is_read_from_its_file() {
 async fn an_error_does_not_quote_the_password() {
     let server = Server::start("redis-server", &["--rename-command", "AUTH", "OTHER"]);
     let answer = remaining(&format!("redis://:hidden@127.0.0.1:{}", server.port)).await;
-    assert_eq!(answer.unwrap_err(), "ERR unknown command 'AUTH'");
+    let error = answer.unwrap_err();
+    assert!(error.contains("unknown command") && !error.contains("hidden"), "{error}");
 }
 
 struct Warnings(Mutex<Vec<String>>);

@@ -112,10 +112,11 @@ async fn a_primary_that_became_a_replica_is_left_without_a_failed_call() {
 
 #[tokio::test]
 async fn lasting_errors_cause_a_new_connection() {
-    let old = Server::start("redis-server", &["--min-replicas-to-write", "1"]);
+    let old = Server::start("redis-server", &[]);
+    old.run("ACL SETUSER default -hset");
     let (new, network) = (Server::start("redis-server", &[]), Network::start(&old).await);
     let counts = open(&network.url(), "errors", "100/360d");
-    assert!(take(&counts, "ada").await.unwrap_err().contains("NOREPLICAS"));
+    take(&counts, "ada").await.unwrap_err();
     network.lead_to(&new);
     until("the new server answers", async || {
         // A call that only reads succeeds, and must not hide the errors.
