@@ -4,7 +4,7 @@ use super::names::distinct;
 use super::refusal::Refusal;
 use super::terms::{FieldStyle, Terms, of_policy, policy_items};
 use crate::decimal::Decimal;
-use crate::decision::{Decision, Kind};
+use crate::decision::{DecidedBy, Decision, Kind};
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -77,7 +77,11 @@ fn item(quoted_name: &str, decision: &Decision) -> Vec<u8> {
 pub(super) fn is_known(decision: &Decision) -> bool {
     let fixed_ms = if decision.is_allowed() { 0 } else { 1_000 };
     let waits = (decision.reset_after_ms, decision.retry_after_ms);
-    let is_without_store = decision.degraded && decision.remaining == 0 && waits == (fixed_ms, Some(fixed_ms));
+    // A limiter of this process can come to the same numbers.
+    let is_without_store = decision.degraded
+        && decision.decided_by != DecidedBy::Local
+        && decision.remaining == 0
+        && waits == (fixed_ms, Some(fixed_ms));
     decision.kind != Kind::Saturated && !is_without_store
 }
 
