@@ -104,7 +104,9 @@ def run_step(server: Server, row: Row, step: Step) -> Iterator[str]:
     yield from compare("content type", content_type, step.content_type)
     if step.fields is not None:
         lines = [(name.lower(), value) for name, value in response.getheaders() if FIELD.match(name.lower())]
-        fields = [(name, value if name == "ratelimit-policy" else REST_OF_HOUR.sub("#", value)) for name, value in lines]
+        fields = [
+            (name, value if name == "ratelimit-policy" else REST_OF_HOUR.sub("#", value)) for name, value in lines
+        ]
         yield from compare("fields", sorted(fields), sorted(step.fields.items()))
 
 

@@ -149,7 +149,9 @@ KEYS = [
 ]
 
 COSTS = [
-    Row("cost", [hourly(3, cost=2)], [Step(200, body="remaining=1"), Step(429, fields=shown(("default", 3, 1)) | WAIT)]),
+    Row(
+        "cost", [hourly(3, cost=2)], [Step(200, body="remaining=1"), Step(429, fields=shown(("default", 3, 1)) | WAIT)]
+    ),
     Row(
         "cost-function",
         [hourly(3, cost="function", on_missing_key="deny")],

@@ -47,6 +47,8 @@ mod peer;
 mod service;
 mod settings;
 mod shared;
+#[cfg(feature = "shared")]
+mod stores;
 mod warning;
 
 pub use attached::decisions;
@@ -54,6 +56,8 @@ pub use body::RefusalBody;
 pub use key::{BoxFuture, KeyFrom, RequestKey};
 pub use layer::RateLimitLayer;
 pub use limited::Limited;
+#[cfg(feature = "shared")]
+pub use ratelimit_any;
 pub use ratelimit_core;
 pub use service::{RateLimit, ResponseFuture};
 pub use shared::{SharedLimited, SharedLimiter};

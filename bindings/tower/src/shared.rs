@@ -12,8 +12,8 @@ use std::task::{Context, Waker};
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
-/// A limiter that several processes share. With the crate feature `shared` these are the limiters of `ratelimit-shared`
-/// (Redis, a cluster, your own store) and `ratelimit-host`.
+/// A limiter that several processes share. With the crate feature `shared` these are the limiters of `ratelimit-any`,
+/// `ratelimit-shared` and `ratelimit-host`.
 pub trait SharedLimiter: Send + Sync + 'static {
     /// Returns the policies.
     fn policies(&self) -> &[Policy];
@@ -37,6 +37,7 @@ pub struct SharedLimited(Arc<Inside>);
 struct Inside {
     limiter: Arc<dyn SharedLimiter>,
     terms: Terms,
+    only_counts: bool,
     warned_of_runtime: Warned,
 }
 
@@ -47,7 +48,12 @@ impl SharedLimited {
     /// If a name or the status for saturated requests is invalid. The error names it.
     pub fn new(limiter: Arc<impl SharedLimiter>, options: &TermsOptions) -> Result<SharedLimited, Error> {
         let terms = terms_of(limiter.policies(), options)?;
-        Ok(SharedLimited(Arc::new(Inside { limiter, terms, warned_of_runtime: Warned::default() })))
+        Ok(SharedLimited(Arc::new(Inside {
+            only_counts: limiter.only_counts(),
+            limiter,
+            terms,
+            warned_of_runtime: Warned::default(),
+        })))
     }
 
     /// Returns the terms.
@@ -61,7 +67,7 @@ impl SharedLimited {
     }
 
     pub(crate) fn only_counts(&self) -> bool {
-        self.0.limiter.only_counts()
+        self.0.only_counts
     }
 
     /// Gives back permits. It begins at once, so that it comes before the client's next request, and ends in the
@@ -84,51 +90,5 @@ impl SharedLimited {
 impl fmt::Debug for SharedLimited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("SharedLimited").field(&self.0.limiter.policies()).finish()
-    }
-}
-
-#[cfg(feature = "shared")]
-impl SharedLimiter for ratelimit_shared::Shared {
-    fn policies(&self) -> &[Policy] {
-        ratelimit_shared::Shared::policies(self)
-    }
-
-    fn check<'a>(&'a self, key: &'a RequestKey, cost: NonZeroU32) -> BoxFuture<'a, Decision> {
-        Box::pin(async move {
-            match cost.get() {
-                1 => ratelimit_shared::Shared::check(self, key).await,
-                // The cost is in range. A store that can only count takes one permit for each request.
-                cost => match self.check_cost(key, cost.into()).await {
-                    Ok(decision) => decision,
-                    Err(_) => ratelimit_shared::Shared::check(self, key).await,
-                },
-            }
-        })
-    }
-
-    fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            if let Err(error) = ratelimit_shared::Shared::refund(self, key, decision).await {
-                log::warn!("refund_failed: permits were not given back: {error}");
-            }
-        })
-    }
-}
-
-#[cfg(feature = "shared")]
-impl SharedLimiter for ratelimit_host::HostLimiter {
-    fn policies(&self) -> &[Policy] {
-        ratelimit_host::HostLimiter::policies(self)
-    }
-
-    fn check<'a>(&'a self, key: &'a RequestKey, cost: NonZeroU32) -> BoxFuture<'a, Decision> {
-        // A cost that is not 0 is in range.
-        let decision = self.check_cost(key, cost.get().into()).unwrap_or_default();
-        Box::pin(std::future::ready(decision))
-    }
-
-    fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        ratelimit_host::HostLimiter::refund(self, key, decision);
-        Box::pin(std::future::ready(()))
     }
 }

@@ -5,9 +5,10 @@ use axum::Router;
 use axum::body::Body;
 use axum::routing::get;
 use http::{Request, Response, StatusCode};
+use ratelimit_any::Handle;
 use ratelimit_core::http::TermsOptions;
 use ratelimit_core::{Hit, Policy};
-use ratelimit_shared::{Increment, SharedOptions};
+use ratelimit_shared::{Increment, Shared};
 use ratelimit_tower::{KeyFrom, RateLimitLayer, SharedLimited, SharedLimiter};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -17,8 +18,15 @@ use tower_service::Service;
 /// Makes an application with a limit for each user.
 fn app(limiter: Arc<impl SharedLimiter>) -> Router {
     let limited = SharedLimited::new(limiter, &TermsOptions::default()).expect("the terms are right");
-    let key = KeyFrom::header("x-user".parse().expect("a name"));
-    let layer = RateLimitLayer::shared(limited, key).refund_if(|status| status == StatusCode::NOT_FOUND);
+    app_with(RateLimitLayer::shared(limited, by_user()))
+}
+
+fn by_user() -> KeyFrom {
+    KeyFrom::header("x-user".parse().expect("a name"))
+}
+
+fn app_with(layer: RateLimitLayer) -> Router {
+    let layer = layer.refund_if(|status| status == StatusCode::NOT_FOUND);
     Router::new().route("/", get(|| async { "hello" })).fallback(|| async { StatusCode::NOT_FOUND }).layer(layer)
 }
 
@@ -41,7 +49,7 @@ async fn requests_wait_for_the_answer_of_a_store() {
         }
     });
     let policies = Policy::parse_stack("2/360d").expect("a policy");
-    let limiter = SharedOptions::new().deadline(Duration::from_secs(30)).open(&policies, "test", &store);
+    let limiter = Shared::new(&policies, "test", &store);
     let mut app = app(Arc::new(limiter.expect("the store counts fixed windows")));
     for expected in [200, 200, 429] {
         let response = ask(&mut app, "/", "ada").await;
@@ -60,9 +68,42 @@ async fn a_request_is_refunded_to_a_limiter_in_a_folder() {
     let limiter = Arc::new(ratelimit_host::HostLimiter::open(folder.path(), "test", &policies).expect("it is new"));
     let mut app = app(Arc::clone(&limiter));
     assert_eq!(ask(&mut app, "/missing", "ada").await.status(), 404);
-    while limiter.remaining("ada") != 2 {
-        tokio::task::yield_now().await;
-    }
+    assert_eq!(limiter.remaining("ada"), 2);
     let statuses = [ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await];
     assert_eq!(statuses.map(|response| response.status().as_u16()), [200, 200, 429]);
+}
+
+#[tokio::test]
+async fn layers_with_one_address_and_name_share_costs_and_refunds() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let in_folder = cfg!(target_os = "linux").then(|| format!("file://{}", folder.path().display()));
+    for store in in_folder.iter().map(String::as_str).chain(["memory://"]) {
+        let [mut first, mut second] = [(); 2].map(|()| {
+            let layer = RateLimitLayer::open("sliding 3/hour; 9/day", "api", store, by_user()).expect("it opens");
+            app_with(layer.cost(2).expect("it is in range"))
+        });
+        assert_eq!(ask(&mut first, "/missing", "ada").await.status(), 404);
+        assert_eq!(ask(&mut second, "/", "ada").await.status(), 200);
+        let refused = ask(&mut first, "/", "ada").await;
+        assert_eq!(refused.status(), 429);
+        assert_eq!(refused.headers()["ratelimit-policy"], r#""api-0";q=3;w=3600, "api-1";q=9;w=86400"#);
+    }
+    let error = RateLimitLayer::open("1/day", "api", "paper://", by_user()).expect_err("there is no such store");
+    assert!(error.to_string().contains("paper"), "{error}");
+}
+
+#[tokio::test]
+async fn a_function_chooses_among_limits_in_a_store() {
+    let plans = HashMap::from([("free", "sliding 1/hour"), ("paid", "sliding 2/hour")].map(|(name, limit)| {
+        let handle = Handle::open(limit, name, "memory://").expect("it opens");
+        (name, SharedLimited::from_handle(handle, &TermsOptions::default()).expect("the terms are right"))
+    }));
+    let mut app =
+        app_with(RateLimitLayer::choose_shared(move |parts| plans.get(parts.uri.query()?).cloned(), by_user()));
+    for (path, statuses) in [("/?free", [200, 429, 429]), ("/?paid", [200, 200, 429]), ("/", [200; 3])] {
+        for status in statuses {
+            assert_eq!(ask(&mut app, path, "ada").await.status(), status, "{path}");
+        }
+    }
+    assert_eq!(ask(&mut app, "/?free", "bob").await.headers()["ratelimit-policy"], r#""free";q=1;w=3600"#);
 }

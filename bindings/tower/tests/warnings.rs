@@ -129,4 +129,32 @@ async fn each_warning_is_written_once_and_each_request_of_a_dry_run_without_its_
     assert_eq!(written(), []);
     assert_eq!([ask(&mut nested, "a", "b").await, ask(&mut nested, "a", "b").await], [200, 429]);
     shown("\"SITE-2\"");
+
+    #[cfg(feature = "shared")]
+    options_that_a_store_ignores_are_reported().await;
+}
+
+#[cfg(feature = "shared")]
+async fn options_that_a_store_ignores_are_reported() {
+    let store = ratelimit_shared::Increment::new(|_| ready(Ok::<_, Infallible>(1)));
+    let limiter = ratelimit_shared::Shared::new(&["9/day".parse().expect("a policy")], "a", &store).expect("it opens");
+    let limit = ratelimit_tower::SharedLimited::new(limiter.into(), &TermsOptions::default()).expect("they are right");
+    let reported = |option: &str| {
+        let [(Level::Warn, text)] = &written()[..] else { panic!("not one warning") };
+        assert!(text.starts_with("ignored_option: ") && text.contains(&format!("leave out {option},")), "{text}");
+    };
+    let key = KeyFrom::request(|_| Some("key"));
+    let plain = RateLimitLayer::shared(limit.clone(), key.clone());
+    plain.layer(Hello);
+    assert_eq!(written(), []);
+    for (option, layer) in
+        [("cost", plain.clone().cost(2).expect("in range")), ("refund_if", plain.refund_if(|_| true))]
+    {
+        let mut service = layer.layer(Hello);
+        reported(option);
+        assert_eq!((ask(&mut service, "a", "b").await, written()), (200, vec![]));
+    }
+    let by_plan = RateLimitLayer::choose_shared(move |_| Some(limit.clone()), key).refund_if(|_| true);
+    assert_eq!(ask(&mut by_plan.layer(Hello), "a", "b").await, 200);
+    reported("refund_if");
 }

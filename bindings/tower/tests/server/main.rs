@@ -4,6 +4,7 @@ mod keys;
 mod limits;
 mod nesting;
 mod outcomes;
+mod recipes;
 mod servers;
 mod streams;
 mod vectors;

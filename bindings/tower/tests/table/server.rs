@@ -7,6 +7,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use http::{Extensions, HeaderMap, HeaderName, StatusCode};
+use ratelimit_any::Options;
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
 use ratelimit_core::{Config, DEFAULT_MAX_IDENTITIES, Limiter, Policy};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, decisions};
@@ -44,10 +45,9 @@ fn layer(limit: &Value) -> Result<RateLimitLayer> {
     };
     let (policies, key) = (Policy::parse_stack(word("limit", ""))?, key(word("key", "peer"))?);
     if let Some(store) = limit["store"].as_str() {
-        let limiter = ratelimit_shared::SharedOptions::new()
-            .on_store_error(word("on_store_error", "allow").parse()?)
-            .open(&policies, word("name", ""), &ratelimit_redis::Redis::new(store)?)?;
-        return Ok(RateLimitLayer::shared(SharedLimited::new(std::sync::Arc::new(limiter), &terms)?, key));
+        let options = Options::new().name(word("name", "")).address(store);
+        let handle = options.on_store_error(word("on_store_error", "allow").parse()?).open(&policies)?;
+        return Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &terms)?, key));
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);
     let limiter = Limiter::from_config(Config::stack(policies).max_identities(cap))?;

@@ -1,0 +1,87 @@
+//! The recipes of docs/http.md. `tests/web/test_recipes.py` checks that they are the same here.
+
+use crate::world;
+use axum::Router;
+use axum::routing::{get, post};
+use http::request::Builder;
+use http::{Request, StatusCode};
+use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
+use ratelimit_core::{Error, Limiter};
+#[cfg(feature = "shared")]
+use ratelimit_tower::ratelimit_any::OpenError;
+use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use tower_service::Service;
+
+async fn status(app: &Router, request: Builder, body: &str) -> u16 {
+    let request = request.header("x-forwarded-for", "203.0.113.9").body(body.to_owned()).expect("it is right");
+    app.clone().call(request).await.expect("it never fails").status().as_u16()
+}
+
+/// A minute can end in between, so twice as many may pass.
+async fn limits_to_100_a_minute(app: &Router) -> bool {
+    for _ in 0..=200 {
+        if status(app, Request::get("/"), "").await == 429 {
+            return true;
+        }
+    }
+    false
+}
+
+#[tokio::test]
+async fn the_site_and_failed_logins_are_limited() -> Result<(), Error> {
+    let limited = |policy: &str, name: &str| -> Result<Limited, Error> {
+        let options = TermsOptions { names: vec![name.to_owned()], ..TermsOptions::default() };
+        Limited::new(policy.parse::<Limiter>()?, &options)
+    };
+    // There is one proxy in front of the server.
+    let clients = ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..ClientOptions::default() };
+    let by_ip = KeyFrom::ip(&clients)?;
+
+    let site = RateLimitLayer::new(limited("100/minute", "site")?, by_ip.clone());
+    // Only failed logins count.
+    let logins = RateLimitLayer::new(limited("sliding 5/hour", "login")?, by_ip).refund_if(|status| status == 204);
+    let log_in = async |password: String| match password.as_str() {
+        "sesame" => StatusCode::NO_CONTENT,
+        _ => StatusCode::UNAUTHORIZED,
+    };
+    let app: Router = Router::new()
+        .route("/login", post(log_in).route_layer(logins))
+        .route("/", get(|| async { "hello" }))
+        .layer(site);
+
+    for (password, expected, times) in [("sesame", 204, 6), ("barley", 401, 5), ("sesame", 429, 1)] {
+        for _ in 0..times {
+            assert_eq!(status(&app, Request::post("/login"), password).await, expected);
+        }
+    }
+    assert!(limits_to_100_a_minute(&app).await);
+    Ok(())
+}
+
+#[cfg(feature = "shared")]
+#[tokio::test]
+async fn the_site_is_limited_in_a_store() -> Result<(), OpenError> {
+    /// `store` is an address such as `redis://cache:6379`.
+    fn site_limit(store: &str) -> Result<RateLimitLayer, OpenError> {
+        RateLimitLayer::open("100/minute", "site", store, KeyFrom::ip(&ClientOptions::default())?)
+    }
+
+    assert!(limits_to_100_a_minute(&Router::new().layer(site_limit("memory://")?)).await);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_user_is_limited_on_each_path() {
+    /// Authentication puts this into the request's extensions after it has checked the token.
+    #[derive(Clone)]
+    struct User(String);
+
+    let by_user = KeyFrom::request(|parts| parts.extensions.get::<User>().map(|user| user.0.clone()));
+    let by_user_and_path = KeyFrom::all([by_user, KeyFrom::request(|parts| Some(parts.uri.path().to_owned()))]);
+
+    let app =
+        Router::new().fallback("hello").layer(RateLimitLayer::new(world::limited("1/day", "a"), by_user_and_path));
+    for (user, path, expected) in [("ada", "/a", 200), ("ada", "/a", 429), ("ada", "/b", 200), ("bob", "/a", 200)] {
+        assert_eq!(status(&app, Request::get(path).extension(User(user.to_owned())), "").await, expected);
+    }
+}
