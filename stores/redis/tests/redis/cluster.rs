@@ -82,7 +82,7 @@ async fn a_key_keeps_its_count_while_its_slot_moves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hung_primary_concerns_only_its_keys_until_it_is_replaced() {
+async fn a_hung_valkey_primary_concerns_only_its_keys_until_it_is_replaced() {
     let nodes = start_cluster(&valkey(), 4).await;
     // The only node that the address names is the one that hangs.
     let limiter = limiter(&url(&nodes[0]), "100000/360d");

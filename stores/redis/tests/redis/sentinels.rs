@@ -37,7 +37,7 @@ async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hung_primary_is_left_although_two_sentinels_are_gone() {
+async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
     let [old, new, sentinel] = start(&valkey()).await;
     let hung = Server::start("redis-server", &[]);
     hung.signal("STOP");

@@ -51,7 +51,7 @@ impl Certificates {
 }
 
 #[tokio::test]
-async fn the_certificate_of_the_server_is_checked() {
+async fn the_certificate_of_a_valkey_server_is_checked() {
     let (ours, other) = (Certificates::new(), Certificates::new());
     let (_server, port) = ours.serve(&valkey(), &["--tls-auth-clients", "no"]);
     let remaining = |url: String| take(&open(&url, "tls", "100/360d"), "ada");
