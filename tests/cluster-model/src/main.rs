@@ -1,17 +1,27 @@
 //! Searches with the faults and rules that the arguments name.
 //!
 //! `cluster-model crashes=1 resets=1` lets these faults happen. `no-round` leaves out a rule. `messages=2` makes the search
-//! smaller. `all` runs the searches that prove the rules; it is what CI does.
+//! smaller. `large` moves books in slices. `all` runs the searches that prove the rules; it is what CI does.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 
 use cluster_model::{Health, Mode, Search, State, Step};
 use std::process::ExitCode;
 
 /// Searches in which everything has to hold: no fault, and one of each kind.
-const HOLD: [&str; 7] = ["", "cuts=1", "splits=1 messages=2", "crashes=1", "pauses=1", "resets=1", "leaves=1"];
+const HOLD: [&str; 9] = [
+    "",
+    "cuts=1",
+    "splits=1 messages=2",
+    "crashes=1",
+    "pauses=1",
+    "resets=1",
+    "leaves=1",
+    "large leaves=1 messages=2",
+    "large resets=1 messages=2",
+];
 
 /// Searches that leave out a rule and have to fail. There is none without `round`: no search needed it.
-const FAIL: [&str; 10] = [
+const FAIL: [&str; 13] = [
     "no-collect",
     "no-order",
     "no-undo",
@@ -22,6 +32,9 @@ const FAIL: [&str; 10] = [
     "no-thaw pauses=1 resets=1 messages=2",
     "no-probe splits=1 messages=2",
     "no-live crashes=1 resets=2 messages=2",
+    "no-confirm leaves=1 pauses=1 messages=2",
+    "no-fetch large leaves=1 messages=2",
+    "no-whole large leaves=1 messages=2",
 ];
 
 fn main() -> ExitCode {
@@ -71,6 +84,7 @@ fn read(words: &str) -> Result<Search, &str> {
             "pauses" => faults.pauses = number,
             "resets" => faults.resets = number,
             "leaves" => faults.leaves = number,
+            "large" => faults.large = true,
             "messages" => search.most_messages = number.into(),
             "no-collect" => without.collect = true,
             "no-order" => without.order = true,
@@ -83,6 +97,9 @@ fn read(words: &str) -> Result<Search, &str> {
             "no-probe" => without.probe = true,
             "no-live" => without.live = true,
             "no-round" => without.round = true,
+            "no-confirm" => without.confirm = true,
+            "no-fetch" => without.fetch = true,
+            "no-whole" => without.whole = true,
             _ => return Err(word),
         }
     }

@@ -21,7 +21,7 @@ impl State {
         });
         self.each_entry(|_, entry| {
             if entry.contact != Contact::Joined && entry.permits == 0 {
-                entry.session = 0;
+                (entry.session, entry.is_partial) = (0, false);
             }
         });
         for process in 0..PROCESSES {

@@ -23,7 +23,7 @@ impl State {
             return Some(format!("{all} permits in all, {groups} group(s), {crashed_deciders} crashed decider(s)"));
         }
         (0..PROCESSES).find_map(|follower| {
-            let decider = self.followed(follower)?;
+            let decider = self.followed(follower).filter(|&at| !self.processes[at].entries[follower].is_partial)?;
             if [follower, decider].iter().any(|&process| self.processes[process].health == Health::Paused) {
                 return None;
             }

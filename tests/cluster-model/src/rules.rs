@@ -16,7 +16,13 @@ impl State {
     fn apply(&mut self, step: Step, without: &Without) {
         self.count_fault(step);
         match step {
-            Step::Crash(process) | Step::StopAlone(process) => {
+            Step::StopAlone(process) => {
+                // It reports success. So its counts may be lost only if nobody stays.
+                self.crashed_deciders += u8::from(!self.any_stays());
+                self.stop(process);
+            }
+            Step::Fetch(me, other) => self.store(me, self.message(Kind::Hello, other, me, 0), without),
+            Step::Crash(process) | Step::TimeOut(process) => {
                 self.crashed_deciders += u8::from(self.is_needed(process));
                 self.stop(process);
             }
@@ -68,7 +74,7 @@ impl State {
     }
 
     fn count_fault(&mut self, step: Step) {
-        let Faults { cuts, splits, crashes, pauses, resets, leaves } = &mut self.faults;
+        let Faults { cuts, splits, crashes, pauses, resets, leaves, .. } = &mut self.faults;
         let left = match step {
             Step::Cut(_) => cuts,
             Step::Split(_) => splits,
@@ -93,7 +99,7 @@ impl State {
         if matches!(kind, Kind::Hello | Kind::Yes) {
             permits = process.permits;
             if process.is_leaving {
-                others = process.entries.map(Entry::book_only);
+                others = process.entries.map(Entry::passed_on);
                 others[to] = Entry::default();
             }
         }
@@ -119,10 +125,16 @@ impl State {
         self.enter_waiting(process);
     }
 
-    /// Returns whether nobody else may have the book of a process: it decides, or it leaves and there is no decider.
+    /// Returns whether nobody else may have the book of a process: it decides, it leaves and there is no decider, or its
+    /// large book has not reached a decider.
     fn is_needed(&self, process: usize) -> bool {
         let has_decider = (0..PROCESSES).any(|other| self.decides(other));
-        self.decides(process) || (self.processes[process].is_leaving && !has_decider)
+        let has_book = |other: usize| {
+            let entry = self.processes[other].entries[process];
+            self.decides(other) && entry.session == self.processes[process].session && !entry.is_partial
+        };
+        let is_moving = self.faults.large && !(0..PROCESSES).any(has_book);
+        self.decides(process) || is_moving || (self.processes[process].is_leaving && !has_decider)
     }
 
     /// Returns the permits that a process knows of.
@@ -140,8 +152,10 @@ impl State {
         let follows_sender = Mode::Following { decider: message.from, session: message.session };
         match (message.kind, process.mode) {
             (Kind::Hello, Mode::Deciding) if message.session >= entry.session || without.order => {
-                self.store(me, message, without);
-                self.send(Kind::Welcome, me, from, message.session);
+                self.hear_greeting(me, message, without);
+                if without.whole || !self.processes[from].is_leaving || !self.processes[me].entries[from].is_partial {
+                    self.send(Kind::Welcome, me, from, message.session);
+                }
             }
             (Kind::Hello, Mode::Waiting) if from < me => {
                 self.enter_waiting(me);
@@ -151,14 +165,14 @@ impl State {
             (Kind::Yes, Mode::Waiting | Mode::Deciding)
                 if (answers_session || without.round) && message.session > entry.session =>
             {
-                self.store(me, message, without);
+                self.hear_greeting(me, message, without);
             }
             (Kind::Welcome, _) if answers_session && process.is_leaving => self.stop(me),
             (Kind::Welcome, Mode::Waiting) if answers_session => {
                 self.processes[me].mode = follows_sender;
                 self.processes[me].entries = [Entry::default(); PROCESSES];
             }
-            (Kind::Ask, Mode::Deciding) if is_follower && self.counted(me) < LIMIT => {
+            (Kind::Ask, Mode::Deciding) if is_follower && self.counted(me) < LIMIT && self.has_fetched(me, without) => {
                 self.processes[me].entries[from].permits += 1;
                 self.send(Kind::Grant, me, from, message.session);
             }
@@ -181,6 +195,16 @@ impl State {
         }
     }
 
+    /// Stores the books of a greeting, or notes that they have to be fetched.
+    fn hear_greeting(&mut self, me: usize, message: Message, without: &Without) {
+        if !self.faults.large {
+            return self.store(me, message, without);
+        }
+        let entry = &mut self.processes[me].entries[usize::from(message.from)];
+        entry.is_partial |= message.session > entry.session;
+        (entry.contact, entry.session) = (Contact::Joined, message.session);
+    }
+
     /// Stores the book of the sender and those that it brings. Of each process the newest session counts.
     fn store(&mut self, me: usize, message: Message, without: &Without) {
         let from = usize::from(message.from);
@@ -195,10 +219,10 @@ impl State {
             // There is one number for all replaced processes. The larger one counts none of them twice.
             entries[me].permits = entries[me].permits.max(message.others[from].permits);
         }
-        if message.session > entries[from].session || without.order {
+        if message.session > entries[from].session || entries[from].is_partial || without.order {
             (entries[from].session, entries[from].permits) = (message.session, message.permits);
         }
-        entries[from].contact = Contact::Joined;
+        (entries[from].contact, entries[from].is_partial) = (Contact::Joined, false);
     }
 
     /// Starts a process again. It has a new id and is the youngest, except for those that leave. Others keep the permits

@@ -51,9 +51,21 @@ pub struct Entry {
     pub session: u8,
     /// The permits of the book.
     pub permits: u8,
+    /// Whether the slice with the key has not come yet. Then the permits are those of an older book.
+    pub is_partial: bool,
 }
 
 impl Entry {
+    /// Returns whether the decider waits for a slice of this book.
+    pub(crate) fn is_awaited(self) -> bool {
+        self.is_partial && self.contact == Contact::Joined
+    }
+
+    /// Returns the book as a leaving process passes it on. A partial one counts as older than the whole one.
+    pub(crate) fn passed_on(self) -> Entry {
+        Entry { session: self.session - u8::from(self.is_partial), is_partial: false, ..self.book_only() }
+    }
+
     /// Returns the entry as if the process had not answered.
     pub(crate) fn book_only(self) -> Entry {
         Entry { contact: Contact::Unknown, ..self }
@@ -126,6 +138,8 @@ pub struct Faults {
     pub resets: u8,
     /// A process leaves in order.
     pub leaves: u8,
+    /// Whether the books are too large for a greeting, so that the decider fetches them in slices.
+    pub large: bool,
 }
 
 /// Rules that are left out, to see what fails without them. `docs/cluster.md` describes them.
@@ -143,6 +157,9 @@ pub struct Without {
     pub probe: bool,
     pub live: bool,
     pub round: bool,
+    pub confirm: bool,
+    pub fetch: bool,
+    pub whole: bool,
 }
 
 /// Everything at one moment.
@@ -205,6 +222,16 @@ impl State {
         self.runs(to) && self.has_path(from, to, without)
     }
 
+    /// Returns whether any process has neither stopped nor begun to leave.
+    pub(crate) fn any_stays(&self) -> bool {
+        self.processes.iter().any(|process| process.health != Health::Stopped && !process.is_leaving)
+    }
+
+    /// Returns whether a decider has every share of the key that it can get.
+    pub(crate) fn has_fetched(&self, process: usize, without: &Without) -> bool {
+        without.fetch || !self.processes[process].entries.iter().any(|entry| entry.is_awaited())
+    }
+
     pub(crate) fn decides(&self, process: usize) -> bool {
         self.runs(process) && self.processes[process].mode == Mode::Deciding
     }
@@ -239,7 +266,7 @@ impl State {
                     Mode::Following { .. } => self.followed(process).is_some_and(|decider| {
                         self.processes[decider].mode == Mode::Deciding && self.reaches(process, decider, without)
                     }),
-                    Mode::Deciding => (0..PROCESSES).all(is_only_decider),
+                    Mode::Deciding => (0..PROCESSES).all(is_only_decider) && self.has_fetched(process, without),
                 }
         })
     }

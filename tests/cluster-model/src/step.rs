@@ -23,6 +23,10 @@ pub enum Step {
 
     /// A leaving process stops, because nobody else is left.
     StopAlone(usize),
+    /// A leaving process reaches nobody until its deadline. It stops, and reports that its counts may be lost.
+    TimeOut(usize),
+    /// A decider gets the slice with the key from another process.
+    Fetch(usize, usize),
     /// A follower notices that its decider does not answer any more.
     LoseDecider(usize),
     /// A process that waits notices that the session of a follower has ended.
@@ -137,7 +141,8 @@ impl State {
             }
         }
         if is_complete || without.collect {
-            steps.push(if self.processes[me].is_leaving { Step::StopAlone(me) } else { Step::Decide(me) });
+            let stop = if self.any_stays() && !without.confirm { Step::TimeOut(me) } else { Step::StopAlone(me) };
+            steps.push(if self.processes[me].is_leaving { stop } else { Step::Decide(me) });
         }
     }
 
@@ -168,10 +173,16 @@ impl State {
     }
 
     fn add_deciding(&self, me: usize, without: &Without, has_room: bool, steps: &mut Vec<Step>) {
-        if self.counted(me) < LIMIT {
+        if self.counted(me) < LIMIT && self.has_fetched(me, without) {
             steps.push(Step::GrantToSelf(me));
         }
         for other in Self::others(me) {
+            let entry = self.processes[me].entries[other];
+            if entry.is_awaited() && !self.reaches(me, other, without) {
+                steps.push(Step::GiveUpOn(me, other));
+            } else if entry.is_awaited() && entry.session == self.processes[other].session {
+                steps.push(Step::Fetch(me, other));
+            }
             if without.keep
                 && self.processes[me].entries[other].contact == Contact::Joined
                 && self.followed(other) != Some(me)
