@@ -18,7 +18,7 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::Policy;
-use ratelimit_shared::{OnStoreError, Shared, SharedOptions};
+use ratelimit_shared::Shared;
 use std::env;
 use std::error::Error;
 use std::sync::Arc;
@@ -29,9 +29,7 @@ use tokio::signal::unix::{SignalKind, signal};
 async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), Box<dyn Error>> {
     let config = ClusterConfig::new(others).listen(cluster).secret(env::var("RATELIMIT_SECRET")?);
     let cluster = Cluster::join(config)?;
-    // While the deciding process changes, calls wait. By default they do so for 50 ms and are then allowed without counting.
-    let options = SharedOptions::new().deadline(Duration::from_secs(2)).on_store_error(OnStoreError::Deny);
-    let limiter = options.open(&Policy::parse_stack("1000/day")?, "site", &cluster)?;
+    let limiter = Shared::new(&Policy::parse_stack("1000/day")?, "site", &cluster)?;
     let app = Router::new().route("/", get(hello)).with_state(Arc::new(limiter));
 
     // A restart sends this signal. The service answers what it has begun, then it gives its counts to the others.

@@ -43,7 +43,7 @@ fn join(port: u16, other: u16, is_encrypted: bool) -> Result<Cluster, Box<dyn Er
 }
 
 fn open(store: &dyn Store) -> Result<Shared, Box<dyn Error>> {
-    let options = SharedOptions::new().deadline(Duration::from_secs(5)).on_store_error(OnStoreError::Deny);
+    let options = SharedOptions::new().on_store_error(OnStoreError::Deny);
     Ok(options.open(&Policy::parse_stack(LIMIT)?, "bench", store)?)
 }
 

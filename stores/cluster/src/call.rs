@@ -47,6 +47,18 @@ pub(crate) struct Call {
     pub(crate) operation: Operation,
 }
 
+impl Call {
+    pub(crate) fn key(&self) -> Option<&StoredKey> {
+        match &self.operation {
+            Operation::Take { key, .. }
+            | Operation::Peek { key, .. }
+            | Operation::Refund { key, .. }
+            | Operation::Reset { key } => Some(key),
+            Operation::Clear => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Operation {
     /// Decides, and takes the permits if they are there.

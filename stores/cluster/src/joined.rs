@@ -49,6 +49,7 @@ impl Joined {
             insecure: config.insecure,
             announce,
             port: address.port(),
+            can_be_listed: !taken && listen.port() != 0,
             taken: taken.then_some(listen),
             parent: parent_port.map(|port| SocketAddr::new(listen.ip(), port)),
         };

@@ -32,7 +32,7 @@ const FAIL: [&str; 13] = [
     "no-thaw pauses=1 resets=1 messages=2",
     "no-probe splits=1 messages=2",
     "no-live crashes=1 resets=2 messages=2",
-    "no-confirm leaves=1 pauses=1 messages=2",
+    "no-confirm leaves=1 pauses=2 messages=1",
     "no-fetch large leaves=1 messages=2",
     "no-whole large leaves=1 messages=2",
 ];

@@ -3,6 +3,7 @@
 mod row;
 mod rule;
 mod share;
+mod slice;
 mod sum;
 mod table;
 #[cfg(test)]
@@ -10,13 +11,18 @@ mod tests;
 
 use crate::call::{Call, Limit, Operation, StoredKey};
 use crate::node::{Answer, Book, NodeId, WireDecision};
+use indexmap::IndexMap;
+use indexmap::map::Entry;
 use ratelimit_core::Error;
 pub(crate) use share::{Change, Share};
 #[cfg(test)]
 pub(crate) use share::{Part, State};
-use std::collections::hash_map::Entry;
+pub(crate) use slice::Place;
 use std::collections::{HashMap, HashSet};
 use table::Table;
+
+/// After so many keys the other limiters are swept in a later step, so that no step looks like a pause.
+const SWEPT_AT_ONCE: usize = 50_000;
 
 /// How much a message can hold.
 #[derive(Debug)]
@@ -29,21 +35,25 @@ pub(crate) struct Room {
 /// The books of all processes that this one counts.
 #[derive(Debug)]
 pub(crate) struct Books {
-    tables: HashMap<Limit, Table>,
+    tables: IndexMap<Limit, Table>,
+    /// Whether shares are still to come. Then nothing is swept, because a key may only seem unused.
+    pub(crate) is_partial: bool,
     /// Most keys of a limiter.
     max_identities: u64,
 }
 
 impl Books {
     pub(crate) fn new(max_identities: u64) -> Books {
-        Books { tables: HashMap::new(), max_identities }
+        Books { tables: IndexMap::new(), is_partial: false, max_identities }
     }
 
     fn table(&mut self, limit: &Limit) -> Result<&mut Table, Error> {
-        match self.tables.entry(limit.clone()) {
-            Entry::Occupied(table) => Ok(table.into_mut()),
-            Entry::Vacant(place) => Ok(place.insert(Table::new(limit, self.max_identities)?)),
-        }
+        let table = match self.tables.entry(limit.clone()) {
+            Entry::Occupied(table) => table.into_mut(),
+            Entry::Vacant(place) => place.insert(Table::new(limit, self.max_identities)?),
+        };
+        table.is_partial = self.is_partial;
+        Ok(table)
     }
 
     /// Answers a call of a process. Returns what it took, if it did.
@@ -116,6 +126,18 @@ impl Books {
     /// Replaces the book of a process.
     pub(crate) fn replace(&mut self, owner: NodeId, book: &Book) {
         self.retain(|id| id != owner);
+        self.load(owner, book);
+    }
+
+    /// Forgets the share that a process has of a key.
+    pub(crate) fn forget_share(&mut self, owner: NodeId, limit: &Limit, key: &StoredKey) {
+        if let Some(table) = self.tables.get_mut(limit) {
+            table.forget_share(owner, key);
+        }
+    }
+
+    /// Replaces the shares that a process has of some keys.
+    pub(crate) fn load(&mut self, owner: NodeId, book: &Book) {
         for (limit, shares) in book {
             if let Ok(table) = self.table(limit) {
                 table.load(owner, shares);
@@ -139,6 +161,11 @@ impl Books {
         self.table(limit).map_or(0, |table| table.sweep(now_ms))
     }
 
+    #[cfg(test)]
+    pub(crate) fn limiters(&self) -> usize {
+        self.tables.len()
+    }
+
     /// Returns how many keys are stored.
     pub(crate) fn len(&self) -> usize {
         self.tables.values().map(Table::len).sum()
@@ -146,15 +173,26 @@ impl Books {
 
     /// Removes keys of limiters that nobody calls any more. Returns the limiters.
     pub(crate) fn sweep_all(&mut self, now_ms: u64) -> Vec<Limit> {
-        for table in self.tables.values_mut().filter(|table| !table.has_own_time) {
+        let is_due = |table: &Table| !table.has_own_time && table.next_sweep_ms <= now_ms;
+        let mut due: Vec<_> = self.tables.iter_mut().filter(|(_, table)| is_due(table)).collect();
+        due.sort_by_key(|(_, table)| table.next_sweep_ms);
+        let (mut swept, mut keys) = (Vec::new(), 0);
+        for (limit, table) in due {
+            keys += table.len();
+            table.is_partial = self.is_partial;
             table.sweep_if_due(now_ms);
+            swept.push(limit.clone());
+            if keys >= SWEPT_AT_ONCE {
+                break;
+            }
         }
-        self.tables.keys().cloned().collect()
+        swept
     }
 
     /// Forgets limiters without keys.
     pub(crate) fn forget_empty(&mut self) {
         self.tables.retain(|_, table| table.has_own_time || table.len() > 0);
+        self.tables.shrink_to(2 * self.tables.len());
     }
 
     /// Returns the keys of a limiter that sweeps removed, by the process that had a share.

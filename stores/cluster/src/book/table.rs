@@ -6,8 +6,9 @@ use super::rule::Rule;
 use super::share::{Change, Share};
 use crate::call::{Limit, StoredKey};
 use crate::node::NodeId;
+use indexmap::IndexMap;
 use ratelimit_core::{Decision, Error, Kind};
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 
 /// Shortest and longest time between two sweeps.
 const MIN_INTERVAL_MS: u64 = 1_000;
@@ -18,9 +19,13 @@ const MAX_INTERVAL_MS: u64 = 60_000;
 pub(crate) struct Table {
     policies: Policies,
     max_identities: u64,
-    rows: HashMap<StoredKey, Row>,
+    pub(super) rows: IndexMap<StoredKey, Row>,
+    /// The processes that had a share at the last sweep or since then.
+    owners: BTreeSet<NodeId>,
+    /// See `Books::is_partial`.
+    pub(super) is_partial: bool,
     /// When the next sweep is due; 0 before the first call.
-    next_sweep_ms: u64,
+    pub(super) next_sweep_ms: u64,
     /// The greatest time at which a sweep began. No decision is made at an earlier time.
     swept_ms: u64,
     /// A full table is not swept again for a new key before both times. They are the first end of a row, and one second
@@ -44,7 +49,9 @@ impl Table {
         Ok(Table {
             policies: Policies { records, rules },
             max_identities,
-            rows: HashMap::new(),
+            rows: IndexMap::new(),
+            owners: BTreeSet::new(),
+            is_partial: false,
             next_sweep_ms: 0,
             swept_ms: 0,
             full_until_ms: 0,
@@ -72,6 +79,7 @@ impl Table {
             return Ok((self.saturated(now_ms, cost), None));
         }
         let late_ms = self.swept_ms.saturating_sub(now_ms);
+        self.owners.insert(owner);
         let mut new = Row::default();
         let row = self.rows.get_mut(key).unwrap_or(&mut new);
         let (decision, change) = row.decide(owner, &self.policies, now_ms + late_ms, cost, take)?;
@@ -96,6 +104,7 @@ impl Table {
 
     /// Adds what another process granted to this one.
     pub(crate) fn add(&mut self, owner: NodeId, key: StoredKey, change: &Change) {
+        self.owners.insert(owner);
         let row = self.rows.entry(key).or_default();
         row.share(owner, &self.policies).add(&self.policies.rules, change);
         row.forget_sum();
@@ -105,6 +114,7 @@ impl Table {
     pub(crate) fn subtract(&mut self, owner: NodeId, key: &StoredKey, change: &Change) {
         self.full_until_ms = 0;
         if let Some(row) = self.rows.get_mut(key) {
+            self.owners.insert(owner);
             row.share(owner, &self.policies).subtract(&self.policies.rules, change);
             row.forget_sum();
         }
@@ -113,7 +123,7 @@ impl Table {
     /// Forgets a key; returns whether it was stored.
     pub(crate) fn reset(&mut self, key: &StoredKey) -> bool {
         self.full_until_ms = 0;
-        self.rows.remove(key).is_some()
+        self.rows.swap_remove(key).is_some()
     }
 
     /// Forgets all keys and the times of sweeps.
@@ -138,15 +148,34 @@ impl Table {
 
     /// Adds the shares of a process. Shares of other policies are left out.
     pub(crate) fn load(&mut self, owner: NodeId, shares: &[(StoredKey, Share)]) {
+        self.owners.insert(owner);
         for (key, share) in shares.iter().filter(|(_, share)| share.fits(&self.policies.rules)) {
             let row = self.rows.entry(key.clone()).or_default();
             *row.share(owner, &self.policies) = share.clone();
             row.forget_sum();
+            // Otherwise the next sweep would add up all rows in one step.
+            if self.is_partial {
+                row.ends_at_ms(&self.policies);
+            }
+        }
+    }
+
+    /// Forgets the share that a process has of a key.
+    pub(crate) fn forget_share(&mut self, owner: NodeId, key: &StoredKey) {
+        let Some(row) = self.rows.get_mut(key) else { return };
+        row.shares.retain(|(id, _)| *id != owner);
+        row.forget_sum();
+        if row.shares.is_empty() {
+            self.reset(key);
         }
     }
 
     /// Forgets the shares of some processes.
     pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
+        if self.owners().all(&keep) {
+            return;
+        }
+        self.owners.retain(|id| keep(*id));
         self.rows.retain(|_, row| {
             let before = row.shares.len();
             row.shares.retain(|(id, _)| keep(*id));
@@ -157,9 +186,9 @@ impl Table {
         });
     }
 
-    /// Returns the processes that have a share of any key.
+    /// Returns the processes that may have a share of any key.
     pub(crate) fn owners(&self) -> impl Iterator<Item = NodeId> {
-        self.rows.values().flat_map(|row| row.shares.iter().map(|(id, _)| *id))
+        self.owners.iter().copied()
     }
 
     /// Returns the keys that sweeps removed since the last call, with the processes that had a share.
@@ -190,12 +219,19 @@ impl Table {
 
     /// Removes the rows that change no decision; returns how many.
     pub(crate) fn sweep(&mut self, now_ms: u64) -> usize {
+        if self.is_partial {
+            return 0;
+        }
+        self.owners.clear();
         self.swept_ms = self.swept_ms.max(now_ms);
         let (swept_ms, policies, removed, before) = (self.swept_ms, &self.policies, &mut self.removed, self.rows.len());
         self.rows.retain(|key, row| {
             let stays = row.ends_at_ms(policies) > swept_ms;
-            if !stays {
-                removed.push((key.clone(), row.shares.iter().map(|(id, _)| *id).collect()));
+            let owners = row.shares.iter().map(|(id, _)| *id);
+            if stays {
+                self.owners.extend(owners);
+            } else {
+                removed.push((key.clone(), owners.collect()));
             }
             stays
         });

@@ -6,7 +6,7 @@
 use crate::call::{Call, Reply};
 use crate::net::connection::{Connection, Incoming, lock};
 use crate::net::frame::{Frame, Link, Member};
-use crate::net::introduction::{Introduced, Introduction};
+use crate::net::introduction::{Introduced, Introduction, SLICES};
 use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
 use crate::node::{CallId, Input, NodeId, Now};
@@ -134,7 +134,12 @@ impl Hub {
 
     /// Stops taking calls. `left` changes when another process has the book.
     pub(crate) fn leave(&self) {
-        self.enter(|state, now| state.step(Input::Leave, now));
+        self.enter(|state, now| {
+            // A process that was lost may be back, or may have ended.
+            state.targets.start_again(now.mono_ms);
+            state.step(Input::Leave, now);
+        });
+        self.search.notify_one();
     }
 
     /// Sets `left`. Returns false if it was set before.
@@ -196,6 +201,7 @@ impl Hub {
             let Some(id) = before.filter(|id| *id != self.id && !state.routes.is_connected(*id)) else { return };
             let is_lost = (refused || answered.is_some()) && !state.routes.is_seen(id);
             if is_lost {
+                state.step(Input::Ended(id), now);
                 let events = state.members.lost(id, now.mono_ms);
                 state.events(events, now);
             }
@@ -213,7 +219,8 @@ impl Hub {
         role: Role,
         told: Option<oneshot::Sender<()>>,
     ) -> Option<Joined> {
-        let Introduced { connection, incoming, peer: Introduction { member, port, announce, .. }, rest } = introduced;
+        let Introduced { connection, incoming, peer: Introduction { member, port, announce, knows, .. }, rest } =
+            introduced;
         let dialled_by = if role == Role::Dialler { self.id } else { member.id };
         let connection = Arc::new(connection);
         let number = self.enter(|state, now| {
@@ -233,7 +240,10 @@ impl Hub {
                 Attached { connection: connection.clone(), ip, number, since_ms, dialled_by, asked_ms: None, told };
             state.attached.insert(member.id, attached);
             let address = announce.unwrap_or(SocketAddr::new(ip, port));
-            state.targets.learn(member.id, address, now.mono_ms);
+            state.learn(member.id, address, now);
+            if knows.iter().any(|messages| messages == SLICES) {
+                state.step(Input::KnowsSlices(member.id), now);
+            }
             let changes = state.routes.connected(Link { member, address, number });
             state.tell_links();
             let events = state.members.found(member, true, now.mono_ms);

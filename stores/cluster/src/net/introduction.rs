@@ -17,6 +17,8 @@ use tokio::time::timeout;
 const MAGIC: &[u8] = b"ratelimit-cluster";
 /// Rises when processes of two versions cannot be in one cluster.
 pub(crate) const VERSION: u8 = 1;
+/// Names the messages ShortHello, ShortYes, Fetch and Slice in an introduction.
+pub(crate) const SLICES: &str = "slices";
 const MAX_INTRODUCTION: usize = 1_024;
 /// A stranger can keep a connection for this long.
 const DEADLINE: Duration = Duration::from_secs(2);
@@ -28,6 +30,10 @@ pub(crate) struct Introduction {
     /// The port on which the process listens, and its whole address if its user gave one.
     pub(crate) port: u16,
     pub(crate) announce: Option<SocketAddr>,
+    /// The optional messages that the process knows. It gets no others, because an unknown message ends a connection. The
+    /// list follows the other fields. The first release neither writes nor reads it.
+    #[serde(skip)]
+    pub(crate) knows: Vec<String>,
 }
 
 /// Why a connection was not made. The text goes to the log.
@@ -132,7 +138,7 @@ async fn exchange(socket: TcpStream, role: Role, tls: Option<&Tls>, me: &Introdu
 
 fn write(me: &Introduction, proof: &[u8; PROOF]) -> Result<Vec<u8>, io::Error> {
     let start = [MAGIC, &[VERSION], proof].concat();
-    postcard::to_extend(me, start).map_err(io::Error::other)
+    postcard::to_extend(&(me, &me.knows), start).map_err(io::Error::other)
 }
 
 /// Reads the introduction of the other end, which has the role `role`.
@@ -166,7 +172,8 @@ async fn read(
     if *version != VERSION {
         return Err(Refusal::OtherVersion(*version));
     }
-    let peer: Introduction = postcard::from_bytes(content).map_err(|_| Refusal::NoMember)?;
+    let (mut peer, knows) = postcard::take_from_bytes::<Introduction>(content).map_err(|_| Refusal::NoMember)?;
+    peer.knows = postcard::from_bytes(knows).unwrap_or_default();
     if peer.cluster != me.cluster {
         return Err(Refusal::OtherCluster(peer.cluster));
     }

@@ -4,12 +4,11 @@ use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
-use crate::net::introduction::{Introduction, Refusal, introduce};
+use crate::net::introduction::{Introduction, Refusal, SLICES, introduce};
 use crate::net::tls::{Role, Tls};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream, lookup_host};
@@ -29,6 +28,10 @@ const PATIENCE: Duration = Duration::from_millis(300);
 const DIAL: Duration = Duration::from_secs(3);
 /// The first search waits so long for a process that does not answer.
 const SEARCH: Duration = Duration::from_millis(1_500);
+/// The first search lasts at least so long, because the list of this process may lack those that have it in theirs.
+const TO_BE_FOUND: Duration = Duration::from_millis(500);
+/// A warning is not repeated within this time.
+const REPEAT_WARNING: Duration = Duration::from_secs(60);
 
 /// A port that another process has is tried again after this time. The wait is short after a connection ended.
 const MIN_BIND_WAIT: Duration = Duration::from_millis(5);
@@ -45,6 +48,8 @@ pub(crate) struct Settings {
     pub(crate) insecure: bool,
     pub(crate) announce: Option<SocketAddr>,
     pub(crate) port: u16,
+    /// Whether the user chose this port, so that the lists of other processes can contain it.
+    pub(crate) can_be_listed: bool,
     /// The address that the user gave, if another process has it.
     pub(crate) taken: Option<SocketAddr>,
     /// Where the parent listens, in the child of a fork.
@@ -59,14 +64,15 @@ pub(crate) struct Service {
     /// Changes when the process stops listening.
     closed: watch::Sender<bool>,
     start: Instant,
-    warned_ms: AtomicU64,
+    /// The latest warnings, oldest first.
+    warned: Mutex<Vec<(Instant, String)>>,
 }
 
 impl Service {
     /// Starts the tasks. They run until `leave`.
     pub(crate) fn start(hub: Arc<Hub>, settings: Settings, listener: TcpListener, runtime: Handle) -> Arc<Service> {
         let (tasks, closed, start) = (Mutex::default(), watch::Sender::new(false), Instant::now());
-        let service = Arc::new(Service { hub, settings, runtime, tasks, closed, start, warned_ms: AtomicU64::new(0) });
+        let service = Arc::new(Service { hub, settings, runtime, tasks, closed, start, warned: Mutex::default() });
         service.spawn(service.clone().listen((NotInherited::new(&listener), listener)));
         service.spawn(service.clone().search());
         service.spawn(service.clone().keep_time());
@@ -166,7 +172,7 @@ impl Service {
             }
             // A program that looks for open ports, or a process that is connected already.
             Err(Refusal::Silent | Refusal::Io(_)) => {}
-            Err(refusal) => self.warn(&format!("refused a connection from {address}: {refusal}")),
+            Err(refusal) => self.warn(&format!("refused a connection from {}: {refusal}", address.ip())),
         }
     }
 
@@ -199,6 +205,9 @@ impl Service {
     /// Tells the node when all dials have ended. One that takes long goes on.
     async fn end_search(self: Arc<Self>, mut ended: mpsc::Receiver<()>) {
         let _ = timeout(SEARCH, ended.recv()).await;
+        if self.settings.can_be_listed {
+            sleep(TO_BE_FOUND.saturating_sub(self.start.elapsed())).await;
+        }
         self.hub.searched();
     }
 
@@ -301,16 +310,22 @@ impl Service {
 
     fn me(&self) -> Introduction {
         let Settings { cluster, port, announce, .. } = &self.settings;
-        Introduction { cluster: cluster.clone(), member: self.hub.member(), port: *port, announce: *announce }
+        Introduction {
+            cluster: cluster.clone(),
+            member: self.hub.member(),
+            port: *port,
+            announce: *announce,
+            knows: vec![SLICES.into()],
+        }
     }
 
-    /// Logs a warning, at most one a second.
+    /// Logs a warning, at most one a second, and the same one once a minute.
     fn warn(&self, text: &str) {
-        let now = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX).max(1);
-        let last = self.warned_ms.load(Ordering::Relaxed);
-        if (last == 0 || now - last >= 1_000)
-            && self.warned_ms.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok()
-        {
+        let mut warned = lock(&self.warned);
+        warned.retain(|(at, _)| at.elapsed() < REPEAT_WARNING);
+        if warned.iter().all(|(at, said)| said != text && at.elapsed() >= Duration::from_secs(1)) {
+            warned.push((Instant::now(), text.into()));
+            drop(warned);
             log::warn!("ratelimit cluster {}: {text}", self.settings.cluster);
         }
     }

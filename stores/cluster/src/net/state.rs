@@ -10,7 +10,7 @@ use crate::net::targets::Targets;
 use crate::node::{Input, Message, Node, NodeId, Now, Output};
 use ratelimit_core::driver::Health;
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -130,6 +130,16 @@ impl State {
         }
     }
 
+    /// Notes where a process listens. A younger process at an address shows that the one before it has ended.
+    pub(super) fn learn(&mut self, id: NodeId, address: SocketAddr, now: Now) {
+        if let Some(before) =
+            self.targets.at(address).filter(|before| *before < id && !self.routes.is_connected(*before))
+        {
+            self.step(Input::Ended(before), now);
+        }
+        self.targets.learn(id, address, now.mono_ms);
+    }
+
     /// Tells all neighbours with whom this process is connected.
     pub(super) fn tell_links(&mut self) {
         let links = self.routes.links();
@@ -179,8 +189,8 @@ impl State {
             if link.address.ip().is_loopback() && !ip.is_loopback() {
                 link.address.set_ip(ip);
             }
-            if !self.targets.has(link.member.id) {
-                self.targets.learn(link.member.id, link.address, now.mono_ms);
+            if !self.targets.has(link.member.id) && !self.node.has_left(link.member.id) {
+                self.learn(link.member.id, link.address, now);
             }
             let events = self.members.found(link.member, false, now.mono_ms);
             self.events(events, now);
@@ -225,7 +235,12 @@ impl State {
         for change in changes {
             match change {
                 Change::Up(id) => self.step(Input::Up(id), now),
-                Change::Down(id) => self.step(Input::Down(id), now),
+                Change::Down(id) => {
+                    self.step(Input::Down(id), now);
+                    if self.node.has_left(id) {
+                        self.targets.forget(id);
+                    }
+                }
                 Change::Opened(id) => self.step(Input::Opened(id), now),
                 Change::Closed(id) => self.step(Input::Closed(id), now),
                 Change::Relay(neighbour, relay) => self.write(neighbour, Frame::Relay(relay)),

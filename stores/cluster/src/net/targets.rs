@@ -7,6 +7,9 @@ use std::net::SocketAddr;
 /// An address is dialled again after an eighth of the time since it was lost, within these bounds.
 const MIN_WAIT_MS: u64 = 100;
 const MAX_WAIT_MS: u64 = 60_000;
+/// The upper bound for an address that a user gave. A process that starts there may know no other one, so it has to be
+/// reached during its first search.
+const LISTED_WAIT_MS: u64 = 200;
 /// An address that no user gave is forgotten after this time without a connection.
 const FORGET_MS: u64 = 3_600_000;
 
@@ -46,7 +49,8 @@ impl Targets {
     pub(crate) fn dialled(&mut self, address: SocketAddr, id: Option<NodeId>, now_ms: u64) {
         if let Some(target) = self.0.get_mut(&address) {
             target.is_dialled = false;
-            target.due_ms = now_ms + ((now_ms - target.lost_ms) / 8).clamp(MIN_WAIT_MS, MAX_WAIT_MS);
+            let longest = if target.is_configured { LISTED_WAIT_MS } else { MAX_WAIT_MS };
+            target.due_ms = now_ms + ((now_ms - target.lost_ms) / 8).clamp(MIN_WAIT_MS, longest);
             target.id = id.or(target.id);
         }
     }
@@ -56,6 +60,11 @@ impl Targets {
         for target in self.0.values_mut().filter(|target| target.id == Some(id)) {
             (target.lost_ms, target.due_ms) = (now_ms, now_ms);
         }
+    }
+
+    /// A process has left in order. Its address stays only if a user gave it.
+    pub(crate) fn forget(&mut self, id: NodeId) {
+        self.0.retain(|_, target| target.is_configured || target.id != Some(id));
     }
 
     /// Has every address dialled now, also those that are dialled already.
@@ -117,7 +126,7 @@ mod tests {
     #[test]
     fn a_silent_address_is_dialled_less_and_less_often() {
         let mut targets = Targets::default();
-        targets.configure(&[address(1)], 0);
+        targets.learn(ID, address(1), 0);
         let (mut now, mut waits) = (0, Vec::new());
         while now < 1_000_000 {
             assert_eq!(targets.due(now, |_| false), (vec![address(1)], None));
@@ -129,6 +138,18 @@ mod tests {
         }
         assert_eq!((waits[0], *waits.last().unwrap()), (100, 60_000));
         assert!(waits.is_sorted());
+    }
+
+    #[test]
+    fn only_a_listed_address_is_dialled_after_its_process_has_left_and_that_often() {
+        let mut targets = Targets::default();
+        targets.configure(&[address(1)], 0);
+        targets.learn(ID, address(1), 0);
+        targets.learn(ID, address(2), 0);
+        targets.forget(ID);
+        assert_eq!(targets.due(1_000_000, |_| false).0, [address(1)]);
+        targets.dialled(address(1), None, 1_000_000);
+        assert_eq!(targets.due(1_000_000, |_| false), (vec![], Some(1_000_200)));
     }
 
     #[test]

@@ -7,12 +7,12 @@ use crate::call::{Call, Limit, Operation, Reply, StoredKey};
 
 /// Most calls that are under way to the decider, or decided in one step. More would delay the signs of life, so that a
 /// burst looked like a pause.
-const AT_ONCE: usize = 2_048;
+pub(super) const AT_ONCE: usize = 2_048;
 
 /// A call that has no answer yet.
 #[derive(Debug)]
 pub(super) struct Pending {
-    call: Call,
+    pub(super) call: Call,
     /// After this time in `mono_ms` it is not sent.
     until_ms: u64,
     /// Whether the caller is gone. The decider may still grant the permits.
@@ -36,7 +36,7 @@ impl Node {
 
     /// Ends the calls that are too late, or decides some of those that have waited.
     pub(super) fn work_off_backlog(&mut self) {
-        if self.mode == Mode::Deciding {
+        if self.decides_at_once() {
             return (0..AT_ONCE.min(self.backlog.len())).for_each(|_| self.decide_next());
         }
         self.backlog.retain(|id, pending| {
@@ -56,12 +56,12 @@ impl Node {
                     self.asked.insert(id, pending);
                 }
             }
-            Mode::Deciding => self.decide_next(),
-            Mode::Waiting | Mode::Left => {}
+            Mode::Deciding if !self.is_fetching() => self.decide_next(),
+            Mode::Deciding | Mode::Waiting | Mode::Left => {}
         }
     }
 
-    fn decide_next(&mut self) {
+    pub(super) fn decide_next(&mut self) {
         if let Some((id, pending)) = self.take_oldest() {
             let (answer, _) = self.decide(self.id, &pending.call);
             self.outputs.push(Output::Reply(id, reply(&answer)));
@@ -78,8 +78,18 @@ impl Node {
         Some((id, pending))
     }
 
+    /// Does what a follower wants, if it still follows in this session.
+    pub(super) fn serve(&mut self, follower: NodeId, session: Session, body: Body) {
+        match body {
+            _ if !self.has_joined(follower, session) => {}
+            Body::Ask { ask, call } => self.answer(follower, session, ask, &call),
+            Body::Undo { limit, key, change } => self.books.subtract(follower, &limit, &key, &change),
+            _ => {}
+        }
+    }
+
     /// Answers a question of a follower.
-    pub(super) fn answer(&mut self, follower: NodeId, session: Session, ask: u64, call: &Call) {
+    fn answer(&mut self, follower: NodeId, session: Session, ask: u64, call: &Call) {
         let body = match self.decide(follower, call) {
             (Answer::Decision(decision), Some(change)) => Body::Grant { ask, decision, change },
             (answer, _) => Body::Answer { ask, answer },
@@ -110,7 +120,6 @@ impl Node {
         for limit in self.books.sweep_all(self.now.unix_ms) {
             self.tell_removed(&limit);
         }
-        self.books.forget_empty();
     }
 
     /// Tells followers which of their keys a sweep removed.

@@ -1,6 +1,6 @@
 //! What processes send each other, as bytes.
 
-use crate::book::{Change, Share};
+use crate::book::{Change, Place, Share};
 use crate::call::{Call, Limit, StoredKey};
 use ratelimit_core::{Decision, Kind};
 use serde::{Deserialize, Serialize};
@@ -59,6 +59,14 @@ pub(crate) enum Body {
     Probe,
     /// Forgets some keys of a limiter, or all.
     Reset { limit: Limit, keys: Option<Vec<StoredKey>> },
+    /// Hello without the books, which are large. It and the next three are only for a process that knows slices.
+    ShortHello { leaving: bool },
+    /// Yes without the books.
+    ShortYes { leaving: bool },
+    /// Asks for the next slice of the books, and for the shares of some keys.
+    Fetch { at: Place, keys: Vec<(Limit, StoredKey)> },
+    /// A part of the sender's book, then of those that it passes on. The last slice has no `next`.
+    Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Place> },
 }
 
 /// What a process says about itself in Hello and Yes.
@@ -164,7 +172,7 @@ impl Message {
 #[cfg(test)]
 mod tests {
     use super::{Answer, Body, Greeting, KINDS, MAX_BYTES, Message, MessageError, NodeId, VERSION, WireDecision};
-    use crate::book::{Change, Part, Share, State};
+    use crate::book::{Change, Part, Place, Share, State};
     use crate::call::{Call, Limit, Operation, StoredKey};
     use ratelimit_core::{AsKey, Decision, Key, Policy};
     use std::sync::Arc;
@@ -176,7 +184,7 @@ mod tests {
         let states = vec![State::Window(3), State::Bucket(vec![(1_000, 2_000)]), State::Log(vec![(7, 1), (9, 2)])];
         let book = vec![(limit.clone(), vec![(key.clone(), Share { clock_ms: 1_700_000_000_000, states })])];
         let others = vec![(NodeId { started_ms: 5, random: u64::MAX }, 3, book.clone())];
-        let greeting = Arc::new(Greeting { leaving: true, book, others });
+        let greeting = Arc::new(Greeting { leaving: true, book, others: others.clone() });
         let change = Change { at_ms: 1, parts: vec![Part { amount: 1, full_at_ms: 2, replaces_older: true }] };
         let mut decision = Decision::default();
         (decision.policy, decision.limit, decision.remaining, decision.cost) = (1, 2, 3, 4);
@@ -195,6 +203,10 @@ mod tests {
             call(Operation::Clear),
             Body::Grant { ask: 9, decision: WireDecision(decision), change: change.clone() },
             Body::Answer { ask: 9, answer: Answer::Refunded(4, change.clone()) },
+            Body::ShortHello { leaving: true },
+            Body::ShortYes { leaving: false },
+            Body::Fetch { at: Place::START, keys: vec![(limit.clone(), key.clone())] },
+            Body::Slice { books: others, next: None },
             Body::Undo { limit: limit.clone(), key, change },
             Body::Probe,
             Body::Reset { limit, keys: Some(vec![long]) },
@@ -207,6 +219,14 @@ mod tests {
         for message in examples() {
             assert_eq!(Message::decode(&message.encode().unwrap()), Ok(message));
         }
+    }
+
+    /// Processes of other releases read these bytes. A line of the file never changes.
+    #[test]
+    fn messages_keep_the_bytes_of_protocol_1() {
+        let written: Vec<_> =
+            examples().iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
+        assert_eq!(written, include_str!("../../tests/fixtures/protocol-1-messages.txt").lines().collect::<Vec<_>>());
     }
 
     #[test]

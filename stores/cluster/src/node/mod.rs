@@ -5,6 +5,7 @@
 mod calls;
 mod message;
 mod peers;
+mod slices;
 mod states;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ use calls::Pending;
 use message::Body;
 pub(crate) use message::{Answer, Book, Message, NodeId, Session, WireDecision};
 use peers::Peers;
+use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
 
 /// A process that took no step for this time was paused. Others report a process as down after a longer time.
@@ -44,6 +46,10 @@ pub(crate) enum Input {
     Up(NodeId),
     /// A process was reported as down.
     Down(NodeId),
+    /// A process no longer runs: its port refuses connections, or another one has it.
+    Ended(NodeId),
+    /// A process was found whose introduction lists the messages for slices.
+    KnowsSlices(NodeId),
     /// Messages can be sent to a process and come from it, in order, until the next `Closed`.
     Opened(NodeId),
     /// A connection ended. Messages that were under way may be lost.
@@ -99,8 +105,10 @@ pub(crate) struct Node {
     asked: BTreeMap<CallId, Pending>,
     /// Whether the decider has answered in this session. Before that it may still collect counts.
     is_served: bool,
-    /// Messages of followers that came before this process decides.
+    /// Messages of followers that came before this process can decide them.
     early: Vec<(NodeId, Message)>,
+    round: Option<Round>,
+    slice_bytes: usize,
     /// The time of this step.
     now: Now,
     /// When Hello or Probe is sent again.
@@ -123,6 +131,8 @@ impl Node {
             asked: BTreeMap::new(),
             is_served: false,
             early: Vec::new(),
+            round: None,
+            slice_bytes: SLICE_BYTES,
             now,
             repeat_at_ms: now.mono_ms,
             outputs: Vec::new(),
@@ -146,6 +156,11 @@ impl Node {
                 self.peers.set_down(peer, now.mono_ms);
                 self.lose(peer);
             }
+            Input::Ended(peer) => self.peers.set_ended(peer),
+            Input::KnowsSlices(peer) => {
+                self.find(peer);
+                self.peers.get(peer).knows_slices = true;
+            }
             Input::Opened(peer) => self.meet(peer),
             Input::Closed(peer) => {
                 self.peers.set_closed(peer);
@@ -158,6 +173,7 @@ impl Node {
             Input::Leave => self.leave(),
         }
         self.decide_if_complete();
+        self.fetch();
         self.ask_next();
         self.repeat_if_due();
         std::mem::take(&mut self.outputs)
@@ -165,7 +181,7 @@ impl Node {
 
     /// Returns the time in `mono_ms` at which the next [`Input::Tick`] is due.
     pub(crate) fn wake_at_ms(&self) -> u64 {
-        let has_work = self.mode == Mode::Deciding && !self.backlog.is_empty();
+        let has_work = !self.backlog.is_empty() && self.decides_at_once();
         self.repeat_at_ms.min(self.now.mono_ms + if has_work { 0 } else { TICK_MS })
     }
 
@@ -173,8 +189,18 @@ impl Node {
     pub(crate) fn is_preparing(&self) -> bool {
         match self.mode {
             Mode::Waiting | Mode::Following(..) => !self.is_served && !self.is_leaving,
-            Mode::Deciding | Mode::Left => false,
+            Mode::Deciding => self.is_fetching(),
+            Mode::Left => false,
         }
+    }
+
+    /// Returns whether another process has left in order.
+    pub(crate) fn has_left(&self, peer: NodeId) -> bool {
+        self.peers.has_left(peer)
+    }
+
+    fn decides_at_once(&self) -> bool {
+        self.mode == Mode::Deciding && !self.is_fetching()
     }
 
     fn send(&mut self, to: NodeId, session: Session, body: Body) {

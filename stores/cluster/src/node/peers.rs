@@ -1,6 +1,7 @@
 //! What a process knows of the others.
 
 use super::message::{NodeId, Session};
+use super::slices::Transfer;
 use std::collections::{BTreeMap, HashSet};
 
 /// How long decisions are marked as degraded after a process was lost.
@@ -21,6 +22,23 @@ pub(super) struct Peer {
     pub(super) is_leaving: bool,
     /// When it was lost without leaving.
     lost_at_ms: Option<u64>,
+    /// Whether its port shows that it no longer runs. A process that is only down may come back.
+    has_ended: bool,
+    pub(super) knows_slices: bool,
+    /// Whether slices of the book of `session` are missing, and how far they are while calls wait for them.
+    pub(super) is_partial: bool,
+    pub(super) transfer: Option<Transfer>,
+}
+
+impl Peer {
+    /// Notes that the whole book of a session is stored.
+    pub(super) fn set_whole(&mut self, session: Session) {
+        (self.session, self.is_partial, self.transfer) = (session, false, None);
+    }
+
+    fn is_lost(&self, now_ms: u64) -> bool {
+        self.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
+    }
 }
 
 /// The other processes.
@@ -39,7 +57,7 @@ impl Peers {
 
     pub(super) fn set_up(&mut self, id: NodeId) {
         let peer = self.get(id);
-        (peer.is_up, peer.lost_at_ms) = (true, None);
+        (peer.is_up, peer.lost_at_ms, peer.has_ended) = (true, None, false);
     }
 
     pub(super) fn set_down(&mut self, id: NodeId, now_ms: u64) {
@@ -47,7 +65,24 @@ impl Peers {
         if peer.is_up && !peer.is_leaving {
             peer.lost_at_ms = Some(now_ms);
         }
-        (peer.is_up, peer.is_open, peer.has_joined) = (false, false, false);
+        (peer.is_up, peer.is_open, peer.has_joined, peer.transfer) = (false, false, false, None);
+    }
+
+    pub(super) fn set_ended(&mut self, id: NodeId) {
+        self.0.entry(id).and_modify(|peer| peer.has_ended = true);
+    }
+
+    pub(super) fn has_left(&self, id: NodeId) -> bool {
+        self.0.get(&id).is_some_and(|peer| peer.is_leaving && !peer.is_up)
+    }
+
+    pub(super) fn transfers(&mut self) -> impl Iterator<Item = (NodeId, Session, &mut Transfer)> {
+        self.0.iter_mut().filter_map(|(id, peer)| Some((*id, peer.session, peer.transfer.as_mut()?)))
+    }
+
+    /// Returns whether a process is missing that may only be paused or cut off.
+    pub(super) fn may_any_return(&self, now_ms: u64) -> bool {
+        self.0.values().any(|peer| peer.is_lost(now_ms) && !peer.has_ended)
     }
 
     pub(super) fn set_closed(&mut self, id: NodeId) {
@@ -57,7 +92,7 @@ impl Peers {
 
     /// Returns whether a process is missing that did not leave.
     pub(super) fn is_any_lost(&self, now_ms: u64) -> bool {
-        self.0.values().filter_map(|peer| peer.lost_at_ms).any(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
+        self.0.values().any(|peer| peer.is_lost(now_ms))
     }
 
     /// Returns whether each reachable process has answered.
@@ -82,14 +117,15 @@ impl Peers {
     /// Starts a new session: nobody has answered. Without `keep_books` the books are forgotten too.
     pub(super) fn start_session(&mut self, keep_books: bool) {
         for peer in self.0.values_mut() {
-            peer.has_joined = false;
-            peer.session = if keep_books { peer.session } else { 0 };
+            (peer.has_joined, peer.transfer) = (false, None);
+            if !keep_books {
+                peer.set_whole(0);
+            }
         }
     }
 
     /// Forgets lost processes that have no book and no longer count.
     pub(super) fn forget_lost(&mut self, owners: &HashSet<NodeId>, now_ms: u64) {
-        let counts = |peer: &Peer| peer.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS);
-        self.0.retain(|id, peer| peer.is_up || owners.contains(id) || counts(peer));
+        self.0.retain(|id, peer| peer.is_up || owners.contains(id) || peer.is_lost(now_ms));
     }
 }

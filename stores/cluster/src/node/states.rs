@@ -1,6 +1,6 @@
 //! How a process changes between waiting, following and deciding.
 
-use super::message::{Body, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
+use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
 use super::{Mode, Node, Output};
 use crate::book::Room;
 use crate::call::Reply;
@@ -22,6 +22,7 @@ impl Node {
         }
         (self.mode, self.session) = (Mode::Waiting, self.session + 1);
         self.early.clear();
+        self.round = None;
         self.forget_others();
         self.is_served = false;
         self.backlog.extend(std::mem::take(&mut self.asked).into_iter().filter(|(_, pending)| !pending.is_gone));
@@ -43,18 +44,33 @@ impl Node {
     }
 
     fn greet(&mut self, peers: &[NodeId]) {
-        if !peers.is_empty() {
-            let greeting = self.greeting();
-            peers.iter().for_each(|peer| self.send(*peer, 0, Body::Hello(greeting.clone())));
+        let mut greeting = None;
+        for &peer in peers {
+            let body = if self.needs_slices(peer) {
+                Body::ShortHello { leaving: self.is_leaving }
+            } else {
+                Body::Hello(Arc::clone(greeting.get_or_insert_with(|| self.greeting())))
+            };
+            self.send(peer, 0, body);
         }
-        self.repeat_at_ms = self.now.mono_ms + HELLO_MS + (self.books.len() / KEYS_PER_MS) as u64;
+        let keys = greeting.map_or(0, |_| self.books.len());
+        self.repeat_at_ms = self.now.mono_ms + HELLO_MS + (keys / KEYS_PER_MS) as u64;
+    }
+
+    fn needs_slices(&mut self, peer: NodeId) -> bool {
+        self.peers.get(peer).knows_slices && self.books.exceed(self.slice_bytes)
+    }
+
+    /// Returns whose books this process passes on, with their sessions. A partial book counts as older than the whole one.
+    pub(super) fn passed_on(&self) -> impl Iterator<Item = (NodeId, Session)> {
+        let stored = self.peers.iter().map(|(id, peer)| (id, peer.session - Session::from(peer.is_partial)));
+        stored.filter(|(_, session)| self.is_leaving && *session > 0)
     }
 
     fn greeting(&self) -> Arc<Greeting> {
         let mut room = Room { bytes: MAX_BOOKS, left_out: 0 };
         let book = self.books.of(self.id, &mut room);
-        let stored = self.peers.iter().filter(|(_, peer)| self.is_leaving && peer.session > 0);
-        let others = stored.map(|(id, peer)| (id, peer.session, self.books.of(id, &mut room))).collect();
+        let others = self.passed_on().map(|(id, session)| (id, session, self.books.of(id, &mut room))).collect();
         if room.left_out > 0 {
             log::warn!(
                 "ratelimit cluster: {} keys do not fit in a message of {MAX_BYTES} bytes; their permits can be granted again",
@@ -79,6 +95,7 @@ impl Node {
             }
             Mode::Following(..) | Mode::Left => {}
         }
+        self.books.forget_empty();
     }
 
     /// A process was found.
@@ -115,13 +132,24 @@ impl Node {
         }
         let is_answer = to == self.session;
         match (body, self.mode) {
-            (Body::Hello(greeting), _) => self.hear_hello(from, session, &greeting),
-            (Body::Yes(greeting), Mode::Waiting | Mode::Deciding)
-                if is_answer && session > self.peers.get(from).session =>
-            {
-                self.store(from, session, &greeting);
+            (Body::Hello(greeting), _) => self.hear_hello(from, session, greeting.leaving, Some(&greeting)),
+            (Body::ShortHello { leaving }, _) => self.hear_hello(from, session, leaving, None),
+            (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {
+                self.store(from, session, Some(&greeting));
             }
-            (Body::Yes(_), _) => self.send(from, session, Body::End),
+            (Body::ShortYes { leaving }, _) if is_answer && self.takes_yes(from, session) => {
+                self.peers.get(from).is_leaving = leaving;
+                self.store(from, session, None);
+            }
+            (Body::Yes(_) | Body::ShortYes { .. }, _) => self.send(from, session, Body::End),
+            (Body::Fetch { at, keys }, _) if is_answer => self.send_slice(from, session, at, &keys),
+            (Body::Slice { books, next }, Mode::Deciding) if is_answer && self.has_joined(from, session) => {
+                self.hear_slice(from, &books, next);
+            }
+            // Otherwise a later slice would bring the keys back.
+            (Body::Reset { limit, keys }, Mode::Waiting) if is_answer && self.is_leaving => {
+                self.books.reset(&limit, keys.as_deref());
+            }
             (Body::End, Mode::Following(decider, _)) if is_answer && decider == from => self.enter_waiting(),
             (Body::Welcome, Mode::Waiting | Mode::Following(..)) if is_answer && self.is_leaving => self.finish(),
             (Body::Welcome, Mode::Waiting) if is_answer => self.follow(from, session),
@@ -131,31 +159,44 @@ impl Node {
             (body @ (Body::Ask { .. } | Body::Undo { .. }), Mode::Waiting) if is_answer => {
                 self.early.push((from, Message { from: session, to, body }));
             }
-            (Body::Ask { ask, call }, Mode::Deciding) if is_answer && self.has_joined(from, session) => {
-                self.answer(from, session, ask, &call);
+            (body @ Body::Ask { .. }, Mode::Deciding) if is_answer && self.is_fetching() => {
+                self.early.push((from, Message { from: session, to, body }));
             }
-            (Body::Undo { limit, key, change }, Mode::Deciding) if is_answer && self.has_joined(from, session) => {
-                self.books.subtract(from, &limit, &key, &change);
-            }
+            (body, Mode::Deciding) if is_answer => self.serve(from, session, body),
             (body, Mode::Following(decider, _)) if is_answer && decider == from => self.hear_decider(body),
             _ => {}
         }
     }
 
-    fn hear_hello(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
+    fn takes_yes(&mut self, from: NodeId, session: Session) -> bool {
+        matches!(self.mode, Mode::Waiting | Mode::Deciding) && self.is_newer(from, session)
+    }
+
+    /// Returns whether the book of another process in this session replaces the stored one.
+    pub(super) fn is_newer(&mut self, owner: NodeId, session: Session) -> bool {
+        owner != self.id && session > self.peers.get(owner).session
+    }
+
+    fn hear_hello(&mut self, from: NodeId, session: Session, leaving: bool, greeting: Option<&Greeting>) {
         let peer = self.peers.get(from);
         let (is_new, stored) = (session > peer.heard, peer.session);
-        (peer.heard, peer.is_leaving) = (peer.heard.max(session), greeting.leaving);
+        (peer.heard, peer.is_leaving) = (peer.heard.max(session), leaving);
         let is_older = self.is_older(from);
         match self.mode {
             Mode::Deciding if session >= stored => {
                 self.store(from, session, greeting);
-                self.send(from, session, Body::Welcome);
+                if !leaving || !self.peers.get(from).is_partial {
+                    self.send(from, session, Body::Welcome);
+                }
             }
             Mode::Waiting if is_older => {
                 self.enter_waiting();
-                let greeting = self.greeting();
-                self.send(from, session, Body::Yes(greeting));
+                let body = if self.needs_slices(from) {
+                    Body::ShortYes { leaving: self.is_leaving }
+                } else {
+                    Body::Yes(self.greeting())
+                };
+                self.send(from, session, body);
                 self.follow(from, session);
             }
             Mode::Waiting if is_new => {
@@ -172,32 +213,40 @@ impl Node {
         (self.peers.get(other).is_leaving, other) < (self.is_leaving, self.id)
     }
 
-    fn has_joined(&mut self, peer: NodeId, session: Session) -> bool {
+    pub(super) fn has_joined(&mut self, peer: NodeId, session: Session) -> bool {
         let peer = self.peers.get(peer);
         peer.has_joined && peer.session == session
     }
 
-    /// Stores the book of a process, and those that it brings. Of each process the newest session counts.
-    fn store(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
-        let brought = greeting.others.iter().filter(|(id, ..)| *id != self.id && *id != from);
-        for (id, session, book) in brought.map(|(id, session, book)| (*id, *session, book)) {
-            if session > self.peers.get(id).session {
-                self.books.replace(id, book);
-                self.peers.get(id).session = session;
-            }
+    /// Counts a process as follower. Without a greeting its books come in slices.
+    fn store(&mut self, from: NodeId, session: Session, greeting: Option<&Greeting>) {
+        match greeting {
+            Some(greeting) => self.store_books(from, session, greeting),
+            None => self.expect_slices(from, session),
         }
         let peer = self.peers.get(from);
         (peer.has_joined, peer.heard) = (true, peer.heard.max(session));
-        if session > peer.session {
-            peer.session = session;
+    }
+
+    /// Stores the book of a process, and those that it brings. Of each process the newest session counts.
+    fn store_books(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
+        for (id, session, book) in &greeting.others {
+            if *id != from && self.is_newer(*id, *session) {
+                self.books.replace(*id, book);
+                self.peers.get(*id).set_whole(*session);
+            }
+        }
+        let peer = self.peers.get(from);
+        if session > peer.session || (peer.is_partial && !peer.has_joined) {
+            peer.set_whole(session);
             self.books.replace(from, &greeting.book);
-            self.compare_clocks(greeting);
+            self.compare_clocks(&greeting.book);
         }
     }
 
     /// Warns if permits of a process are from the future. Its keys get new permits only when that time has come.
-    fn compare_clocks(&self, greeting: &Greeting) {
-        let shares = greeting.book.iter().flat_map(|(_, shares)| shares);
+    pub(super) fn compare_clocks(&self, book: &Book) {
+        let shares = book.iter().flat_map(|(_, shares)| shares);
         let latest_ms = shares.map(|(_, share)| share.clock_ms).max().unwrap_or(0);
         let ahead_ms = latest_ms.saturating_sub(self.now.unix_ms);
         if ahead_ms >= MAX_AHEAD_MS {
@@ -214,16 +263,16 @@ impl Node {
 
     /// Decides from now on, if each reachable process has answered.
     pub(super) fn decide_if_complete(&mut self) {
-        let is_ready = self.has_searched || self.is_leaving;
-        if self.mode != Mode::Waiting || !is_ready || !self.peers.have_answered() {
+        if self.mode != Mode::Waiting || !self.peers.have_answered() {
             return;
         }
         if self.is_leaving {
-            return self.finish();
-        }
-        (self.mode, self.repeat_at_ms) = (Mode::Deciding, self.now.mono_ms);
-        for (from, message) in std::mem::take(&mut self.early) {
-            self.receive(from, message);
+            // Nobody has confirmed the counts. So it stops only if no process can need them.
+            if (self.has_searched || self.books.len() == 0) && !self.peers.may_any_return(self.now.mono_ms) {
+                self.finish();
+            }
+        } else if self.has_searched {
+            (self.mode, self.repeat_at_ms) = (Mode::Deciding, self.now.mono_ms);
         }
     }
 

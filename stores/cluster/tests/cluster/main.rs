@@ -3,5 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "helpers of tests may do it too")]
 
 mod proxy;
+mod store;
 mod totals;
 mod worker;

@@ -158,3 +158,43 @@ fn silent_strangers_do_not_keep_a_process_out() {
         assert!(matches!(ended, Ok(0) | Err(ErrorKind::ConnectionReset)), "{ended:?}");
     }
 }
+
+#[test]
+fn a_decider_leaves_with_many_keys() {
+    let (_, mut processes) = start::<3>();
+    assert_eq!((processes[0].ask("fill 10000"), processes[2].ask("fill 20000")), (10_000, 10_000));
+    processes.remove(0).leave();
+    assert_eq!(processes[0].ask("fill 20001"), 1);
+}
+
+#[test]
+fn leaving_succeeds_only_when_a_paused_process_has_confirmed() {
+    let (_, mut processes) = start::<3>();
+    assert_eq!(check(&mut processes[..1], 70), 70);
+    processes[2].signal("STOP");
+    processes[0].signal("STOP");
+    assert_eq!(processes[1].ask("leave 2500"), 0);
+    processes[0].signal("CONT");
+    processes[0].tell("leave 60000");
+    sleep(Duration::from_secs(2));
+    processes[2].signal("CONT");
+    assert_eq!(processes[0].answer(), 1);
+    assert_eq!(check(&mut processes[2..], 100), 30);
+}
+
+#[test]
+fn the_last_process_does_not_wait_for_one_that_was_killed() {
+    let (_, mut processes) = start::<2>();
+    processes.remove(1).kill();
+    processes.remove(0).leave();
+}
+
+#[test]
+fn the_only_listed_process_is_found_before_it_decides_again() {
+    let ports: [u16; 2] = free_ports();
+    let mut processes = Vec::from(ports.map(|port| Process::start(port, &ports[..1])));
+    assert_eq!(check(&mut processes, 30), 60);
+    processes.remove(0).leave();
+    sleep(Duration::from_secs(2));
+    assert_eq!(check(&mut [Process::start(ports[0], &ports[..1])], 100), 40);
+}

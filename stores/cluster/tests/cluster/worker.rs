@@ -68,6 +68,11 @@ impl Process {
     pub(crate) fn signal(&self, name: &str) {
         let status = Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status();
         assert!(status.unwrap().success());
+        // Its threads go on until one of them has handled the signal.
+        let state = || std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()));
+        while name == "STOP" && state().is_ok_and(|state| !state.contains(") T ")) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
     }
 
     /// Ends the process without a chance to leave.
@@ -96,7 +101,8 @@ impl Drop for Process {
 /// - `check LIMIT CALLS`: makes calls for one key from 8 tasks; returns how many were allowed;
 /// - `load LIMIT`: does so in the background, 8 calls every 5 ms, until `stop` returns how many were allowed;
 /// - `drop LIMIT CALLS`: starts calls, but does not wait for the answers;
-/// - `leave`: leaves the cluster; returns 1 if that was in order.
+/// - `fill KEYS`: asks for the only permit of so many keys; returns how many were allowed;
+/// - `leave`, `leave MS`: leaves the cluster; returns 1 if that was in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "other tests run it in processes of their own"]
 async fn run() {
@@ -141,16 +147,26 @@ async fn run() {
                 load.take().unwrap().await.unwrap()
             }
             ["leave"] => u64::from(cluster.leave(Duration::from_secs(5)).await),
+            ["leave", ms] => u64::from(cluster.leave(Duration::from_millis(ms.parse().unwrap())).await),
+            ["fill", keys] => {
+                let counts = cluster.open("many", &Policy::parse_stack("sliding 1/day").unwrap()).unwrap();
+                let take = |key: u32| counts.decide(key.to_string().as_key(), None, 1, true);
+                let mut allowed = 0;
+                for answer in (0..keys.parse().unwrap()).map(take).collect::<Vec<_>>() {
+                    allowed += u64::from(answer.await.unwrap().is_allowed());
+                }
+                allowed
+            }
             _ => panic!("no such task: {line}"),
         };
         println!("result {result}");
     }
 }
 
-/// A limiter that waits so long that only a process without a decider fails it, and then denies.
+/// A limiter that allows only what the cluster has granted.
 fn open(cluster: &Cluster, limit: &str) -> Shared {
     let policies = Policy::parse_stack(limit).unwrap();
-    let options = SharedOptions::new().deadline(Duration::from_secs(20)).on_store_error(OnStoreError::Deny);
+    let options = SharedOptions::new().on_store_error(OnStoreError::Deny);
     options.refusal_memory(Duration::ZERO).open(&policies, "test", cluster).unwrap()
 }
 

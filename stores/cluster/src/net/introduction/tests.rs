@@ -11,7 +11,13 @@ const SECRET: &[u8] = b"an example of a secret, 32 bytes";
 
 fn process(cluster: &str, number: u64) -> Introduction {
     let member = Member { id: NodeId { started_ms: number, random: number }, renewed: 0 };
-    Introduction { cluster: cluster.into(), member, port: 7946, announce: None }
+    Introduction {
+        cluster: cluster.into(),
+        member,
+        port: 7946,
+        announce: None,
+        knows: vec![super::SLICES.into(), "later".into()],
+    }
 }
 
 /// What both ends of a new connection find out: the one that dialled, and the one that listens.

@@ -8,8 +8,10 @@ use std::collections::VecDeque;
 pub(super) struct Group {
     pub(super) nodes: Vec<Node>,
     pub(super) now: Now,
-    next_call: CallId,
-    replies: Vec<(CallId, Reply)>,
+    /// What has not arrived yet, with the process that gets it.
+    pub(super) inputs: VecDeque<(usize, Input)>,
+    pub(super) next_call: CallId,
+    pub(super) replies: Vec<(CallId, Reply)>,
 }
 
 pub(super) fn id(number: usize) -> NodeId {
@@ -21,7 +23,7 @@ impl Group {
     pub(super) fn new(size: usize, max_identities: u64) -> Group {
         let now = Now { unix_ms: 1_000, mono_ms: 1 };
         let nodes = (0..size).map(|number| Node::new(id(number), max_identities, now)).collect();
-        let mut group = Group { nodes, now, next_call: 0, replies: Vec::new() };
+        let mut group = Group { nodes, now, inputs: VecDeque::new(), next_call: 0, replies: Vec::new() };
         for number in 0..size {
             for other in (0..size).filter(|other| *other != number) {
                 group.step(number, Input::Opened(id(other)));
@@ -36,15 +38,21 @@ impl Group {
 
     /// Runs a step of a process, and all that follows from it.
     pub(super) fn step(&mut self, number: usize, input: Input) {
-        let mut inputs = VecDeque::from([(number, input)]);
-        while let Some((number, input)) = inputs.pop_front() {
+        self.inputs.push_back((number, input));
+        self.run(usize::MAX);
+    }
+
+    /// Runs at most so many steps.
+    pub(super) fn run(&mut self, steps: usize) {
+        for _ in 0..steps {
+            let Some((number, input)) = self.inputs.pop_front() else { return };
             let from = self.nodes[number].id;
             for output in self.nodes[number].step(input, self.now) {
                 match output {
                     Output::Send(to, message) => {
                         let message = super::through_bytes(&message);
                         let to = self.nodes.iter().position(|node| node.id == to).unwrap();
-                        inputs.push_back((to, Input::Received(from, message)));
+                        self.inputs.push_back((to, Input::Received(from, message)));
                     }
                     Output::Reply(id, reply) => self.replies.push((id, reply)),
                     Output::Search | Output::Left => {}

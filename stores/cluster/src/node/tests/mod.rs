@@ -1,4 +1,5 @@
 mod group;
+mod leaving;
 mod model;
 mod network;
 mod rules;

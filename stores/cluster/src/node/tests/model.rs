@@ -38,6 +38,9 @@ const RULES: Without = Without {
     probe: false,
     live: false,
     round: false,
+    confirm: false,
+    fetch: false,
+    whole: false,
 };
 
 fn kind(message: &Message) -> Option<Kind> {
@@ -50,6 +53,9 @@ fn kind(message: &Message) -> Option<Kind> {
         Body::Undo { .. } => Kind::Undo,
         Body::Probe => Kind::Probe,
         Body::End | Body::Answer { .. } | Body::Reset { .. } => return None,
+        Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Slice { .. } => {
+            panic!("no process has said that it knows slices")
+        }
     })
 }
 
@@ -259,10 +265,16 @@ impl Both {
         }
     }
 
-    /// Tells each process who is reachable again.
+    /// Tells each process who is reachable again, and who has ended.
     fn find_again(&mut self) {
+        let mut ended = Vec::new();
         for (process, other) in (0..PROCESSES).flat_map(|process| (0..PROCESSES).map(move |other| (process, other))) {
             let id = self.id(other);
+            if self.model.processes[process].health == Health::Running
+                && self.model.processes[other].health == Health::Stopped
+            {
+                ended.push((process, id));
+            }
             let runs = self.model.processes[process].health == Health::Running;
             if process != other
                 && runs
@@ -274,6 +286,9 @@ impl Both {
                 }
                 self.input(process, Input::Opened(id));
             }
+        }
+        for (process, id) in ended {
+            self.input(process, Input::Ended(id));
         }
     }
 
@@ -345,7 +360,8 @@ fn processes_and_the_model_agree_after_each_step() {
         let mut random = Random(seed);
         let mut up_to = |most: u64| u8::try_from(random.below(most + 1)).unwrap();
         let (cuts, splits, crashes) = (up_to(2), up_to(1), up_to(1));
-        let faults = Faults { cuts, splits, crashes, pauses: up_to(2), resets: up_to(2), leaves: up_to(1) };
+        let faults =
+            Faults { cuts, splits, crashes, pauses: up_to(2), resets: up_to(2), leaves: up_to(1), large: false };
         let (mut both, mut trail) = (Both::new(faults), Trail(seed, Vec::new()));
         for _ in 0..60 {
             let mut steps = both.model.steps(&RULES, 4);

@@ -2,7 +2,7 @@
 
 use super::through_bytes;
 use crate::call::{Call, Limit, Operation, Reply, StoredKey};
-use crate::node::{CallId, Input, Message, Mode, Node, NodeId, Now, Output};
+use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
@@ -61,6 +61,7 @@ pub(super) struct Network {
     pub(super) quiet_from_ms: u64,
     /// How often a group of processes came apart.
     pub(super) splits: u32,
+    pub(super) slice_bytes: usize,
     groups: u32,
     links: BTreeMap<(usize, usize), Link>,
     under_way: HashMap<(usize, usize, u64), VecDeque<Message>>,
@@ -70,6 +71,11 @@ pub(super) struct Network {
     contents: HashMap<u64, Event>,
     number: u64,
     calls: HashMap<CallId, (usize, u8)>,
+}
+
+/// Every fourth process is of the first release.
+fn know_slices(a: usize, b: usize) -> bool {
+    a % 4 != 3 && b % 4 != 3
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -88,6 +94,7 @@ impl Network {
             unanswered: 0,
             quiet_from_ms: u64::MAX,
             splits: 0,
+            slice_bytes: usize::MAX,
             groups: 1,
             links: BTreeMap::new(),
             under_way: HashMap::new(),
@@ -118,8 +125,9 @@ impl Network {
         let (number, clock_ahead_ms) = (self.processes.len(), self.random.below(120_000));
         let id = NodeId { started_ms: self.now_ms + clock_ahead_ms, random: number as u64 };
         let now = Now { unix_ms: 0, mono_ms: self.now_ms };
+        let node = Node::new(id, 1_000, now);
         self.processes.push(Process {
-            node: Node::new(id, 1_000, now),
+            node: Node { slice_bytes: self.slice_bytes, ..node },
             is_alive: true,
             is_paused: false,
             clock_ahead_ms,
@@ -247,7 +255,7 @@ impl Network {
             Event::Opened(process, other, link) => {
                 self.processes[process].links.insert(other, link);
                 let id = self.processes[other].node.id;
-                self.input(process, Input::Up(id));
+                self.input(process, if know_slices(process, other) { Input::KnowsSlices(id) } else { Input::Up(id) });
                 self.input(process, Input::Opened(id));
             }
             Event::Closed(process, other, link) => {
@@ -261,6 +269,9 @@ impl Network {
                 if !self.processes[process].links.contains_key(&other) {
                     let id = self.processes[other].node.id;
                     self.input(process, Input::Down(id));
+                    if !self.processes[other].is_alive {
+                        self.input(process, Input::Ended(id));
+                    }
                 }
             }
             Event::Arrival(from, to, link) => self.arrive(from, to, link),
@@ -374,6 +385,8 @@ impl Network {
     fn send(&mut self, from: usize, to: NodeId, message: &Message) {
         let to = self.processes.iter().position(|process| process.node.id == to).expect("the process was started");
         let Some(&link) = self.processes[from].links.get(&to) else { return };
+        let is_new = matches!(message.body, Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. });
+        assert!(!is_new || know_slices(from, to), "an unknown message ends the connection");
         let slow_ms = if self.random.one_in(50) { 60 } else { 4 };
         let earliest = self.now_ms + self.random.below(slow_ms);
         let last = self.last_arrival.entry((from, to, link)).or_default();

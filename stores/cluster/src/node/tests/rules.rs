@@ -5,22 +5,22 @@ use crate::call::{Limit, Operation, Reply, StoredKey};
 use crate::node::{Input, Mode, Now, Output};
 use ratelimit_core::{AsKey, Decision, Policy};
 
-fn limit(text: &str) -> Limit {
+pub(super) fn limit(text: &str) -> Limit {
     Limit::new("test", &Policy::parse_stack(text).unwrap())
 }
 
-fn key(name: &str) -> StoredKey {
+pub(super) fn key(name: &str) -> StoredKey {
     StoredKey::new(name.as_key())
 }
 
-fn take(group: &mut Group, process: usize, limit: &Limit, name: &str) -> Decision {
+pub(super) fn take(group: &mut Group, process: usize, limit: &Limit, name: &str) -> Decision {
     match group.call(process, limit, None, Operation::Take { key: key(name), cost: 1 }) {
         Reply::Decision(decision) => decision,
         reply => panic!("{reply:?}"),
     }
 }
 
-fn later(group: &mut Group, ms: u64) {
+pub(super) fn later(group: &mut Group, ms: u64) {
     // Steps in between, so that no process was paused.
     for _ in 0..ms.div_ceil(100) {
         group.now = Now { unix_ms: group.now.unix_ms + 100, mono_ms: group.now.mono_ms + 100 };
@@ -113,4 +113,14 @@ fn policies_that_are_not_valid_are_refused_and_others_go_on() {
     let call = Operation::Take { key: key("ada"), cost: 1 };
     assert!(matches!(group.call(1, &wrong, None, call), Reply::Refused(_)));
     assert!(take(&mut group, 1, &limit("1/s"), "ada").is_allowed());
+}
+
+#[test]
+fn every_process_forgets_a_limiter_without_counts() {
+    let mut group = Group::new(2, 10);
+    let limiters = |group: &Group| [0, 1].map(|process| group.nodes[process].books.limiters());
+    take(&mut group, 1, &limit("2/s"), "ada");
+    assert_eq!(limiters(&group), [1, 1]);
+    later(&mut group, 4_000);
+    assert_eq!(limiters(&group), [0, 0]);
 }

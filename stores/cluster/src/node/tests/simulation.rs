@@ -24,6 +24,10 @@ fn simulate(seed: u64, faults: Faults) {
     let limits = ["12/day", "sliding 12/hour", "bucket 12 + 1/day"];
     let limits = limits.map(|text| Limit::new("test", &Policy::parse_stack(text).unwrap())).to_vec();
     let mut network = Network::new(seed, limits);
+    if seed % 2 == 1 {
+        // Each slice has one key.
+        network.slice_bytes = 1;
+    }
     let size = 2 + network.random.below(4);
     for _ in 0..size {
         network.start();

@@ -1,0 +1,76 @@
+//! Reads the books a part at a time, while they change.
+
+use super::Books;
+use super::row::Row;
+use crate::call::{Limit, StoredKey};
+use crate::node::{Book, NodeId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What is left to read: the first `tables` limiters, and of the last of them the first `rows` keys.
+///
+/// Reading goes from the end to the start. A removal moves keys only towards the start, so none is missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Place {
+    tables: u32,
+    rows: u32,
+}
+
+impl Place {
+    pub(crate) const START: Place = Place { tables: u32::MAX, rows: u32::MAX };
+}
+
+impl Books {
+    /// Returns whether the books need more than so many bytes.
+    pub(crate) fn exceed(&self, bytes: usize) -> bool {
+        let mut rows = self.tables.values().flat_map(|table| &table.rows);
+        rows.try_fold(bytes, |left, (key, row)| left.checked_sub(size(key, row))).is_none()
+    }
+
+    /// Returns the shares of these keys and about `bytes` of others, by their process, and what is left to read.
+    pub(crate) fn slice(
+        &self,
+        at: Place,
+        keys: &[(Limit, StoredKey)],
+        mut bytes: usize,
+    ) -> (BTreeMap<NodeId, Book>, Option<Place>) {
+        let mut books = BTreeMap::new();
+        for (limit, key) in keys {
+            if let Some(row) = self.tables.get(limit).and_then(|table| table.rows.get(key)) {
+                copy(limit, key, row, &mut books);
+            }
+        }
+        for (index, (limit, table)) in self.tables[..self.tables.len().min(at.tables as usize)].iter().enumerate().rev()
+        {
+            let tables = count(index);
+            let rows = if tables == at.tables { table.len().min(at.rows as usize) } else { table.len() };
+            for (index, (key, row)) in table.rows[..rows].iter().enumerate().rev() {
+                if bytes == 0 {
+                    return (books, Some(Place { tables, rows: count(index) }));
+                }
+                bytes = bytes.saturating_sub(size(key, row));
+                copy(limit, key, row, &mut books);
+            }
+        }
+        (books, None)
+    }
+}
+
+/// Returns how many items there are up to this one.
+fn count(index: usize) -> u32 {
+    u32::try_from(index + 1).unwrap_or(u32::MAX)
+}
+
+fn size(key: &StoredKey, row: &Row) -> usize {
+    row.shares.iter().map(|(_, share)| key.size() + share.size()).sum()
+}
+
+fn copy(limit: &Limit, key: &StoredKey, row: &Row, books: &mut BTreeMap<NodeId, Book>) {
+    for (owner, share) in &row.shares {
+        let (book, share) = (books.entry(*owner).or_default(), (key.clone(), share.clone()));
+        match book.last_mut() {
+            Some((last, shares)) if last == limit => shares.push(share),
+            _ => book.push((limit.clone(), vec![share])),
+        }
+    }
+}

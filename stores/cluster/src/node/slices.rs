@@ -1,0 +1,145 @@
+//! Large books move in slices, while the decider goes on deciding.
+//!
+//! A large book in one message would stop both processes for so long that they count as paused. So its greeting comes
+//! without it, and the decider fetches it in rounds. Each round also asks for the keys of the calls that wait. They are
+//! decided when all processes have answered, so a decision counts every share of its key. Nothing is decided while a slice
+//! is under way, so a slice is never older than the shares that it replaces.
+
+use super::calls::AT_ONCE;
+use super::message::{Body, Book, NodeId, Session};
+use super::{CallId, Mode, Node};
+use crate::book::Place;
+use crate::call::{Limit, StoredKey};
+
+/// Bytes of a slice: about 3,000 keys. Smaller books go with their greeting.
+pub(super) const SLICE_BYTES: usize = 128 << 10;
+
+/// A book that has not arrived whole.
+#[derive(Debug)]
+pub(super) struct Transfer {
+    next: Place,
+    turn: Turn,
+    /// The sessions of the books in the first slice.
+    sessions: Vec<(NodeId, Session)>,
+}
+
+/// How far a transfer is in this round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Turn {
+    Due,
+    Asked,
+    Answered,
+}
+
+/// The calls that are decided after the next slices.
+#[derive(Debug)]
+pub(super) struct Round {
+    keys: Vec<(Limit, StoredKey)>,
+    /// The last call of this process, and the number of messages of followers.
+    last_own: Option<CallId>,
+    early: usize,
+}
+
+impl Node {
+    /// A greeting came without its books.
+    pub(super) fn expect_slices(&mut self, from: NodeId, session: Session) {
+        let peer = self.peers.get(from);
+        if session > peer.session || (peer.is_partial && !peer.has_joined) {
+            (peer.session, peer.is_partial) = (session, true);
+            peer.transfer = Some(Transfer { next: Place::START, turn: Turn::Due, sessions: Vec::new() });
+        }
+    }
+
+    /// Returns whether calls have to wait for a round.
+    pub(super) fn is_fetching(&self) -> bool {
+        self.peers.iter().any(|(_, peer)| peer.transfer.is_some())
+    }
+
+    /// Decides the calls whose keys are complete, and asks for the next slices.
+    pub(super) fn fetch(&mut self) {
+        if self.mode != Mode::Deciding {
+            return;
+        }
+        self.books.is_partial = self.is_fetching();
+        if !self.books.is_partial {
+            self.round = None;
+            return self.serve_early(self.early.len());
+        }
+        let is_complete = self.peers.transfers().all(|(.., transfer)| transfer.turn == Turn::Answered);
+        if let Some(round) = self.round.take_if(|_| is_complete) {
+            self.serve_early(round.early);
+            while self.backlog.first_key_value().is_some_and(|(id, _)| Some(*id) <= round.last_own) {
+                self.decide_next();
+            }
+            self.peers.transfers().for_each(|(.., transfer)| transfer.turn = Turn::Due);
+        }
+        let round = self.round.take().unwrap_or_else(|| self.next_round());
+        let mut due = Vec::new();
+        for (peer, session, transfer) in self.peers.transfers().filter(|(.., transfer)| transfer.turn == Turn::Due) {
+            transfer.turn = Turn::Asked;
+            due.push((peer, session, Body::Fetch { at: transfer.next, keys: round.keys.clone() }));
+        }
+        due.into_iter().for_each(|(peer, session, body)| self.send(peer, session, body));
+        self.round = Some(round);
+    }
+
+    fn next_round(&self) -> Round {
+        let (own, early) = (self.backlog.iter().take(AT_ONCE), self.early.len().min(AT_ONCE));
+        let asked = self.early[..early].iter().filter_map(|(_, message)| match &message.body {
+            Body::Ask { call, .. } => Some(call),
+            _ => None,
+        });
+        let calls = own.clone().map(|(_, pending)| &pending.call).chain(asked);
+        let mut keys: Vec<_> = calls.filter_map(|call| Some((call.limit.clone(), call.key()?.clone()))).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        Round { keys, last_own: own.map(|(id, _)| *id).max(), early }
+    }
+
+    fn serve_early(&mut self, count: usize) {
+        for (from, message) in self.early.drain(..count).collect::<Vec<_>>() {
+            self.serve(from, message.from, message.body);
+        }
+    }
+
+    /// Answers a Fetch.
+    pub(super) fn send_slice(&mut self, to: NodeId, session: Session, at: Place, keys: &[(Limit, StoredKey)]) {
+        let (mut books, next) = self.books.slice(at, keys, self.slice_bytes);
+        let owners = std::iter::once((self.id, self.session)).chain(self.passed_on());
+        let books = owners.map(|(id, session)| (id, session, books.remove(&id).unwrap_or_default())).collect();
+        self.send(to, session, Body::Slice { books, next });
+    }
+
+    /// Stores a slice. After the last one a process that leaves may stop.
+    pub(super) fn hear_slice(&mut self, from: NodeId, books: &[(NodeId, Session, Book)], next: Option<Place>) {
+        let asked = self.peers.get(from).transfer.take_if(|transfer| transfer.turn == Turn::Asked);
+        let Some(mut transfer) = asked else { return };
+        if transfer.next == Place::START {
+            transfer.sessions = books.iter().map(|(id, session, _)| (*id, *session)).collect();
+            books.iter().take(1).for_each(|(.., book)| self.compare_clocks(book));
+        }
+        // A Grant that was lost with its connection must not stay counted when the call is asked again.
+        for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
+            self.books.forget_share(from, limit, key);
+        }
+        for (id, session, book) in books {
+            if *id == from || self.is_newer(*id, *session) {
+                self.books.load(*id, book);
+            }
+        }
+        if let Some(next) = next {
+            self.peers.get(from).transfer = Some(Transfer { next, turn: Turn::Answered, ..transfer });
+            return;
+        }
+        for (id, session) in transfer.sessions {
+            if id == from || self.is_newer(id, session) {
+                self.peers.get(id).set_whole(session);
+            }
+        }
+        let peer = self.peers.get(from);
+        if peer.is_leaving {
+            let session = peer.session;
+            self.send(from, session, Body::Welcome);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! A process leaves only when its counts are safe, and large books move while calls are decided.
+
+use super::group::{Group, id};
+use super::rules::{key, later, limit, take};
+use crate::call::{Call, Operation, Reply};
+use crate::node::{Input, Mode};
+
+const KEYS: usize = 300;
+const LIMITS: [&str; 3] = ["9/day", "sliding 9/hour", "bucket 9 + 1/day"];
+
+/// Three processes have each taken one permit of many keys. The decider has begun to leave, and the first slices are moving.
+fn moving() -> Group {
+    let mut group = Group::new(3, 1_000);
+    for process in 0..3 {
+        group.nodes[process].slice_bytes = 200;
+        (1..3).for_each(|offset| group.step(process, Input::KnowsSlices(id((process + offset) % 3))));
+        for number in 0..KEYS {
+            take(&mut group, process, &limit(LIMITS[number % 3]), &number.to_string());
+        }
+    }
+    group.inputs.push_back((0, Input::Leave));
+    group.run(40);
+    assert!(group.nodes[1].mode == Mode::Deciding && group.nodes[1].is_fetching());
+    group
+}
+
+/// Lets a process call for the first limit, and delivers messages only until it has its reply.
+fn meanwhile(group: &mut Group, process: usize, operation: Operation) -> Reply {
+    let call = Call { limit: limit(LIMITS[0]), now_ms: None, operation };
+    group.next_call += 1;
+    group.inputs.push_back((process, Input::Call(group.next_call, call, u64::MAX)));
+    while group.replies.is_empty() && !group.inputs.is_empty() {
+        group.run(1);
+    }
+    assert_ne!(group.nodes[0].mode, Mode::Left, "the call waited for all slices");
+    group.replies.remove(0).1
+}
+
+/// Returns the keys that do not have three permits taken, with the number that they have.
+fn changed(group: &mut Group) -> Vec<(usize, u32)> {
+    later(group, 500);
+    assert_eq!(group.nodes[0].mode, Mode::Left);
+    let taken = |number: usize| (number, 8 - take(group, 2, &limit(LIMITS[number % 3]), &number.to_string()).remaining);
+    (0..KEYS).map(taken).filter(|(_, taken)| *taken != 3).collect()
+}
+
+#[test]
+fn calls_are_decided_exactly_while_the_slices_move() {
+    let mut group = moving();
+    for (process, remaining) in [(1, 5), (2, 4), (2, 3)] {
+        let reply = meanwhile(&mut group, process, Operation::Take { key: key("0"), cost: 1 });
+        assert!(matches!(reply, Reply::Decision(made) if made.remaining == remaining), "{reply:?}");
+    }
+    assert_eq!(meanwhile(&mut group, 2, Operation::Reset { key: key("3") }), Reply::Reset(true));
+    assert_eq!(changed(&mut group), [(0, 6), (3, 0)]);
+}
+
+#[test]
+fn a_broken_connection_loses_no_slice() {
+    for other in [0, 2] {
+        let mut group = moving();
+        let ends = [(1, id(other)), (other, id(1))];
+        group.inputs.retain(|(to, input)| !matches!(input, Input::Received(from, _) if ends.contains(&(*to, *from))));
+        group.inputs.extend(ends.map(|(process, peer)| (process, Input::Closed(peer))));
+        group.inputs.extend(ends.map(|(process, peer)| (process, Input::Opened(peer))));
+        assert_eq!(changed(&mut group), []);
+    }
+}
+
+#[test]
+fn the_next_decider_can_leave_with_half_of_the_slices() {
+    let mut group = moving();
+    group.step(1, Input::Leave);
+    assert_eq!(changed(&mut group), []);
+}
+
+#[test]
+fn a_process_that_leaves_waits_for_a_silent_one_but_not_for_one_that_has_ended() {
+    let mut group = Group::new(2, 10);
+    take(&mut group, 0, &limit("1/day"), "ada");
+    group.step(0, Input::Down(id(1)));
+    group.step(0, Input::Leave);
+    assert_eq!(group.nodes[0].mode, Mode::Waiting);
+    group.step(0, Input::Ended(id(1)));
+    assert_eq!(group.nodes[0].mode, Mode::Left);
+}

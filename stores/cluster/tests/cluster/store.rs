@@ -1,0 +1,66 @@
+//! What a limiter gets from a cluster. Here the members are in one process.
+
+use ratelimit_cluster::{Cluster, ClusterConfig};
+use ratelimit_core::driver::{Failure, Operation};
+use ratelimit_core::{AsKey, Policy};
+use ratelimit_shared::{Counts, Store, StoreError, Times, now_ms};
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+fn join(other: Option<SocketAddr>) -> Cluster {
+    Cluster::join(ClusterConfig::new(other.map(|address| address.to_string())).listen("127.0.0.1:0")).unwrap()
+}
+
+fn open(cluster: &Cluster, limit: &str) -> Arc<dyn Counts> {
+    cluster.open("login", &Policy::parse_stack(limit).unwrap()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_burst_is_decided_in_its_order() {
+    let decider = join(None);
+    let counts = open(&join(Some(decider.address())), "bucket 15000 + 1/day");
+    let answers: Vec<_> = (0..20_000).map(|_| counts.decide("ada".as_key(), None, 1, true)).collect();
+    for (number, answer) in (1..).zip(answers) {
+        let decision = answer.await.unwrap();
+        assert_eq!((decision.is_allowed(), decision.remaining), (number <= 15_000, 15_000_u32.saturating_sub(number)));
+    }
+}
+
+#[tokio::test]
+async fn a_cluster_that_searches_is_busy_and_sends_no_late_call() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let counts = open(&join(silent.local_addr().ok()), "sliding 5/hour");
+    let began_ms = now_ms();
+    let times = Times { at_ms: None, deadline_ms: 50, send_until_ms: began_ms + 50 };
+    let take = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
+    let answers = [Operation::Clear, take].map(|operation| counts.apply(operation, times));
+    let failure = counts.health(None).unwrap().explain(began_ms, 50, began_ms + 50);
+    assert!(matches!(&failure, Failure::Busy(cause) if cause.contains("prepares")), "{failure:?}");
+    for answer in answers {
+        assert_eq!(answer.await, Err(StoreError::not_sent()));
+    }
+    drop(silent);
+    assert_eq!(counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining, 4);
+}
+
+/// The file has all that a process of the first release sent to its decider. It took 3 permits of each limit, and left.
+#[tokio::test]
+async fn a_process_of_the_first_release_hands_over_its_counts() {
+    let recorded_ms = Some(1_798_164_631_711);
+    let cluster = join(None);
+    let limiters = ["5/day", "sliding 5/hour", "bucket 5 + 1/hour"].map(|limit| open(&cluster, limit));
+    for counts in &limiters {
+        assert_eq!(counts.decide("ada".as_key(), recorded_ms, 1, false).await.unwrap().remaining, 4);
+    }
+    let mut older = TcpStream::connect(cluster.address()).await.unwrap();
+    older.write_all(include_bytes!("../fixtures/protocol-1-connection.bin")).await.unwrap();
+    older.shutdown().await.unwrap();
+    let mut answered = Vec::new();
+    older.read_to_end(&mut answered).await.unwrap();
+    assert!(answered[4..].starts_with(b"iratelimit-cluster\x01"));
+    for counts in &limiters {
+        assert_eq!(counts.decide("ada".as_key(), recorded_ms, 1, false).await.unwrap().remaining, 1);
+    }
+}
