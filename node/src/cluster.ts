@@ -13,10 +13,45 @@ export interface ClusterOptions {
    * of one machine can connect.
    */
   readonly secret?: string | Uint8Array | undefined;
+  /** Instead of a secret: the certificate of this process, as PEM text. It needs `key` and `ca`. */
+  readonly cert?: string | Uint8Array | undefined;
+  /** The private key of `cert`, as PEM text. */
+  readonly key?: string | Uint8Array | undefined;
+  /** The authority of the cluster, as PEM text. Each of its certificates can join. */
+  readonly ca?: string | Uint8Array | undefined;
+  /** The path of a file that contains `secret`. */
+  readonly secretFile?: string | undefined;
+  /** The path of a file that contains `cert`. */
+  readonly certFile?: string | undefined;
+  /** The path of a file that contains `key`. */
+  readonly keyFile?: string | undefined;
+  /** The path of a file that contains `ca`. */
+  readonly caFile?: string | undefined;
+  /** Allows other machines without a secret. Everyone who reaches the port can then change the counts. */
+  readonly insecure?: boolean | undefined;
+  /** The IP address and port at which others reach this process, if it is another one than `listen`. */
+  readonly announce?: string | undefined;
   /** The name of the cluster. Processes with different names do not connect. */
   readonly name?: string | undefined;
   /** How many keys of each limiter can be stored. Use the same number in all processes. */
   readonly maxIdentities?: number | undefined;
+}
+
+const TEXTS = ["listen", "name", "announce", "secretFile", "certFile", "keyFile", "caFile"] as const;
+const BYTES = ["secret", "cert", "key", "ca"] as const;
+
+/** Returns the names and values of the options that are set, as the engine reads them. */
+function pairs(options: ClusterOptions): (string | Uint8Array)[] {
+  const { insecure = false } = options;
+  if (typeof insecure !== "boolean") wrongType("insecure", insecure, "true or false");
+  const all: (string | Uint8Array)[] = ["insecure", String(insecure)];
+  for (const field of [...TEXTS, ...BYTES]) {
+    const { [field]: value = "" } = options;
+    const isBytes = BYTES.some((name) => name === field) && ArrayBuffer.isView(value);
+    if (typeof value !== "string" && !isBytes) wrongType(field, value, "a string");
+    if (value.length !== 0) all.push(field.replace("File", "_file"), value);
+  }
+  return all;
 }
 
 /** Returns the engine's number of a cluster; `undefined` for other values. */
@@ -38,17 +73,15 @@ export class Cluster {
    * and the address of this process may be among them. Throws if it cannot listen.
    */
   static join(addresses: readonly string[], options: ClusterOptions = {}): Cluster {
-    checkOptions(options, "listen", "secret", "name", "maxIdentities");
+    checkOptions(options, ...TEXTS, ...BYTES, "insecure", "maxIdentities");
     if (!Array.isArray(addresses)) wrongType("addresses", addresses, "a list of addresses");
-    const { listen: own = "", secret = "", name = "", maxIdentities } = options;
-    for (const [field, text] of Object.entries({ listen: own, name })) {
-      if (typeof text !== "string") wrongType(field, text, "a string");
-    }
+    const { maxIdentities } = options;
     for (const address of addresses) if (typeof address !== "string") wrongType("addresses", address, "a string");
     const most = maxIdentities === undefined ? NaN : integer("max_identities", maxIdentities);
-    const texts = encode([own, name, secret, ...addresses]);
+    const runs = [...pairs(options), ...addresses.flatMap((address) => ["", address])];
+    const texts = encode(runs);
     engine.slots[COST] = most;
-    engine.slots[COUNT] = 3 + addresses.length;
+    engine.slots[COUNT] = runs.length;
     engine.join(texts);
     const cluster = new Cluster(answer());
     listen(readAnswers);
@@ -60,8 +93,8 @@ export class Cluster {
   }
 
   /**
-   * Leaves the cluster, and gives the counts of this process to the others. Call it before the process ends. Returns whether
-   * that was done within `deadlineMs`; if not, the others find it out by themselves.
+   * Leaves the cluster, and gives the counts of this process to the others. Call it before the process ends. Returns true
+   * if another process confirmed the counts within `deadlineMs`, or no other one stays.
    */
   async leave(deadlineMs = 5000): Promise<boolean> {
     const ms = integer("ms", deadlineMs);

@@ -4,7 +4,7 @@ import { Cluster, shared } from "ratelimit-rs";
 
 const { addresses, listen, secret } = JSON.parse(process.argv[2]);
 const cluster = Cluster.join(addresses, { listen, secret });
-const options = { name: "login", store: cluster, deadlineMs: 60_000, onStoreError: "deny", refusalMemoryMs: 0 };
+const options = { name: "login", store: cluster };
 const limiter = shared("10/366d", options);
 // While the processes do not know each other, each decides alone.
 while ((await limiter.check("warm")).degraded) await sleep(20);

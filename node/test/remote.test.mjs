@@ -133,6 +133,23 @@ test("wrong stores are errors", () => {
   assert.throws(() => Cluster.join(["127.0.0.1:1"], { listen: "nowhere" }), { code: "malformed" });
 });
 
+test("every option of a cluster arrives", async () => {
+  const listen = "127.0.0.1:0";
+  for (const [options, message] of [
+    [{ announce: "nowhere" }, /^announce is "nowhere"/],
+    [{ name: "n".repeat(300) }, /^name has 300 bytes/],
+    [{ secret: new Uint8Array(3) }, /^secret has 3 bytes/],
+    [{ insecure: "yes" }, /^insecure is/],
+    [{ key: 5 }, /^key is 5/],
+    ...["cert", "key", "ca"].map((name) => [{ [name]: "no PEM" }, /^cert cannot be used/]),
+    ...["secret", "cert", "key", "ca"].map((name) => [{ [`${name}File`]: "missing" }, RegExp(`^${name}_file is "missing"`)]),
+    [{ listen: "0.0.0.0:0" }, /without a secret/],
+  ]) {
+    assert.throws(() => Cluster.join([], { listen, ...options }), { message });
+  }
+  assert.equal(await Cluster.join([], { listen: "0.0.0.0:0", insecure: true }).leave(), true);
+});
+
 test("two processes in a cluster share a limit without a server", async () => {
   const ports = [await freePort(), await freePort()];
   const addresses = ports.map((port) => `127.0.0.1:${port}`);

@@ -245,15 +245,15 @@ class Cluster:
     def __new__(
         cls,
         addresses: Iterable[str],
-        listen: str | None,
-        secret: str | bytes | None,
-        name: str | None,
-        announce: str | None,
+        texts: dict[str, str | bytes | None],
         insecure: bool,
         max_identities: int,
     ) -> Self: ...
     def _leave(self, timeout: float) -> bool | _Call[bool]:
         """Begins to leave."""
+    @staticmethod
+    def _leave_all(seconds: int) -> None:
+        """Leaves every cluster of this process, and returns when that is done."""
     @property
     def address(self) -> str:
         """The address on which this process listens."""

@@ -2,7 +2,10 @@
 
 import asyncio
 import socket
+import subprocess
+import sys
 import time
+from pathlib import Path
 
 import pytest
 from interpreter import said
@@ -14,15 +17,15 @@ PROGRAM = """
     import asyncio, sys
     import ratelimit
     cluster = ratelimit.Cluster.join({addresses}, listen="127.0.0.1:0", secret="{secret}")
-    limiter = ratelimit.shared("100/366d", name="all", store=cluster, deadline_ms=60_000, on_store_error="deny")
-    print(sum(limiter.allow("ada") for _ in range(70)), asyncio.run(cluster.aleave(timeout=60)))
+    limiter = ratelimit.shared("100/366d", name="all", store=cluster)
+    print(sum(limiter.allow("ada") for _ in range(70)), asyncio.run(cluster.aleave()))
 """
 
 
 def test_processes_together_take_exactly_the_limit() -> None:
     secret = "0123456789abcdef" * 4
     cluster = Cluster.join([], listen="127.0.0.1:0", secret=secret)
-    limiter = ratelimit.shared("100/366d", name="all", store=cluster, deadline_ms=60_000, on_store_error="deny")
+    limiter = ratelimit.shared("100/366d", name="all", store=cluster)
     assert limiter.check("ada").remaining == 99
     program = PROGRAM.format(addresses=[cluster.address], secret=secret)
     assert [said(program), said(program)] == ["70 True\n", "29 True\n"]
@@ -55,3 +58,77 @@ def test_a_wrong_option_says_what_to_write() -> None:
         cluster = Cluster.join([], listen=f"127.0.0.1:{port}")
         assert cluster.address != f"127.0.0.1:{port}"
         assert asyncio.run(cluster.aleave())
+
+
+def assert_one_limit(first: Cluster, second: Cluster) -> None:
+    limiters = [ratelimit.shared("sliding 5/hour", name="login", store=cluster) for cluster in (first, second)]
+    assert [limiter.check("ada").remaining for limiter in limiters] == [4, 3]
+    assert (first.leave(), second.leave()) == (True, True)
+
+
+def test_a_secret_can_be_in_a_file(tmp_path: Path) -> None:
+    (tmp_path / "secret").write_text("a" * 32 + "\n")
+    first = Cluster.join([], listen="127.0.0.1:0", secret_file=tmp_path / "secret")
+    assert_one_limit(first, Cluster.join([first.address], listen="127.0.0.1:0", secret=b"a" * 32))
+
+
+def test_certificates_can_be_text_or_files(tmp_path: Path) -> None:
+    make = "openssl req -x509 -newkey ed25519 -nodes"
+    signed = "-CA ca -CAkey ca-key -addext basicConstraints=CA:false -addext subjectAltName=DNS:app"
+    for options in ("-subj /CN=ca -keyout ca-key -out ca", f"-subj /CN=app -keyout key -out cert {signed}"):
+        subprocess.run(f"{make} {options}".split(), cwd=tmp_path, check=True, capture_output=True)
+    cert, key, ca = (tmp_path / name for name in ("cert", "key", "ca"))
+    first = Cluster.join([], listen="127.0.0.1:0", cert_file=cert, key_file=str(key), ca_file=ca)
+    others = [first.address]
+    second = Cluster.join(others, listen="127.0.0.1:0", cert=cert.read_text(), key=key.read_bytes(), ca=ca.read_text())
+    assert_one_limit(first, second)
+    with pytest.raises(ValueError, match="ca cannot be used"):
+        Cluster.join([], listen="127.0.0.1:0", cert_file=cert, key_file=key)
+
+
+DECIDER = """
+import os, socket, sys, threading, time
+import ratelimit
+cluster = ratelimit.Cluster.join([], listen="127.0.0.1:0")
+limiter = ratelimit.shared("sliding 5/hour", name="login", store=cluster)
+limiter.check("ada", 2)
+"""
+
+
+def test_a_process_leaves_at_exit(tmp_path: Path) -> None:
+    # The thread keeps the cluster from being freed.
+    stays = "threading.Thread(target=lambda: time.sleep(600), daemon=True).start()\n"
+    command = [sys.executable, "-c", DECIDER + stays + "print(cluster.address, flush=True); sys.stdin.read()"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=tmp_path) as decider:
+        assert decider.stdout
+        cluster = Cluster.join([decider.stdout.readline().strip()], listen="127.0.0.1:0")
+        limiter = ratelimit.shared("sliding 5/hour", name="login", store=cluster)
+        assert limiter.remaining("ada") == 3
+    decision = limiter.check("ada")
+    assert (decision.remaining, decision.degraded, cluster.leave()) == (2, False, True)
+
+
+def test_children_join_and_leave_in_their_own_name() -> None:
+    program = """
+for work in (lambda: limiter.check("ada").remaining, cluster.leave, lambda: limiter.check("ada").remaining):
+    if os.fork() == 0:
+        print(work())
+        sys.exit()
+    os.wait()
+decision = limiter.check("ada")
+print(decision.remaining, decision.degraded)
+"""
+    assert said(DECIDER + program, "-Wignore").split() == ["2", "True", "1", "0", "False"]
+
+
+def test_a_child_does_not_hold_the_port_of_its_parent() -> None:
+    program = """
+port, parent = int(cluster.address.split(":")[1]), os.getpid()
+if os.fork() != 0:
+    os._exit(0)
+while os.getppid() == parent:
+    time.sleep(0.01)
+with socket.create_server(("127.0.0.1", port)):
+    print("free")
+"""
+    assert said(DECIDER + program, "-Wignore") == "free\n"

@@ -311,21 +311,15 @@ impl Remotes {
         Ok(0.0)
     }
 
-    /// Joins a cluster, and returns its number. The bytes are the address to listen on, the name, the secret, and the
-    /// addresses of the others; the cost is how many keys are stored.
+    /// Joins a cluster, and returns its number. The bytes are pairs of the name of an option and its value. An empty name
+    /// stands before each address of the others. The cost is how many keys are stored.
     pub(crate) fn join(&mut self, bytes: &[u8], slots: &Slots) -> Result<f64, Box<Failure>> {
         let runs = pack::list(bytes, slots)?;
-        let [listen, name, secret, addresses @ ..] = &*runs else { return Err(Failure::bug("a cluster has texts")) };
-        let addresses = addresses.iter().map(|address| utf8(address)).collect::<Result<Vec<_>, _>>()?;
+        let (addresses, options): (Vec<_>, Vec<_>) = runs.chunks_exact(2).partition(|pair| pair[0].is_empty());
+        let addresses = addresses.iter().map(|pair| utf8(pair[1])).collect::<Result<Vec<_>, _>>()?;
         let mut config = ClusterConfig::new(addresses).runtime(runtime().handle().clone());
-        if !listen.is_empty() {
-            config = config.listen(utf8(listen)?);
-        }
-        if !name.is_empty() {
-            config = config.name(utf8(name)?);
-        }
-        if !secret.is_empty() {
-            config = config.secret(*secret);
+        for pair in options {
+            config.set(utf8(pair[0])?, pair[1]).map_err(Failure::Store)?;
         }
         if !slots[COST].is_nan() {
             config = config.max_identities(whole(Field::MaxIdentities, slots[COST])?);

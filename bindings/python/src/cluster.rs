@@ -1,16 +1,14 @@
 //! A cluster of connected processes, as a store.
 
 use crate::failure::{items, wrong_type};
-use crate::fork;
 use crate::number;
 use crate::options::{self, failed};
 use crate::shared::begin;
 use crate::warning;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyString};
+use pyo3::types::{PyBytes, PyDict, PyString};
 use ratelimit_cluster::ClusterConfig;
 use ratelimit_network::runtime;
-use std::mem;
 use std::time::Duration;
 
 /// The timeout of a call that waits for ever: a year. A timer cannot have more.
@@ -21,21 +19,14 @@ const LONGEST: Duration = Duration::from_secs(31_536_000);
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) joined: ratelimit_cluster::Cluster,
-    /// The forks before it joined.
-    forks: u64,
 }
 
 #[pymethods]
 impl Cluster {
     #[new]
-    #[pyo3(signature = (addresses, listen, secret, name, announce, insecure, max_identities))]
-    #[allow(clippy::too_many_arguments, reason = "each is named in Python")]
     fn new(
         addresses: &Bound<'_, PyAny>,
-        listen: Option<&Bound<'_, PyAny>>,
-        secret: Option<&Bound<'_, PyAny>>,
-        name: Option<&Bound<'_, PyAny>>,
-        announce: Option<&Bound<'_, PyAny>>,
+        texts: &Bound<'_, PyDict>,
         insecure: bool,
         max_identities: &Bound<'_, PyAny>,
     ) -> PyResult<Cluster> {
@@ -49,24 +40,17 @@ impl Cluster {
             .insecure(insecure)
             .max_identities(options::max_identities(max_identities)?)
             .runtime(runtime().handle().clone());
-        if let Some(listen) = listen {
-            config = config.listen(text("listen", listen)?);
-        }
-        if let Some(name) = name {
-            config = config.name(text("name", name)?);
-        }
-        if let Some(announce) = announce {
-            config = config.announce(text("announce", announce)?);
-        }
-        if let Some(secret) = secret {
-            config = config.secret(match secret.cast::<PyBytes>() {
+        for (name, value) in texts.iter().filter(|(_, value)| !value.is_none()) {
+            let name = text("an option", &name)?;
+            let value = match value.cast::<PyBytes>() {
                 Ok(bytes) => bytes.as_bytes().to_vec(),
-                Err(_) => text("secret", secret)?.into_bytes(),
-            });
+                Err(_) => text(&name, &value)?.into_bytes(),
+            };
+            config.set(&name, &value).map_err(|error| failed(texts.py(), &error))?;
         }
         warning::forward();
         let joined = ratelimit_cluster::Cluster::join(config).map_err(|error| failed(addresses.py(), &error))?;
-        Ok(Cluster { joined, forks: fork::forks() })
+        Ok(Cluster { joined })
     }
 
     /// Begins to leave.
@@ -74,6 +58,12 @@ impl Cluster {
         let (py, joined) = (timeout.py(), self.joined.clone());
         let timeout = number::timeout(timeout)?.unwrap_or(LONGEST);
         begin(py, async move { Ok(joined.leave(timeout).await) })
+    }
+
+    /// Leaves every cluster of this process, and returns when that is done.
+    #[staticmethod]
+    fn _leave_all(py: Python<'_>, seconds: u64) {
+        py.detach(|| ratelimit_cluster::leave_all(Duration::from_secs(seconds)));
     }
 
     /// The address on which this process listens.
@@ -84,15 +74,6 @@ impl Cluster {
 
     fn __repr__(&self) -> String {
         format!("Cluster(address='{}')", self.joined.address())
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        if self.forks != fork::forks() {
-            // The connections are those of the parent process, so the last copy is never dropped here.
-            mem::forget(self.joined.clone());
-        }
     }
 }
 
