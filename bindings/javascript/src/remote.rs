@@ -317,7 +317,7 @@ impl Remotes {
         let runs = pack::list(bytes, slots)?;
         let (addresses, options): (Vec<_>, Vec<_>) = runs.chunks_exact(2).partition(|pair| pair[0].is_empty());
         let addresses = addresses.iter().map(|pair| utf8(pair[1])).collect::<Result<Vec<_>, _>>()?;
-        let mut config = ClusterConfig::new(addresses).runtime(runtime().handle().clone());
+        let mut config = ClusterConfig::new(addresses);
         for pair in options {
             config.set(utf8(pair[0])?, pair[1]).map_err(Failure::Store)?;
         }

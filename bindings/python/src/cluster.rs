@@ -8,7 +8,6 @@ use crate::warning;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString};
 use ratelimit_cluster::ClusterConfig;
-use ratelimit_network::runtime;
 use std::time::Duration;
 
 /// The timeout of a call that waits for ever: a year. A timer cannot have more.
@@ -36,10 +35,8 @@ impl Cluster {
         }
         let list = items("addresses", addresses, rule)?;
         let list = list.map(|item| text("an address", &item?)).collect::<PyResult<Vec<_>>>()?;
-        let mut config = ClusterConfig::new(list)
-            .insecure(insecure)
-            .max_identities(options::max_identities(max_identities)?)
-            .runtime(runtime().handle().clone());
+        let mut config =
+            ClusterConfig::new(list).insecure(insecure).max_identities(options::max_identities(max_identities)?);
         for (name, value) in texts.iter().filter(|(_, value)| !value.is_none()) {
             let name = text("an option", &name)?;
             let value = match value.cast::<PyBytes>() {

@@ -39,6 +39,8 @@ fn free_port() -> io::Result<u16> {
 
 fn join(port: u16, other: u16, is_encrypted: bool) -> Result<Cluster, Box<dyn Error>> {
     let config = ClusterConfig::new([format!("127.0.0.1:{other}")]).listen(format!("127.0.0.1:{port}"));
+    // The connection with Redis is on this runtime too.
+    let config = config.runtime(tokio::runtime::Handle::current());
     Ok(Cluster::join(if is_encrypted { config.secret(SECRET) } else { config })?)
 }
 

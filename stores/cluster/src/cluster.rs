@@ -7,13 +7,12 @@ use crate::joined::Joined;
 use crate::net::lock;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{Applied, Counts, OpenError, PerProcess, Store, StoreError, runtime};
+use ratelimit_shared::{Applied, Counts, OpenError, PerProcess, Store, StoreError};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::runtime::Handle;
 
 /// A process in a cluster. Its limiters share their counts with those of the other processes.
 ///
@@ -52,9 +51,9 @@ impl Cluster {
     /// are found. It is no error if none runs.
     ///
     /// # Errors
-    /// If a value of the configuration is wrong, the address to listen on cannot be used, or there is no tokio runtime.
+    /// If a value of the configuration is wrong, or the address to listen on cannot be used.
     pub fn join(mut config: ClusterConfig) -> Result<Cluster, OpenError> {
-        let runtime = config.runtime.take().or_else(|| Handle::try_current().ok());
+        let runtime = config.runtime.take();
         let health = Arc::<Health>::default();
         let joined = Joined::start(&config, runtime, health.clone(), None)?;
         let (ip, port, own) = (joined.address.ip(), joined.address.port().into(), PerProcess::new());
@@ -92,8 +91,8 @@ impl Cluster {
         if has_left.load(Ordering::Relaxed) {
             return Err(StoreError::new("this process has left the cluster"));
         }
-        let (runtime, parent_port) = (runtime().handle().clone(), port.load(Ordering::Relaxed));
-        let child = Joined::start(config, Some(runtime), own.health.clone(), Some(parent_port))
+        let parent_port = port.load(Ordering::Relaxed);
+        let child = Joined::start(config, None, own.health.clone(), Some(parent_port))
             .map_err(|error| StoreError::new(format!("cannot join the cluster after a fork: {error}")))?;
         port.store(child.address.port(), Ordering::Relaxed);
         Ok(joined.insert(Arc::new(child)).clone())

@@ -116,7 +116,8 @@ impl ClusterConfig {
         self
     }
 
-    /// Sets the tokio runtime for the connections. By default it is the one from which `join` is called.
+    /// Sets the tokio runtime for the connections. By default they have threads of their own, because the others take
+    /// a process for lost if its runtime is too busy to answer them.
     #[must_use]
     pub fn runtime(mut self, runtime: Handle) -> ClusterConfig {
         self.runtime = Some(runtime);

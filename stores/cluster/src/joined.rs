@@ -35,9 +35,7 @@ impl Joined {
         parent_port: Option<u16>,
     ) -> Result<Joined, OpenError> {
         let (listen, announce, tls) = config.check()?;
-        let runtime = runtime.ok_or_else(|| {
-            OpenError::Address("join needs a tokio runtime; call it from one, or set the option runtime".into())
-        })?;
+        let runtime = runtime.unwrap_or_else(|| ratelimit_shared::runtime().handle().clone());
         let failed = |error: io::Error| OpenError::Address(format!("cannot listen on {listen}: {error}"));
         let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;

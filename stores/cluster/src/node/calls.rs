@@ -7,7 +7,7 @@ use crate::call::{Call, Limit, Operation, Reply, StoredKey};
 
 /// Most calls that are under way to the decider, or decided in one step. More would delay the signs of life, so that a
 /// burst looked like a pause.
-pub(super) const AT_ONCE: usize = 2_048;
+pub(super) const AT_ONCE: usize = 512;
 
 /// A call that has no answer yet.
 #[derive(Debug)]

@@ -11,8 +11,8 @@ use super::{CallId, Mode, Node};
 use crate::book::Place;
 use crate::call::{Limit, StoredKey};
 
-/// Bytes of a slice: about 3,000 keys. Smaller books go with their greeting.
-pub(super) const SLICE_BYTES: usize = 128 << 10;
+/// Bytes of a slice: about 1,500 keys. Smaller books go with their greeting.
+pub(super) const SLICE_BYTES: usize = 64 << 10;
 
 /// A book that has not arrived whole.
 #[derive(Debug)]
