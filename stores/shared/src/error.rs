@@ -65,7 +65,8 @@ impl fmt::Display for OpenError {
             }
             OpenError::Unsupported(text) | OpenError::Address(text) | OpenError::Option(text) => f.write_str(text),
             OpenError::UnsupportedSystem => f.write_str(
-                "limits in a folder need Linux on a little-endian processor; leave out the path to limit in memory",
+                "limits in a folder need Linux on a little-endian processor; \
+                 use the store memory:// (or leave out the path) for one process, or redis:// for several",
             ),
             OpenError::Io { action, path, source } => write!(f, "cannot {action} {}: {source}", path.display()),
             OpenError::ForeignFile { path } => {
