@@ -13,7 +13,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::ptr::{self, NonNull};
-use std::sync::atomic::{AtomicPtr, AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
 type Mutex = libc::pthread_mutex_t;
 
@@ -36,6 +36,8 @@ pub(crate) struct Map {
     /// Slots that the file is known to have. The mapping is longer, see `mapped_bytes`.
     slots: AtomicUsize,
     version: u32,
+    /// Who had the lock when a wait failed last.
+    last_owner: AtomicU64,
     /// Its shared `flock` shows other processes that the file is in use.
     file: File,
 }
@@ -49,7 +51,14 @@ impl Map {
     /// Maps the header of a file that has at least `SLOTS_AT` bytes.
     pub(crate) fn new(file: File, version: u32) -> io::Result<Map> {
         let header = map(&file, SLOTS_AT)?;
-        Ok(Map { header, file_at: AtomicPtr::default(), slots: AtomicUsize::new(0), version, file })
+        Ok(Map {
+            header,
+            file_at: AtomicPtr::default(),
+            slots: AtomicUsize::new(0),
+            version,
+            last_owner: AtomicU64::new(0),
+            file,
+        })
     }
 
     pub(crate) fn file(&self) -> &File {
@@ -114,7 +123,9 @@ impl Map {
                 }
                 libc::EBUSY => {
                     let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
-                    patience.pause((thread, self.word::<TURNS_AT>().load(Ordering::Relaxed)))?;
+                    let owner = u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed));
+                    patience.recall(self.last_owner.load(Ordering::Relaxed));
+                    patience.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed))?;
                 }
                 code => return Err(Failure::Error(io::Error::from_raw_os_error(code).to_string())),
             }

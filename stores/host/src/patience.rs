@@ -9,8 +9,8 @@ const PAUSE: Duration = Duration::from_micros(50);
 /// If a pause takes so much longer, the owner of the lock may have had no processor either.
 const LATE: Duration = Duration::from_millis(100);
 
-/// Who has the lock: a thread, and how often the lock had been taken.
-pub(crate) type Owner = (u32, u32);
+/// Who has the lock: a thread in the high half, and in the low half how often the lock had been taken.
+pub(crate) type Owner = u64;
 
 /// The wait of one operation, which may take the lock several times.
 pub(crate) struct Patience {
@@ -32,6 +32,13 @@ impl Patience {
     /// Notes that the lock has a new owner.
     pub(crate) fn note_new_owner(&mut self) {
         self.busy = Some("other calls had the lock until the deadline");
+    }
+
+    /// Takes the owner at the end of the last failed wait, 0 if none. A single try has no other owner to compare with.
+    pub(crate) fn recall(&mut self, last: Owner) {
+        if self.wait.is_zero() && last != 0 {
+            self.first_owner = Some(last);
+        }
     }
 
     /// Waits a moment after an attempt that found the lock taken.

@@ -84,16 +84,12 @@ impl Store {
         self.unix_at_boot_ms + boot_ms()
     }
 
-    pub(crate) fn records(&self) -> &Records {
-        &self.records
-    }
-
     pub(crate) fn max_identities(&self) -> u32 {
         self.max_identities
     }
 
     /// Does an operation, at the current time if none is given. `wait` bounds the whole wait for the lock; zero is one
-    /// try.
+    /// try, which goes on with the last wait that failed.
     ///
     /// # Errors
     /// `Silence` if one owner had the lock all the time. `Busy` if it had several, or this thread was held up. `Error` if
@@ -168,29 +164,14 @@ impl Store {
         }
     }
 
-    /// Decides a call, at the current time if none is given.
-    fn decide(
-        &self,
-        key: KeyRef<'_>,
-        now_ms: Option<u64>,
-        cost: u32,
-        take: bool,
-        wait: Duration,
-    ) -> Result<Decision, Failure> {
-        if u64::from(cost) <= self.max_cost {
-            return self.decide_stored(key, now_ms, cost, take, wait);
-        }
-        let now_ms = now_ms.unwrap_or_else(|| self.now_ms());
-        self.records.decide(&mut Vec::new(), now_ms, cost.into(), false).map_err(error)
-    }
-
     /// Returns the largest cost that would be allowed.
     fn remaining(&self, key: KeyRef<'_>, now_ms: Option<u64>, wait: Duration) -> Result<u32, Failure> {
-        let decision = self.decide_stored(key, now_ms, 1, false, wait)?;
+        let decision = self.decide(key, now_ms, 1, false, wait)?;
         Ok(if decision.is_allowed() { decision.remaining + 1 } else { 0 })
     }
 
-    fn decide_stored(
+    /// Decides a call whose cost can be allowed. The supervisor answers the others.
+    fn decide(
         &self,
         key: KeyRef<'_>,
         now_ms: Option<u64>,

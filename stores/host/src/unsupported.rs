@@ -28,7 +28,6 @@ macro_rules! never {
 
 never! {
     now_ms() -> u64;
-    records() -> &Records;
     max_identities() -> u32;
     apply(Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
 }

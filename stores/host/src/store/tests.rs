@@ -39,13 +39,11 @@ fn an_owner_that_does_nothing_is_silent_and_one_at_work_is_busy() {
 }
 
 #[test]
-fn another_thread_another_turn_and_a_late_waking_are_each_a_sign_of_a_busy_file() {
-    for (later_owner, held_up_ms, says) in
-        [((8, 1), 0, "other calls"), ((7, 2), 0, "other calls"), ((7, 1), 150, "held up")]
-    {
+fn another_owner_and_a_late_waking_are_each_a_sign_of_a_busy_file() {
+    for (later_owner, held_up_ms, says) in [(8, 0, "other calls"), (7, 150, "held up")] {
         let failure = |_| {
             let mut patience = Patience::new(Duration::from_millis(50));
-            let early = (0..101).find_map(|_| patience.pause((7, 1)).err());
+            let early = (0..101).find_map(|_| patience.pause(7).err());
             thread::sleep(Duration::from_millis(held_up_ms));
             early.or_else(|| (0..).find_map(|_| patience.pause(later_owner).err()))
         };
@@ -53,4 +51,18 @@ fn another_thread_another_turn_and_a_late_waking_are_each_a_sign_of_a_busy_file(
             (0..20).map(failure).any(|failure| matches!(failure, Some(Failure::Busy(cause)) if cause.contains(says)))
         );
     }
+}
+
+/// Otherwise calls would pass uncounted after a stop, until one of them happens to find the lock free.
+#[test]
+fn a_single_try_notices_that_the_silent_owner_has_gone_on() {
+    let folder = tempfile::tempdir().expect("there is a temporary folder");
+    let store = open(folder.path());
+    let lock = || store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    let is_busy = || store.apply(Operation::Len, None, Duration::ZERO).expect_err("the lock is taken").is_busy();
+    let locked = lock();
+    assert!(!is_busy() && !is_busy());
+    drop(locked);
+    let _again = lock();
+    assert!(is_busy());
 }

@@ -1,9 +1,9 @@
 //! Folders and files that cannot be used, or were changed.
 
 use crate::worker::{BUCKET, LOG};
-use crate::{open, patient, policies};
+use crate::{open, policies};
 use ratelimit_core::Kind;
-use ratelimit_host::{HostLimiter, OpenError};
+use ratelimit_host::{HostLimiter, OpenError, OpenOptions};
 use std::fs::{self, File, Permissions};
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
@@ -40,7 +40,10 @@ fn a_folder_or_file_that_cannot_be_used_is_named() {
     assert_eq!(fs::metadata(file(&created)).unwrap().mode() & 0o777, 0o600);
     assert!(matches!(HostLimiter::open(&created, "", &policies(BUCKET)), Err(OpenError::EmptyName)));
     assert!(matches!(HostLimiter::open(&created, "test", &[]), Err(OpenError::Config(_))));
-    assert!(matches!(patient(0).open(&created, "test", &policies(BUCKET)), Err(OpenError::Config(_))));
+    assert!(matches!(
+        OpenOptions::new().max_identities(0).open(&created, "test", &policies(BUCKET)),
+        Err(OpenError::Config(_))
+    ));
 }
 
 #[test]
@@ -175,7 +178,11 @@ fn processes_that_count_apart_are_reported() {
     let opened = |limit, max_identities| {
         let warnings = Arc::clone(&warnings);
         let warn = move |text: &str| warnings.lock().unwrap().push(text.to_owned());
-        patient(max_identities).on_warning(warn).open(folder.path(), "test", &policies(limit)).unwrap()
+        OpenOptions::new()
+            .max_identities(max_identities)
+            .on_warning(warn)
+            .open(folder.path(), "test", &policies(limit))
+            .unwrap()
     };
     let first = opened(BUCKET, 100);
     let second = opened(BUCKET, 100);

@@ -1,12 +1,10 @@
 //! Several processes use one file.
 
+use crate::open;
 use crate::worker::{self, BUCKET, LOG, WINDOWS};
-use crate::{open, policies};
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{Kind, Limiter};
-use ratelimit_host::{AnyLimiter, HostLimiter, OnStoreError, OpenOptions};
-use rustix::process::{Pid, Signal, kill_process};
-use std::process::Child;
+use ratelimit_host::{AnyLimiter, HostLimiter};
 use std::time::Duration;
 
 #[test]
@@ -68,49 +66,4 @@ fn a_forked_process_does_not_wait_for_the_threads_of_its_parent() {
     let _caller = limiter.queue().join("ada", u64::MAX).unwrap();
     let limiter = AnyLimiter::Memory(limiter);
     assert!(limiter.consume_blocking("ada", 1, Some(Duration::from_millis(20))).unwrap().is_allowed());
-}
-
-fn signal(child: &Child, signal: Signal) {
-    kill_process(Pid::from_child(child), signal).unwrap();
-}
-
-#[test]
-fn a_stopped_process_stops_no_other() {
-    let folder = tempfile::tempdir().unwrap();
-    let with = |on_store_error| {
-        let options = OpenOptions::new().max_identities(100).deadline(Duration::from_millis(20));
-        options.on_store_error(on_store_error).open(folder.path(), "test", &policies("100/second")).unwrap()
-    };
-    let (allow, deny, local) = (with(OnStoreError::Allow), with(OnStoreError::Deny), with(OnStoreError::Local));
-    let mut child = worker::start("hold .", folder.path());
-    worker::result(&mut child);
-    // The process has the lock most of the time, but not always when it is stopped.
-    let is_held = (0..1_000).any(|_| {
-        signal(&child, Signal::STOP);
-        let is_held = allow.check("bob").degraded;
-        if !is_held {
-            signal(&child, Signal::CONT);
-            // On a busy machine it does not run at once.
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        is_held
-    });
-    assert!(is_held, "the process was never stopped while it had the lock");
-
-    let allowed = allow.check_at("bob", 5_000, 1).unwrap();
-    assert_eq!((allowed.kind, allowed.remaining, allowed.at_ms), (Kind::Allowed, 0, 5_000));
-    let denied = deny.check("bob");
-    assert_eq!((denied.kind, denied.degraded, denied.retry_after_ms), (Kind::Denied, true, Some(1_000)));
-    let counted = local.check_at("bob", 5_000, 60).unwrap();
-    assert_eq!((counted.kind, counted.degraded, counted.remaining), (Kind::Allowed, true, 40));
-    assert_eq!(local.refund_at("bob", &counted, 5_000), Ok(60));
-    assert_eq!(allow.refund_at("bob", &allowed, 5_000), Ok(0));
-
-    signal(&child, Signal::CONT);
-    let patient = open(folder.path(), "100/second", 100);
-    assert!(!patient.check("bob").degraded, "the file stayed unusable");
-    signal(&child, Signal::STOP);
-    child.kill().unwrap();
-    child.wait().unwrap();
-    assert!(!patient.check("bob").degraded, "the lock of a killed process stayed taken");
 }

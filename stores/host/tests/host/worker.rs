@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
+use std::time::Duration;
 
 /// A bucket that gives back nothing while a test runs.
 pub(crate) const BUCKET: &str = "bucket 10000 + 1/366d";
@@ -44,6 +45,7 @@ fn run() {
         ("fill", own) => println!("result {}", fill(&folder, own)),
         ("count", own) => count(&folder, own),
         ("room", case) => crate::room::run(&folder, case),
+        ("contend", _) => contend(&folder),
         ("hold", _) => hold(&folder),
         ("wait", from_ms) => println!("result {}", wait(&folder, from_ms.parse().unwrap())),
         _ => panic!("no such task: {task}"),
@@ -95,6 +97,19 @@ fn wait(folder: &Path, from_ms: u64) -> usize {
         let threads: Vec<_> = (0..10).map(|_| scope.spawn(count)).collect();
         threads.into_iter().map(|thread| thread.join().unwrap()).sum()
     })
+}
+
+/// Checks one key for longer than the deadline, from when the test says so. Prints how many calls the file allowed.
+fn contend(folder: &Path) {
+    let limiter = open(folder, LOG, 100);
+    println!("result 0");
+    while !folder.join("start").exists() {
+        thread::sleep(Duration::from_millis(20));
+    }
+    let until_ms = limiter.now_ms() + 1_500;
+    let decisions = (0..).map_while(|_| (limiter.now_ms() < until_ms).then(|| limiter.check("ada")));
+    println!("result {}", decisions.filter(|decision| decision.is_allowed() && !decision.degraded).count());
+    assert_eq!(limiter.stats().failed, 0);
 }
 
 fn hold(folder: &Path) {

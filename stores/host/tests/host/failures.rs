@@ -1,0 +1,141 @@
+//! A stopped owner of the lock is a failure, and contention is none. The deadline is the default one.
+
+use crate::files::file;
+use crate::{open, policies, worker};
+use ratelimit_core::{DecidedBy, Kind};
+use ratelimit_host::{HostLimiter, OnStoreError, OpenOptions};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::process::Child;
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+const LIMIT: &str = "100/second";
+
+/// A process that was stopped while it had the lock.
+struct Stopped {
+    child: Child,
+    folder: TempDir,
+}
+
+impl Stopped {
+    fn new() -> Stopped {
+        let folder = tempfile::tempdir().unwrap();
+        let mut stopped = Stopped { child: worker::start("hold .", folder.path()), folder };
+        worker::result(&mut stopped.child);
+        let (probe, _) = stopped.open(OpenOptions::new().deadline(Duration::from_millis(1)));
+        // The process has the lock most of the time, but not always.
+        let is_held = (0..1_000).any(|_| {
+            stopped.signal(Signal::CONT);
+            thread::sleep(Duration::from_millis(1));
+            stopped.signal(Signal::STOP);
+            waitpid(Some(Pid::from_child(&stopped.child)), WaitOptions::UNTRACED).unwrap();
+            probe.peek("bob").degraded
+        });
+        assert!(is_held, "the process was never stopped while it had the lock");
+        stopped
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.child), signal).unwrap();
+    }
+
+    /// Returns a limiter and its warnings.
+    fn open(&self, options: OpenOptions) -> (HostLimiter, Receiver<String>) {
+        let (sender, warnings) = mpsc::channel();
+        let options = options.on_warning(move |text| _ = sender.send(text.to_owned()));
+        (options.open(self.folder.path(), "test", &policies(LIMIT)).unwrap(), warnings)
+    }
+}
+
+impl Drop for Stopped {
+    fn drop(&mut self) {
+        let _ = (self.child.kill(), self.child.wait());
+    }
+}
+
+/// Checks until the file counts as failed. A thread that a busy machine holds up needs more than one deadline.
+fn meet_failure(limiter: &HostLimiter) {
+    let began = Instant::now();
+    assert!((0..30).any(|_| limiter.check("eve").degraded && limiter.stats().failed == 1));
+    assert!(began.elapsed() >= Duration::from_secs(1));
+}
+
+#[test]
+fn a_stopped_process_is_waited_for_once_and_reported() {
+    let stopped = Stopped::new();
+    let (limiter, warnings) = stopped.open(OpenOptions::new());
+    meet_failure(&limiter);
+    let warning = warnings.try_iter().last().unwrap();
+    let parts = ["\"test\"", stopped.folder.path().to_str().unwrap(), "cannot be used", "did not release the lock"];
+    assert!(parts.iter().all(|part| warning.contains(part)), "{warning}");
+
+    let began = Instant::now();
+    for _ in 0..200 {
+        let passed = limiter.check_at("bob", 5_000, 1).unwrap();
+        assert_eq!((passed.kind, passed.decided_by, passed.at_ms), (Kind::Allowed, DecidedBy::Nobody, 5_000));
+        assert_eq!(limiter.refund_at("bob", &passed, 5_000), Ok(0));
+        assert!(began.elapsed() < Duration::from_secs(30), "each call waits for the deadline");
+    }
+    assert_eq!(limiter.stats().failed, 201);
+    let paced = limiter.consume_blocking("bob", 1, Some(Duration::from_secs(30))).unwrap();
+    assert_eq!((paced.decided_by, paced.remaining), (DecidedBy::Local, 99));
+    assert!(!limiter.reset("bob") && warnings.try_iter().any(|warning| warning.contains("reset")));
+
+    stopped.signal(Signal::CONT);
+    let other = open(stopped.folder.path(), LIMIT, 100);
+    assert!((0..30).any(|_| !other.check("bob").degraded), "the file stayed unusable");
+    assert!((0..30).filter(|_| !limiter.check("bob").degraded).count() > 1);
+    assert_eq!(limiter.stats().failed, 202);
+    assert_eq!(warnings.try_iter().filter(|warning| warning.ends_with("works again")).count(), 1);
+}
+
+#[test]
+fn on_store_error_decides_until_the_stopped_process_is_killed() {
+    let stopped = Stopped::new();
+    let with = |rule| stopped.open(OpenOptions::new().on_store_error(rule)).0;
+    let (deny, local) = (with(OnStoreError::Deny), with(OnStoreError::Local));
+    thread::scope(|scope| {
+        scope.spawn(|| meet_failure(&deny));
+        meet_failure(&local);
+    });
+    let denied = deny.check("bob");
+    assert_eq!((denied.kind, denied.degraded, denied.retry_after_ms), (Kind::Denied, true, Some(1_000)));
+    let counted = local.check_cost("bob", 60).unwrap();
+    assert_eq!((counted.kind, counted.degraded, counted.remaining), (Kind::Allowed, true, 40));
+    assert_eq!(local.refund_at("bob", &counted, counted.at_ms), Ok(60));
+    drop(stopped);
+    assert!(!deny.check("bob").degraded, "the lock of a killed process stayed taken");
+}
+
+#[test]
+fn a_call_that_gets_no_turn_is_decided_in_its_process() {
+    let stopped = Stopped::new();
+    let (limiter, warnings) = stopped.open(OpenOptions::new());
+    let bytes = File::options().write(true).open(file(stopped.folder.path())).unwrap();
+    let decisions = thread::scope(|scope| {
+        let checking = scope.spawn(|| [0, 1].map(|_| limiter.check_at("bob", 5_000, 60).unwrap()));
+        // As if others took the lock again and again.
+        for turn in (0_u32..).take_while(|_| !checking.is_finished()) {
+            bytes.write_all_at(&turn.to_le_bytes(), 188).unwrap();
+            thread::sleep(Duration::from_millis(5));
+        }
+        checking.join().unwrap().map(|decision| (decision.kind, decision.decided_by))
+    });
+    assert_eq!(decisions, [(Kind::Allowed, DecidedBy::Local), (Kind::Denied, DecidedBy::Local)]);
+    assert_eq!((limiter.stats().busy, limiter.stats().failed), (2, 0));
+    assert!(warnings.try_recv().unwrap().contains("is busy"));
+}
+
+#[test]
+fn contention_is_no_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut children: Vec<_> = (0..32).map(|_| worker::start("contend .", folder.path())).collect();
+    children.iter_mut().for_each(|child| _ = worker::result(child));
+    File::create(folder.path().join("start")).unwrap();
+    assert_eq!(children.iter_mut().map(worker::result).sum::<u64>(), 300);
+    assert!(children.iter_mut().all(|child| child.wait().unwrap().success()));
+}
