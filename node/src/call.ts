@@ -2,16 +2,16 @@
 import { type Decision, read as readDecision, write as writeDecision } from "./decision.js";
 import { ANSWER, COST, COUNT, LIMITER, NOW, engine } from "./engine.js";
 import { integer, raise } from "./error.js";
-import { type Key, encode, read } from "./key.js";
+import { type KeyLike, encode, readKey } from "./key.js";
 import { reportEmptyKey } from "./warning.js";
 
 /**
  * Writes the arguments of a call, and returns the key's bytes. Getters of the caller run before the first slot is
  * written.
  */
-export function begin(limiter: number, key: Key, nowMs: number, cost = 1, decision?: Decision): string | Uint8Array {
+export function begin(limiter: number, key: KeyLike, nowMs: number, cost = 1, decision?: Decision): string | Uint8Array {
   // Text comes first, because most keys are text.
-  const own = typeof key === "string" ? key : read(key);
+  const own = typeof key === "string" ? key : readKey(key);
   if (decision !== undefined) writeDecision(decision);
   const bytes = typeof own === "string" ? own : encode(own);
   if (bytes.length === 0 && !Array.isArray(own)) reportEmptyKey();

@@ -1,9 +1,9 @@
 import { begin, decision } from "./call.js";
 import type { Decision, Kind } from "./decision.js";
 import { COST, LIMITER, LIST, NOW, engine } from "./engine.js";
-import { answer, fail, integer, refuse, show } from "./error.js";
+import { answer, duration, fail, integer, refuse, show } from "./error.js";
 import { Failures, type OnStoreError, Refusals, answerWithout } from "./fallback.js";
-import type { Key } from "./key.js";
+import type { KeyLike } from "./key.js";
 import { Limiter, type Stats, numberOf } from "./limiter.js";
 import type { FixedWindow, Policy } from "./policy.js";
 import type { SharedLimiter, SharedOptions } from "./shared.js";
@@ -42,16 +42,16 @@ export class CountedLimiter implements SharedLimiter {
   readonly #stats: Record<Kind, number> = { allowed: 0, denied: 0, saturated: 0, exceeds_limit: 0 };
 
   constructor(policies: string | Policy | readonly Policy[], store: Increment, options: SharedOptions) {
-    const { name, deadlineMs = 50, onStoreError = "allow", refusalMemoryMs = 1000, maxIdentities } = options;
+    const { name, deadlineMs = 1000, onStoreError = "allow", refusalMemoryMs = 1000, maxIdentities } = options;
     if (!["allow", "deny", "local"].includes(onStoreError)) {
-      fail("malformed", "onStoreError", `on_store_error is ${show(onStoreError)}, must be allow, deny or local`);
+      fail("malformed", "onStoreError", `onStoreError is ${show(onStoreError)}, must be allow, deny or local`);
     }
     this.name = name;
     this.#store = store;
-    this.#deadlineMs = Math.min(duration(deadlineMs), MAX_TIMER_MS);
+    this.#deadlineMs = Math.min(duration("deadlineMs", deadlineMs), MAX_TIMER_MS);
     this.#onStoreError = onStoreError;
     this.#failures = new Failures(onStoreError);
-    this.#refusals = new Refusals(duration(refusalMemoryMs));
+    this.#refusals = new Refusals(duration("refusalMemoryMs", refusalMemoryMs));
     this.#local = new Limiter(policies, { maxIdentities });
     engine.slots[LIMITER] = numberOf(this.#local);
     engine.makeCounts(name);
@@ -64,17 +64,17 @@ export class CountedLimiter implements SharedLimiter {
     return this.#local.policies;
   }
 
-  async check(key: Key, cost = 1): Promise<Decision> {
+  async check(key: KeyLike, cost = 1): Promise<Decision> {
     engine.now();
     return this.#check(key, answer(), cost, true);
   }
 
-  async checkAt(key: Key, nowMs: number, cost = 1): Promise<Decision> {
+  async checkAt(key: KeyLike, nowMs: number, cost = 1): Promise<Decision> {
     // Refusals are remembered by the real time.
     return this.#check(key, integer("now_ms", nowMs), cost, false);
   }
 
-  async #check(key: Key, nowMs: number, cost: number, remembers: boolean): Promise<Decision> {
+  async #check(key: KeyLike, nowMs: number, cost: number, remembers: boolean): Promise<Decision> {
     engine.hit(begin(this.#counts, key, nowMs, cost));
     answer();
     const { slots } = engine;
@@ -157,12 +157,6 @@ export class CountedLimiter implements SharedLimiter {
 function onlyCounts(): never {
   const can = "check works, but not peek, remaining, refund, reset and clear";
   fail("unsupported", "store", `this store can only count calls: ${can}`);
-}
-
-/** Returns a time in milliseconds, or throws. */
-function duration(ms: unknown): number {
-  const whole = integer("ms", ms);
-  return whole >= 0 ? whole : refuse("ms", ms);
 }
 
 /** Returns the answer, or throws if it does not come in time. */

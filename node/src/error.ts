@@ -21,7 +21,30 @@ type Constructor = new (message: string) => Error;
 export function raise(kind: Constructor = RangeError): never {
   const [number, code = "", field = "", offset, ...message] = engine.failure().split("\n");
   const details = { code, number: Number(number), field, offset: offset === "" ? null : Number(offset) };
-  throw Object.assign(new (details.number === 0 ? Error : kind)(message.join("\n")), details satisfies Details);
+  // The engine writes `max_identities` where a program has `maxIdentities`.
+  const text = message.join("\n").replace(/^\w+/, (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()));
+  throw Object.assign(new (details.number === 0 ? Error : kind)(text), details satisfies Details);
+}
+
+/** Options as a program wrote them, by the field that the engine has for each. */
+type Written = Readonly<Record<string, readonly [option: string, value: unknown]>>;
+
+/** Runs `action`. If it throws about one of these fields, the message has the program's own option and value. */
+export function asWritten<T>(written: Written, action: () => T): T {
+  try {
+    return action();
+  } catch (thrown) {
+    const error = thrown as Error & Details;
+    const [option, value] = written[error.field] ?? [];
+    if (option === undefined) throw error;
+    const message = error.message.replace(/^\w+ is .*, must /s, () => `${option} is ${show(value)}, must `);
+    throw Object.assign(new (error.constructor as Constructor)(message), error);
+  }
+}
+
+/** Returns the milliseconds of an option, or throws. */
+export function duration(option: string, ms: unknown): number {
+  return asWritten({ ms: [option, ms] }, () => (integer("ms", ms) >= 0 ? (ms as number) : refuse("ms", ms)));
 }
 
 /** Returns the engine's answer, or throws. */

@@ -1,8 +1,8 @@
 // Limits over HTTP, for the middlewares in `web/`. Core writes all texts; nothing here depends on a framework.
 import { ANSWER, COST, COUNT, DECISION_LENGTH, LIMITER, LIST, NOW, WAITERS, engine, type Verb } from "./engine.js";
 import { type Decision, numbers } from "./decision.js";
-import { answer, checkOptions } from "./error.js";
-import { pack } from "./key.js";
+import { answer, asWritten, checkOptions, wrongType } from "./error.js";
+import { areText, pack } from "./key.js";
 import { type Policy, write as writePolicies } from "./policy.js";
 
 /** Lines of a field, in their order. */
@@ -54,9 +54,21 @@ function ask(verb: Verb, held: number, list: Lines, cost = 0, time = 0): number 
 export function makeClient(options: ClientOptions): number {
   checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
   const { trustedProxies = 0, forwardingField, ipv6Prefix = 64 } = options;
-  const networks = typeof trustedProxies === "number" ? [] : trustedProxies;
-  const hops = typeof trustedProxies === "number" ? trustedProxies : NaN;
-  return ask(engine.makeClient, 0, [...networks, forwardingField ?? "x-forwarded-for"], hops, ipv6Prefix);
+  const hasHops = typeof trustedProxies === "number";
+  const networks = hasHops ? [] : texts("trustedProxies", trustedProxies, 'a number or a list such as ["10.0.0.0/8"]');
+  const field = forwardingField ?? "x-forwarded-for";
+  if (typeof field !== "string") wrongType("forwardingField", field, "the name of a header");
+  return asWritten(
+    { ipv6_prefix: ["ipv6Prefix", ipv6Prefix], ...(hasHops && { trusted_proxies: ["trustedProxies", trustedProxies] }) },
+    () => ask(engine.makeClient, 0, [...networks, field], hasHops ? trustedProxies : NaN, ipv6Prefix),
+  );
+}
+
+/** Returns the texts of a list, or throws. */
+function texts(option: string, list: Iterable<string>, wanted: string): string[] {
+  const isList = typeof list === "string" ? list === "" : Symbol.iterator in Object(list);
+  const items = isList ? [...list] : undefined;
+  return items !== undefined && areText(items) ? items : wrongType(option, list, wanted);
 }
 
 /** Finds the client of a request from its peer, empty if there is none, and the lines of the forwarding field. */
@@ -86,6 +98,8 @@ export function termsOf(limiter: { readonly policies: readonly Policy[] }, optio
 export function makeTerms(policies: readonly Policy[], options: TermsOptions): number {
   checkOptions(options, "names", "fields", "saturatedStatus");
   const { names = [], fields = "standard", saturatedStatus = 429 } = options;
+  const list = texts("names", names, 'a list such as ["burst", "daily"]');
+  if (typeof fields !== "string") wrongType("fields", fields, '"standard", "legacy" or "off"');
   writePolicies(policies);
   engine.slots[COST] = 1;
   engine.slots[COUNT] = policies.length;
@@ -93,7 +107,8 @@ export function makeTerms(policies: readonly Policy[], options: TermsOptions): n
   engine.make();
   const limiter = answer();
   try {
-    return ask(engine.makeTerms, limiter, [...names, fields], 0, saturatedStatus);
+    const make = () => ask(engine.makeTerms, limiter, [...list, fields], 0, saturatedStatus);
+    return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
   } finally {
     engine.slots[LIMITER] = limiter;
     engine.free();

@@ -3,7 +3,7 @@ export { Cluster, type ClusterOptions } from "./cluster.js";
 export type { Increment } from "./counted.js";
 export type { Decision, Kind } from "./decision.js";
 export type { Details } from "./error.js";
-export type { Key } from "./key.js";
+export type { Key, KeyLike } from "./key.js";
 export { DEFAULT_MAX_IDENTITIES, Limiter, type Handle, type Options, type Restored, type Stats } from "./limiter.js";
 export { Limiter as default } from "./limiter.js";
 export {

@@ -8,7 +8,10 @@ import { wrongType } from "./error.js";
  */
 export type Key = string | Uint8Array | readonly (string | Uint8Array)[];
 
-const WANTED = "a string, a Uint8Array or a list of these";
+/** What a program can give as a key. An integer is the same key as its digits: `42` is `"42"`. */
+export type KeyLike = Key | number | bigint | readonly (string | Uint8Array | number | bigint)[];
+
+const WANTED = "a string, a safe integer, a Uint8Array or a list of these";
 
 /** Returns the bytes of a key that is not text; a list is packed. They are valid until the next call. */
 export function encode(key: Exclude<Key, string>): Uint8Array {
@@ -18,6 +21,18 @@ export function encode(key: Exclude<Key, string>): Uint8Array {
 /** Copies a list. A getter of the caller's list then cannot change it between the check and the use. */
 export function read<T>(given: T): T {
   return Array.isArray(given) ? ([...given] as T) : given;
+}
+
+/** Does the same as `read`, and writes integers as text. */
+export function readKey(key: KeyLike): Key {
+  if (!Array.isArray(key)) return withDigits(key) as Key;
+  const parts: unknown[] = [...key];
+  return (areText(parts) ? parts : parts.map(withDigits)) as Key;
+}
+
+/** A number above 2^53 is no key: it may have been rounded to the number of another client. */
+function withDigits(part: unknown): unknown {
+  return Number.isSafeInteger(part) || typeof part === "bigint" ? String(part) : part;
 }
 
 /** Throws if this is not a key. */

@@ -5,9 +5,9 @@ import { type Decision, given, read as readDecision } from "./decision.js";
 import {
   ANSWER, BATCH, COST, COUNT, LIMITER, LIST, NOW, WAITERS, engine, type Verb,
 } from "./engine.js";
-import { answer, integer, checkOptions, mistake, raise, wrongType } from "./error.js";
+import { answer, duration, integer, checkOptions, mistake, raise, wrongType } from "./error.js";
 import { listen } from "./events.js";
-import { type Key, areText, encode, isBytes, checkKey, read } from "./key.js";
+import { type KeyLike, areText, encode, isBytes, checkKey, read, readKey } from "./key.js";
 import { type Policy, read as readPolicies, write as writePolicies } from "./policy.js";
 import { type ConsumeOptions, consume, wakeAll, wakeNext } from "./waiting.js";
 import { report, tellWarnings } from "./warning.js";
@@ -33,7 +33,7 @@ export interface Options {
   readonly path?: string | undefined;
   /** Separates limits in a folder. It is needed with `path`. */
   readonly name?: string | undefined;
-  /** How long a call can wait for the folder; 50 by default. */
+  /** How long a call can wait for the folder; 1000 by default. */
   readonly deadlineMs?: number | undefined;
   /** What a call answers after that; `"allow"` by default. `"local"` counts in this process. */
   readonly onStoreError?: "allow" | "deny" | "local" | undefined;
@@ -186,14 +186,14 @@ export class Limiter {
    *
    * The decision is an object, which is always true. So write `if (limiter.check(key).allowed)`, or use `allow`.
    */
-  check(key: Key, cost = 1): Decision {
+  check(key: KeyLike, cost = 1): Decision {
     if ((this as unknown) === undefined) detached("check");
     engine.check(begin(this.#limiter, key, this.#now(), cost));
     return decision();
   }
 
   /** Does the same as `check` at the time `nowMs`. */
-  checkAt(key: Key, nowMs: number, cost = 1): Decision {
+  checkAt(key: KeyLike, nowMs: number, cost = 1): Decision {
     engine.check(begin(this.#limiter, key, integer("now_ms", nowMs), cost));
     return decision();
   }
@@ -214,7 +214,7 @@ export class Limiter {
    * assert.equal(log.length, 3);
    * ```
    */
-  consume(key: Key, options: ConsumeOptions): Promise<Decision> {
+  consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
     const [number, now] = [() => this.#limiter, () => this.#now()];
     return consume({ number, now, manualClock: this.#manualClock }, key, options);
   }
@@ -226,7 +226,7 @@ export class Limiter {
   }
 
   /** Does the same as `check`, and returns only whether the call is allowed. */
-  allow(key: Key, cost = 1): boolean {
+  allow(key: KeyLike, cost = 1): boolean {
     if ((this as unknown) === undefined) detached("allow");
     engine.check(begin(this.#limiter, key, this.#now(), cost));
     return answer() === 0;
@@ -235,26 +235,26 @@ export class Limiter {
   /**
    * Returns the decision that `check` would make, and takes nothing. Do not call it before `check`: `check` is enough.
    */
-  peek(key: Key, cost = 1): Decision {
+  peek(key: KeyLike, cost = 1): Decision {
     engine.peek(begin(this.#limiter, key, this.#now(), cost));
     return decision();
   }
 
   /** Does the same as `peek` at the time `nowMs`. */
-  peekAt(key: Key, nowMs: number, cost = 1): Decision {
+  peekAt(key: KeyLike, nowMs: number, cost = 1): Decision {
     engine.peek(begin(this.#limiter, key, integer("now_ms", nowMs), cost));
     return decision();
   }
 
   /** Checks each key in order, all at the same time. In Node.js this saves little over single calls. */
-  checkMany(keys: readonly Key[], cost = 1): Decision[] {
+  checkMany(keys: readonly KeyLike[], cost = 1): Decision[] {
     if (!Array.isArray(keys)) wrongType("keys", keys, "a list of keys");
     // The engine reads the system's clock once a batch. For several batches it is read here.
     const nowMs = this.#nowMs === undefined && keys.length > BATCH ? this.#plain(engine.now) : this.#now();
     const own = read(keys);
     let runs = own as readonly (string | Uint8Array)[];
     if (!areText(own)) {
-      const all = own.map(read);
+      const all = own.map(readKey);
       all.forEach(checkKey);
       if (all.some(Array.isArray)) {
         const at = Number.isNaN(nowMs) ? this.#plain(engine.now) : nowMs;
@@ -264,7 +264,7 @@ export class Limiter {
           return decision();
         });
       }
-      runs = (all as Exclude<Key, readonly unknown[]>[]).map((key) => (typeof key === "string" ? key : encode(key)));
+      runs = all.map((key) => (typeof key === "string" ? key : encode(key)));
     }
     integer("cost", cost);
     const decisions = new Array<Decision>(runs.length);
@@ -292,13 +292,13 @@ export class Limiter {
    * Returns the largest cost that `check` would allow now: 0 if none, also for a new key when the table is full. Do not
    * call it before `check`: another call can take the permits in between.
    */
-  remaining(key: Key): number {
+  remaining(key: KeyLike): number {
     engine.remaining(begin(this.#limiter, key, this.#now()));
     return answer();
   }
 
   /** Does the same as `remaining` at the time `nowMs`. */
-  remainingAt(key: Key, nowMs: number): number {
+  remainingAt(key: KeyLike, nowMs: number): number {
     engine.remaining(begin(this.#limiter, key, integer("now_ms", nowMs)));
     return answer();
   }
@@ -307,19 +307,19 @@ export class Limiter {
    * Gives back the permits of an allowed decision, for example if the work was not done. Returns how many permits were
    * given back: 0 for a refusal, or if their window is over. No limit is ever exceeded, however often you call it.
    */
-  refund(key: Key, decision: Decision): number {
+  refund(key: KeyLike, decision: Decision): number {
     engine.refund(begin(this.#limiter, key, this.#now(), 1, given(decision)));
     return freed();
   }
 
   /** Does the same as `refund` at the time `nowMs`. */
-  refundAt(key: Key, decision: Decision, nowMs: number): number {
+  refundAt(key: KeyLike, decision: Decision, nowMs: number): number {
     engine.refund(begin(this.#limiter, key, integer("now_ms", nowMs), 1, given(decision)));
     return freed();
   }
 
   /** Removes a key, which then has its full limit. Returns whether it was stored. */
-  reset(key: Key): boolean {
+  reset(key: KeyLike): boolean {
     engine.reset(begin(this.#limiter, key, NaN));
     return freed() === 1;
   }
@@ -459,7 +459,7 @@ function checkFolder(
   if (clock !== undefined) mistake("clock", "clock cannot be given with path: processes that share a limit use one clock");
   const texts = { path, name, onStoreError };
   for (const [field, text] of Object.entries(texts)) if (typeof text !== "string") wrongType(field, text, "a string");
-  if (deadlineMs !== undefined) integer("ms", deadlineMs);
+  if (deadlineMs !== undefined) duration("deadlineMs", deadlineMs);
   return Object.values(texts) as string[];
 }
 

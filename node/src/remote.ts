@@ -4,9 +4,9 @@ import { onAbort } from "./abort.js";
 import { begin } from "./call.js";
 import { type Decision, given, read as readDecision } from "./decision.js";
 import { ANSWER, COST, COUNT, LIMITER, LIST, NOW, VERBS, WAITERS, engine } from "./engine.js";
-import { answer, integer, raise } from "./error.js";
+import { answer, duration, integer, raise } from "./error.js";
 import { listen } from "./events.js";
-import { type Key, encode } from "./key.js";
+import { type KeyLike, encode } from "./key.js";
 import { Limiter, type Stats, numberOf } from "./limiter.js";
 import type { Policy } from "./policy.js";
 import type { SharedLimiter, SharedOptions } from "./shared.js";
@@ -74,15 +74,16 @@ export class RemoteLimiter implements SharedLimiter {
   /** `cluster` is its number; 0 for a store with an address. */
   constructor(policies: string | Policy | readonly Policy[], address: string, cluster: number, options: SharedOptions) {
     const { name, deadlineMs, onStoreError = "allow", refusalMemoryMs, maxIdentities, maxWaiters } = options;
-    const [deadline, memory] = [deadlineMs, refusalMemoryMs].map((ms) => (ms === undefined ? NaN : integer("ms", ms)));
+    const deadline = deadlineMs === undefined ? NaN : duration("deadlineMs", deadlineMs);
+    const memory = refusalMemoryMs === undefined ? NaN : duration("refusalMemoryMs", refusalMemoryMs);
     this.name = name;
     this.#local = new Limiter(policies, { maxIdentities, maxWaiters });
     const texts = encode([address, name, String(onStoreError)]);
     const { slots } = engine;
     slots[LIMITER] = numberOf(this.#local);
     slots[COUNT] = 3;
-    slots[NOW] = deadline as number;
-    slots[COST] = memory as number;
+    slots[NOW] = deadline;
+    slots[COST] = memory;
     slots[WAITERS] = maxWaiters ?? NaN;
     slots[LIST] = cluster;
     engine.openStore(texts);
@@ -96,7 +97,7 @@ export class RemoteLimiter implements SharedLimiter {
   }
 
   /** Starts a call, and returns its number. */
-  #start(verb: Verb, key: Key, cost = 1, nowMs = NaN, timeoutMs = 0, decision?: Decision): number {
+  #start(verb: Verb, key: KeyLike, cost = 1, nowMs = NaN, timeoutMs = 0, decision?: Decision): number {
     const bytes = begin(this.#limiter, key, nowMs, cost, decision);
     engine.slots[LIST] = VERBS.indexOf(verb);
     engine.slots[LIST + 1] = timeoutMs;
@@ -104,15 +105,15 @@ export class RemoteLimiter implements SharedLimiter {
     return answer();
   }
 
-  async check(key: Key, cost = 1): Promise<Decision> {
+  async check(key: KeyLike, cost = 1): Promise<Decision> {
     return answerOf(this.#start("check", key, cost));
   }
 
-  async checkAt(key: Key, nowMs: number, cost = 1): Promise<Decision> {
+  async checkAt(key: KeyLike, nowMs: number, cost = 1): Promise<Decision> {
     return answerOf(this.#start("check", key, cost, integer("now_ms", nowMs)));
   }
 
-  async consume(key: Key, options: ConsumeOptions): Promise<Decision> {
+  async consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
     const { cost, timeoutMs, signal } = checkConsume(options);
     const call = this.#start("wait", key, cost, NaN, timeoutMs);
     const forget = signal && onAbort(signal, () => {
@@ -131,19 +132,19 @@ export class RemoteLimiter implements SharedLimiter {
     run(this.#limiter, "close");
   }
 
-  async peek(key: Key, cost = 1): Promise<Decision> {
+  async peek(key: KeyLike, cost = 1): Promise<Decision> {
     return answerOf(this.#start("peek", key, cost));
   }
 
-  async remaining(key: Key): Promise<number> {
+  async remaining(key: KeyLike): Promise<number> {
     return answerOf(this.#start("remaining", key));
   }
 
-  async refund(key: Key, decision: Decision): Promise<number> {
+  async refund(key: KeyLike, decision: Decision): Promise<number> {
     return answerOf(this.#start("refund", key, 1, NaN, 0, given(decision)));
   }
 
-  async reset(key: Key): Promise<boolean> {
+  async reset(key: KeyLike): Promise<boolean> {
     return (await answerOf<number>(this.#start("reset", key))) === 1;
   }
 

@@ -3,7 +3,7 @@ import { CountedLimiter, type Increment } from "./counted.js";
 import type { Decision } from "./decision.js";
 import { checkOptions, fail, wrongType } from "./error.js";
 import type { OnStoreError } from "./fallback.js";
-import type { Key } from "./key.js";
+import type { KeyLike } from "./key.js";
 import { type Stats, markShared } from "./limiter.js";
 import type { Policy } from "./policy.js";
 import { RemoteLimiter } from "./remote.js";
@@ -18,7 +18,7 @@ export interface SharedOptions {
    * function of yours. Addresses and clusters need the native addon.
    */
   readonly store: string | Cluster | Increment;
-  /** How long a call can wait for the store; 50 by default. */
+  /** How long a call can wait for the store; 1000 by default. */
   readonly deadlineMs?: number | undefined;
   /** What a call answers after that, or if the store fails; `"allow"` by default. */
   readonly onStoreError?: OnStoreError | undefined;
@@ -39,21 +39,21 @@ export interface SharedLimiter {
   /** The policies. A decision's `policy` is the index in this list. */
   readonly policies: readonly Policy[];
   /** Decides now, and takes `cost` permits if the call is allowed. */
-  check(key: Key, cost?: number): Promise<Decision>;
+  check(key: KeyLike, cost?: number): Promise<Decision>;
   /** Does the same as `check` at the time `nowMs`. For tests: other processes use the system's clock. */
-  checkAt(key: Key, nowMs: number, cost?: number): Promise<Decision>;
+  checkAt(key: KeyLike, nowMs: number, cost?: number): Promise<Decision>;
   /** Waits until permits are taken, like `consume` of `Limiter`. Each process has an order of its own. */
-  consume(key: Key, options: ConsumeOptions): Promise<Decision>;
+  consume(key: KeyLike, options: ConsumeOptions): Promise<Decision>;
   /** Ends the calls of this process that wait in `consume`. */
   close(): void;
   /** Returns the decision that `check` would make, and takes nothing. */
-  peek(key: Key, cost?: number): Promise<Decision>;
+  peek(key: KeyLike, cost?: number): Promise<Decision>;
   /** Returns the largest cost that `check` would allow now. */
-  remaining(key: Key): Promise<number>;
+  remaining(key: KeyLike): Promise<number>;
   /** Gives back the permits of an allowed decision, and returns how many. */
-  refund(key: Key, decision: Decision): Promise<number>;
+  refund(key: KeyLike, decision: Decision): Promise<number>;
   /** Removes a key for all processes, and returns whether it was stored. */
-  reset(key: Key): Promise<boolean>;
+  reset(key: KeyLike): Promise<boolean>;
   /** Removes all keys, for all processes. */
   clear(): Promise<void>;
   /** Returns how many decisions of each kind this process got. */

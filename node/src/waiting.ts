@@ -6,7 +6,7 @@ import type { ManualClock } from "./clock.js";
 import type { Decision } from "./decision.js";
 import { COST, COUNT, LIMITER, LIST, NOW, type Verb, engine } from "./engine.js";
 import { answer, checkOptions, wrongType } from "./error.js";
-import type { Key } from "./key.js";
+import type { KeyLike } from "./key.js";
 
 /** Options of a call that waits. */
 export interface ConsumeOptions {
@@ -45,7 +45,7 @@ export function checkConsume(options: ConsumeOptions) {
 }
 
 /** Waits until permits are taken. */
-export async function consume(limiter: Waitable, key: Key, options: ConsumeOptions): Promise<Decision> {
+export async function consume(limiter: Waitable, key: KeyLike, options: ConsumeOptions): Promise<Decision> {
   const { cost, timeoutMs, signal } = checkConsume(options);
   const bytes = begin(limiter.number(), key, limiter.now(), cost);
   engine.slots[LIST] = timeoutMs;

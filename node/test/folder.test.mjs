@@ -55,9 +55,9 @@ test("wrong options are refused", () => {
     [{ path: 3, name: "a" }, "wrong_type", "path is 3, must be a string"],
     [{ path, name: "a", clock: new ManualClock() }, "wrong_type", /^clock cannot be given with path/],
     [{ path, name: "" }, "malformed", /^name is empty/],
-    [{ path, name: "a", onStoreError: "no" }, "malformed", 'on_store_error is "no", must be allow, deny or local'],
-    [{ path, name: "a", deadlineMs: 0.5 }, "not_an_integer", /^ms is 0.5/],
-    [{ path, name: "a", deadlineMs: -1 }, "out_of_range", /^ms is -1/],
+    [{ path, name: "a", onStoreError: "no" }, "malformed", 'onStoreError is "no", must be allow, deny or local'],
+    [{ path, name: "a", deadlineMs: 0.5 }, "not_an_integer", /^deadlineMs is 0.5/],
+    [{ path, name: "a", deadlineMs: -1 }, "out_of_range", /^deadlineMs is -1/],
     [{ path: join(path, "no/such"), name: "a" }, "folder", /^cannot create the folder/],
   ]) {
     assert.throws(() => new Limiter("5/minute", options), { code, message }, JSON.stringify(options));

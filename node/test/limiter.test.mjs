@@ -277,11 +277,21 @@ each("a batch of any length gives the same decisions as single checks", ({ Limit
   assert.equal(many.size, 100);
 });
 
+each("an integer is the same key as its digits, also in a list", ({ Limiter }) => {
+  const limiter = new Limiter("sliding 9/day");
+  for (const key of [42, 42n, -7, 0, -0, 2n ** 64n, ["user", 42], ["user", 42n]]) limiter.check(key);
+  limiter.checkMany([42, "ada"]);
+  limiter.checkMany([-7, ["user", 42]]);
+  const texts = ["42", "-7", "0", "18446744073709551616", ["user", "42"], ["42"]];
+  assert.deepEqual(texts.map((key) => limiter.remaining(key)), [6, 7, 7, 8, 6, 9]);
+  assert.equal(limiter.reset(42), true);
+});
+
 each("an error changes nothing and names the wrong argument", (ours) => {
   const { Limiter, ManualClock, fixedWindow, slidingWindow, tokenBucket, onWarning } = ours;
   const limiter = new Limiter("3/minute", { clock: new ManualClock(0) });
   const key = { name: "TypeError", code: "wrong_type", field: "key" };
-  for (const wrong of [undefined, null, 1, 1n, {}, Symbol("s"), new Uint16Array(1), new ArrayBuffer(1), [1], [["a"]]]) {
+  for (const wrong of [undefined, null, 1.5, 2 ** 53, NaN, true, {}, Symbol("s"), new Uint16Array(1), new ArrayBuffer(1), [1.5], [true], [["a"]]]) {
     assert.throws(() => limiter.check(wrong), key);
     assert.throws(() => limiter.reset(wrong), key);
     assert.throws(() => limiter.checkMany(["ada", wrong].concat(Array(100).fill("bob"))), key);

@@ -33,7 +33,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
   test(`${name}: the decisions are those of a limiter in memory`, async () => {
     const [limiter, local] = [shared("2/minute", options(memory())), new Limiter("2/minute")];
     for (const nowMs of [60_000, 60_001, 75_000, 119_999, 120_000, 185_000]) {
-      for (const key of ["ada", ["ada", "7"], new Uint8Array([255, 0]), "x".repeat(99)]) {
+      for (const key of ["ada", ["ada", 7], 42, new Uint8Array([255, 0]), "x".repeat(99)]) {
         assert.deepEqual(await limiter.checkAt(key, nowMs), local.checkAt(key, nowMs), `${key} at ${nowMs}`);
       }
     }
@@ -104,6 +104,13 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     assert.match(warnings.at(-1)[1], /: store returned "5", must return the new count$/);
   });
 
+  test(`${name}: with default options a store that needs 100 ms holds the limit`, async () => {
+    const store = memory();
+    const limiter = shared("3/366d", { name: "far", store: (...call) => sleep(100).then(() => store(...call)) });
+    const all = await Promise.all(Array.from({ length: 10 }, () => limiter.check("ada")));
+    assert.equal(all.filter(({ allowed }) => allowed).length, 3);
+  });
+
   test(`${name}: an answer that came while the thread was busy still counts`, async () => {
     const limiter = shared("3/366d", options(() => sleep(5).then(() => 1), { deadlineMs: 10 }));
     const asked = limiter.check("ada");
@@ -122,15 +129,16 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
       [make("3/minute", { name: "" }), "malformed", "name is empty; each shared limit needs a name of its own"],
       [make("3/minute", { name: undefined }), "wrong_type", "name is undefined, must be a string"],
       [make("3/minute", { store: 5 }), "wrong_type", /^store is 5, must be an address/],
-      [make("3/minute", { onStoreError: "no" }), "malformed", 'on_store_error is "no", must be allow, deny or local'],
-      [make("3/minute", { deadlineMs: -1 }), "out_of_range", /^ms is -1/],
-      [make("3/minute", { maxIdentities: 0 }), "out_of_range", "max_identities is 0, must be from 1 to 4294967295"],
+      [make("3/minute", { onStoreError: "no" }), "malformed", 'onStoreError is "no", must be allow, deny or local'],
+      [make("3/minute", { deadlineMs: -1 }), "out_of_range", /^deadlineMs is -1, must/],
+      [make("3/minute", { refusalMemoryMs: "1s" }), "not_an_integer", /^refusalMemoryMs is "1s", must/],
+      [make("3/minute", { maxIdentities: 0 }), "out_of_range", "maxIdentities is 0, must be from 1 to 4294967295"],
       [make("3/minute", { path: "/x" }), "wrong_type", /^unknown option path/],
       [make("3/0s"), "out_of_range", /^the window is 0 ms, must be from 1 ms/],
     ]) assert.throws(made, { code, message });
 
     const limiter = make("3/minute")();
-    await assert.rejects(limiter.check(5), { code: "wrong_type", field: "key" });
+    await assert.rejects(limiter.check(0.5), { code: "wrong_type", field: "key" });
     await assert.rejects(limiter.check("ada", 0), { message: "cost is 0, must be from 1 to 4294967295" });
     const single = "this store counts single calls only, so cost must be 1";
     await assert.rejects(limiter.check("ada", 2), { code: "unsupported", message: single });

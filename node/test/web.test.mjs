@@ -202,8 +202,8 @@ for (const name of Object.keys(frameworks)) {
     await wrong({ cost: 0 }, /cost is 0/);
     await wrong({ message: "slow down" }, /message is not an option here: write onDenied/);
     await wrong({ standardHeaders: "draft-7" }, /standardHeaders is "draft-7".*write fields/);
-    await wrong({ refundIf: [[400, 200]] }, /refund_if/);
-    await wrong((byIp) => ({ key: byIp({ ipv6Prefix: 129 }) }), /ipv6_prefix is 129/);
+    await wrong({ refundIf: [[400, 200]] }, /refundIf/);
+    await wrong((byIp) => ({ key: byIp({ ipv6Prefix: 129 }) }), /ipv6Prefix is 129/);
   });
 }
 
