@@ -22,7 +22,8 @@ export function raise(kind: Constructor = RangeError): never {
   const [number, code = "", field = "", offset, ...message] = engine.failure().split("\n");
   const details = { code, number: Number(number), field, offset: offset === "" ? null : Number(offset) };
   // The engine writes `max_identities` where a program has `maxIdentities`.
-  const text = message.join("\n").replace(/^\w+/, (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase()));
+  const camelCased = (name: string) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+  const text = message.join("\n").replace(/^\w+(?= )/, camelCased);
   throw Object.assign(new (details.number === 0 ? Error : kind)(text), details satisfies Details);
 }
 

@@ -87,10 +87,10 @@ export function headerKey(lines: Lines): string | Uint8Array | null {
 
 const collected = new FinalizationRegistry<number>((terms) => free(terms, "terms"));
 
-/** Makes the terms of a limiter that has these policies, and returns their number. They are freed with it. */
-export function termsOf(limiter: { readonly policies: readonly Policy[] }, options: TermsOptions): number {
-  const terms = makeTerms(limiter.policies, options);
-  collected.register(limiter, terms);
+/** Does the same as `makeTerms`. The terms are freed with their owner. */
+export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions): number {
+  const terms = makeTerms(policies, options);
+  collected.register(owner, terms);
   return terms;
 }
 

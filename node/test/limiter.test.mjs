@@ -110,7 +110,7 @@ each("a wrong time does not change a manual clock", ({ ManualClock }) => {
     [() => clock.advance(), "TypeError", "ms", "undefined, must be an integer"],
     [() => clock.advance(last), "RangeError", "now_ms", "4503599627370502, must be"],
   ]) {
-    assert.throws(move, { name, field, message: `${field} is ${told} from 0 to 4503599627370495` });
+    assert.throws(move, { name, field, message: `${field.replace("_m", "M")} is ${told} from 0 to 4503599627370495` });
   }
   assert.equal(clock.nowMs, 7);
   clock.advance(last - 7);

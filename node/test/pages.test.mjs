@@ -38,7 +38,7 @@ function documented(source) {
   return blocks.map((block) => `${before}\n${block}`);
 }
 
-/** This page needs frameworks, so it runs where they are installed. */
+/** This page needs frameworks, so web-recipes.test.mjs runs it. */
 const WEB = "docs/javascript-web.md";
 const folder = join(modules, ".pages");
 mkdirSync(folder, { recursive: true });
@@ -60,26 +60,6 @@ test("the JavaScript of every page runs", async () => {
   }
 });
 
-test("the JavaScript of the page on web services runs, and its TypeScript has no type errors", () => {
-  const page = readPage(WEB);
-  const [first, ...sections] = page.split(/^## /m);
-  for (const section of sections) {
-    // Sections without a framework of their own continue the first example.
-    const isOther = /from "ratelimit-rs\/(?!express")/.test(section);
-    const text = program(isOther ? section : first + section);
-    if (text === undefined) continue;
-    const file = join(folder, "page.mjs");
-    writeFileSync(file, text);
-    // On Node.js a plain handler does not have the client's address.
-    const deno = [join(modules, ".bin/deno"), "run", "--no-prompt", "--node-modules-dir=manual"];
-    const [command, ...flags] = section.includes("ratelimit-rs/fetch") ? deno : [process.execPath];
-    assert.equal(execFileSync(command, [...flags, file], { encoding: "utf8", cwd: folder }), "", section);
-  }
-  const [typed, ...others] = [...page.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, block]) => block);
-  assert.equal(others.length, 0);
-  compile("page.mts", typed);
-});
-
 const TYPED = `
   import express from "express";
   import Fastify from "fastify";
@@ -97,15 +77,19 @@ const TYPED = `
   app.use(rateLimit("1/s"), rateLimit(new Limiter("1/s"), { key: [byIp(), byHeader("x-key"), (request) => request.ip] }));
   app.use(rateLimit((request) => (request.secure ? new Limiter("1/s") : null), { cost: async (request) => request.url.length }));
   app.use(rateLimit({ windowMs: 1000, limit: 5, standardHeaders: "draft-8", legacyHeaders: false, keyGenerator: (request) => request.ip }));
-  app.use(rateLimit("1/s", { onDenied: (_, response, decision: Decision) => void response.json(decision.remaining) }));
+  app.use(rateLimit("1/s", { onDenied: (_, response, decision: Decision) => response.json(decision.remaining) }));
+  app.use(rateLimit({ max: async (request) => request.url.length, standardHeaders: true, message: (request) => request.url }));
+  app.use(rateLimit({ limit: 5, handler: (_, response, next, options) => response.status(options.statusCode).send(options.message) }));
+  app.use(rateLimit((request) => (request.secure ? "1/s" : { limit: "2/s", cost: 2 }), { key: (request) => request.socket.localPort ?? byIp() }));
+  app.use(rateLimit("1/s", { name: "a", store: process.env.STORE, refundIf: async (status, request) => request.secure }));
   app.get("/", (request) => decisions(request)[0]?.remaining.toFixed());
   // @ts-expect-error an unknown option
-  rateLimit("1/s", { message: "slow down" });
+  rateLimit("1/s", { mesage: "slow down" });
   // @ts-expect-error an unknown value
   rateLimit("1/s", { fields: "draft-7" });
   const server = Fastify();
   await server.register(fastifyLimit, { limit: "1/s", skip: (request) => request.is404 });
-  server.get("/", { config: { rateLimit: { limit: "1/s", key: (request) => request.ip } } }, async () => "hello");
+  server.get("/", { config: { rateLimit: { limit: "1/s", hook: "preHandler", key: (request) => request.ip } } }, async () => "hello");
   server.get("/health", { config: { rateLimit: false } }, async () => "hello");
   new Koa().use(koaLimit("1/s", { skip: (context) => context.secure }));
   new Hono().use(honoLimit("1/s", { onDenied: (context) => context.json("slow down") }));

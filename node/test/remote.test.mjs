@@ -35,7 +35,7 @@ test("every method works in Redis", async () => {
   assert.deepEqual([limiter.name, String(limiter)], ["all", "sliding 5/day; bucket 9 + 1/366d"]);
   assert.equal((await limiter.checkAt("bob", 5000)).atMs, 5000);
   await assert.rejects(limiter.check("ada", 0), { message: "cost is 0, must be from 1 to 4294967295" });
-  await assert.rejects(limiter.check(5), { code: "wrong_type" });
+  await assert.rejects(limiter.check(0.5), { code: "wrong_type" });
 });
 
 const PROGRAM = `

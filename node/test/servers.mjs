@@ -14,10 +14,11 @@ import { Readable } from "node:stream";
 import "reflect-metadata";
 
 /**
- * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL that
- * returns `{ status, headers, body }`, where the body is text or a generator. It may be async, and may throw.
+ * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL and
+ * the request that returns `{ status, headers, body }`, where the body is text or a generator. It may be async or throw.
  */
-const answerOf = async ({ answer }, url) => ({ status: 200, headers: {}, body: "hello", ...(await answer?.(url)) });
+const answerOf = async ({ answer }, url, request) =>
+  ({ status: 200, headers: {}, body: "hello", ...(await answer?.(url, request)) });
 const streamOf = (body) => (typeof body === "function" ? Readable.from(body()) : body);
 const webStreamOf = (body) => (typeof body === "function" ? Readable.toWeb(streamOf(body)) : body);
 
@@ -49,7 +50,7 @@ function onExpress(make) {
     const found = new Map(routes.map((route) => {
       const router = make.Router();
       router.use(...route.limits.map((given) => rateLimit(...given)), (request, response, next) => {
-        answerOf(route, request.originalUrl).then((answer) => write(response, answer)).catch(next);
+        answerOf(route, request.originalUrl, request).then((answer) => write(response, answer)).catch(next);
       });
       return [route.path, router];
     }));
@@ -66,7 +67,7 @@ async function onFastify({ rateLimit }, routes) {
     const inner = route.limits.at(-1);
     const config = inner === undefined ? {} : { rateLimit: { limit: inner[0], ...inner[1] } };
     const handler = async (request, reply) => {
-      const { status, headers, body } = await answerOf(route, request.url);
+      const { status, headers, body } = await answerOf(route, request.url, request);
       return reply.code(status).headers(headers).send(streamOf(body));
     };
     const add = (scope) => scope.route({ method: ["GET", "POST", "OPTIONS"], url: route.path, config, handler });
@@ -95,7 +96,7 @@ async function onKoa({ rateLimit }, routes) {
   app.use(async (context) => {
     const route = routes.find(({ path }) => path === context.path);
     if (route === undefined) return;
-    const { status, headers, body } = await answerOf(route, context.url);
+    const { status, headers, body } = await answerOf(route, context.url, context);
     context.status = status;
     context.set(headers);
     context.body = streamOf(body);
@@ -107,7 +108,7 @@ async function onHono({ rateLimit }, routes) {
   const app = new Hono();
   for (const route of routes) {
     app.all(route.path, ...route.limits.map((given) => rateLimit(...given)), async (context) => {
-      const { status, headers, body } = await answerOf(route, context.req.url);
+      const { status, headers, body } = await answerOf(route, context.req.url, context);
       return new Response(webStreamOf(body), { status, headers });
     });
   }
@@ -118,11 +119,12 @@ async function onFetch({ rateLimit }, routes) {
   const found = new Map(routes.map((route) => [route.path, route.limits.reduceRight(
     (handler, given) => rateLimit(...given)(handler),
     async (request) => {
-      const { status, headers, body } = await answerOf(route, request.url);
+      const { status, headers, body } = await answerOf(route, request.url, request);
       return new Response(webStreamOf(body), { status, headers });
     },
   )]));
-  const fetch = (request) => found.get(new URL(request.url).pathname)(request);
+  const fetch = (request, { incoming }) =>
+    found.get(new URL(request.url).pathname)(request, { remoteAddr: { hostname: incoming.socket.remoteAddress } });
   return listening(serveFetch({ fetch, port: 0, hostname: "127.0.0.1" }));
 }
 
@@ -134,7 +136,7 @@ function onNest(everything, adapter) {
     const pathOf = ({ url }) => url.split("?")[0];
     class Routes {
       async answer(request, response) {
-        const answer = await answerOf(found.get(pathOf(request)).route, request.url);
+        const answer = await answerOf(found.get(pathOf(request)).route, request.url, request);
         response.hijack?.();
         write(response.raw ?? response, answer);
       }
@@ -178,7 +180,12 @@ export const frameworks = {
 export async function start(context, name, make) {
   const [entry, serve] = frameworks[name];
   const api = await import(`ratelimit-rs/${entry}`);
-  const server = await serve(api, make(api));
+  return served(context, await serve(api, make(api)));
+}
+
+/** Lets a server listen until a test ends, and returns how to ask it. */
+export async function served(context, server) {
+  await listening(server);
   const { port } = server.address();
   context.after(() => {
     server.close();
@@ -187,9 +194,16 @@ export async function start(context, name, make) {
   return { port, ask: (path, options) => ask(port, path, options) };
 }
 
+/** Asks several times, and returns the statuses. */
+export async function statuses(app, path, count, options) {
+  const found = [];
+  for (let index = 0; index < count; index++) found.push((await app.ask(path, options)).status);
+  return found;
+}
+
 /** Asks over a socket. `headers` is a list of names and values, as they are sent. */
-export function ask(port, path, { method = "GET", headers = [], agent } = {}) {
-  const all = ["host", "localhost", ...headers.flat()];
+export function ask(port, path, { method = "GET", headers = [], agent, json } = {}) {
+  const all = ["host", "localhost", ...headers.flat(), ...(json ? ["content-type", "application/json"] : [])];
   return new Promise((resolve, reject) => {
     const request = httpRequest({ port, path, method, headers: all, agent }, async (response) => {
       const parts = [];
@@ -199,6 +213,6 @@ export function ask(port, path, { method = "GET", headers = [], agent } = {}) {
         resolve({ status: response.statusCode, headers: response.headers, body: Buffer.concat(parts).toString() });
       });
     });
-    request.on("error", reject).end();
+    request.on("error", reject).end(JSON.stringify(json));
   });
 }

@@ -1,4 +1,5 @@
 // Every vector of limits over HTTP, through every middleware, over sockets.
+import Fastify from "fastify";
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { Agent } from "node:http";
@@ -74,13 +75,16 @@ function planOf(api, given) {
         },
       };
     }
-    case "header":
+    case "header": {
       if (!given.lines.every(isValue)) return undefined;
+      const values = lines("", given.lines).map(([, line]) => line.replace(/^[ \t]+|[ \t]+$/g, "")).filter(Boolean);
+      const joined = api.joinsLines && values.length > 1 ? Buffer.from(values.join(", "), "latin1") : undefined;
       return {
         limits: () => [[limiter, { key: byHeader("X-Key") }]],
         request: { headers: lines("x-key", given.lines) },
-        check: () => assert.deepEqual(key() ?? null, expect.key && bytes(expect.key)),
+        check: () => assert.deepEqual(key() ?? null, joined ?? (expect.key && bytes(expect.key))),
       };
+    }
     case "parts":
       return {
         limits: () => [[limiter, { key: given.parts.map((part) => () => part && bytes(part)) }]],
@@ -138,8 +142,10 @@ function told({ status, headers, body }) {
 
 /** Attaches a limit to nothing. */
 function attach(name, { rateLimit }, [limit, options]) {
-  const app = { addHook() {}, hasDecorator: () => true };
-  return name === "Fastify" ? rateLimit(app, { limit, ...options }, () => {}) : rateLimit(limit, options);
+  if (name !== "Fastify") return rateLimit(limit, options);
+  rateLimit(Fastify(), { limit, ...options }, (error) => {
+    if (error) throw error;
+  });
 }
 
 for (const name of Object.keys(frameworks)) {
@@ -149,7 +155,7 @@ for (const name of Object.keys(frameworks)) {
     const plans = [];
     const counts = {};
     const app = await start(context, name, (api) => cases.flatMap((given, index) => {
-      const plan = planOf({ ...api, hasNoAddress: name === "fetch" }, given);
+      const plan = planOf({ ...api, hasNoAddress: name === "fetch", joinsLines: name === "fetch" }, given);
       if (plan === undefined) return [];
       counts[given.type] = (counts[given.type] ?? 0) + 1;
       if (given.expect.error !== undefined) {

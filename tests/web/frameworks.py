@@ -63,6 +63,11 @@ FRAMEWORKS = {
     "express": node("express"),
     "fastify": node("fastify"),
     "hono": node("hono"),
+    "express4": node("express4"),
+    "koa": node("koa"),
+    "fetch": node("fetch", "joins_lines"),
+    "nest": node("nest"),
+    "nest-fastify": node("nest-fastify"),
     # Rust, Go and Java
     "axum": Framework(lambda _: [AXUM]),
     "go": Framework(go),

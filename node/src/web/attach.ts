@@ -1,29 +1,142 @@
+// Makes a limit from what a program gives to a middleware.
+import { asWritten, attached, show, wrongType } from "../internal.js";
 import { type CompatibleLimit, type CompatibleOptions, isCompatible, separated, translated } from "./compatible.js";
-import { wrongType } from "../internal.js";
-import { AttachedLimit } from "./limit.js";
-import type { Limit, LimitOptions } from "./options.js";
-import type { Platform } from "./platform.js";
+import { type Denial, FixedLimit } from "./limit.js";
+import { Plans, type Policies, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
+import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
+import { type MaybePromise, type Platform, then } from "./platform.js";
+import { type Warn, ignored, warnOnce } from "./warnings.js";
 
-/** What a middleware is made of: a limit and options, or both in one as express-rate-limit has it. */
+/** What a middleware is made of: a limit and options, or both in one object. */
 export type Arguments<R, C, O> =
   | [limit: Limit<R, C>, options?: O & CompatibleOptions<R, C>]
-  | [options: CompatibleLimit & O & CompatibleOptions<R, C>];
+  | [options: (CompatibleLimit<R, C> | { readonly limit: Limit<R, C> }) & O & CompatibleOptions<R, C>];
 
-/** Options with the function that answers refused requests. Its arguments are the framework's own. */
-interface Answering {
-  readonly onDenied?: unknown;
+/** Where a middleware carries its limit, so that a plan function can return the middleware. */
+const LIMIT = Symbol.for("ratelimit-rs.limit");
+
+type Choose<R, C> = (request: R, context: C) => unknown;
+
+/** Makes the limit of a middleware. Throws if anything is wrong. `defaults` are what a route has from its application. */
+export function attach<R, C, O extends Options<R, C>>(
+  platform: Platform<R, C>,
+  [first, second]: readonly unknown[],
+  defaults: Options<R, C> = {},
+): AttachedLimit<R, C, O> {
+  if (second !== undefined && (typeof second !== "object" || second === null)) wrongType("options", second, "an object");
+  const { limit, ...given } = isCompatible(first) ? separated(first) : { limit: first };
+  const all = { ...(isLimiter(limit) ? { enabled: defaults.enabled } : defaults), ...given, ...second } as O;
+  const warn = all.enabled === false ? () => {} : warnOnce();
+  const options = optionsOf(platform, all, warn);
+  const written = isCompatible(first) && "max" in first ? { limit: ["max", first.max] as const } : {};
+  const source = typeof limit === "function" ? (limit as Choose<R, C>)
+    : isLimiter(limit) ? checkLimiter(limit, options, warn)
+    : asWritten(written, () => makeLimiter(limit as Policies, options));
+  return new AttachedLimit(platform, source, options, warn);
 }
 
-/** Attaches a limit, and returns it with the function that answers refused requests. Throws if anything is wrong. */
-export function attach<R, C, O extends LimitOptions<R, C> & Answering>(
-  platform: Platform<R, C>,
-  [limit, options]: Arguments<R, C, O>,
-): [limit: AttachedLimit<R, C>, onDenied: O["onDenied"]] {
-  const hasOptions = options === undefined || (typeof options === "object" && options !== null);
-  if (!hasOptions) wrongType("options", options, "an object");
-  const { policy, options: found } = isCompatible<R, C>(limit) ? separated(limit) : { policy: limit, options: {} };
-  const all = translated({ ...found, ...options });
-  const { onDenied } = all as O;
-  if (onDenied !== undefined && typeof onDenied !== "function") wrongType("onDenied", onDenied, "a function");
-  return [new AttachedLimit(platform, policy as Limit<R, C>, all), onDenied];
+/** Returns the options that were given, checked and with our names. */
+function optionsOf<R, C, O extends Options<R, C>>(platform: Platform<R, C>, given: O, warn: Warn): O {
+  const [common, own] = platform.translate?.(given, warn) ?? [given, {}];
+  const options = translated(common, warn);
+  checkLimitOptions(options, platform, warn);
+  return Object.fromEntries(Object.entries({ ...options, ...own }).filter(([, value]) => value !== undefined)) as object as O;
+}
+
+/** A limit that is attached to an application, a group or a route. It chooses which limiter decides, if any. */
+export class AttachedLimit<R, C, O extends Options<R, C>> {
+  readonly #platform: Platform<R, C>;
+  /** `null` if a function chooses the limit. */
+  readonly #fixed: FixedLimit<R, C, O> | null = null;
+  /** The limits for what that function has returned. */
+  readonly #chosen = new WeakMap<object, AttachedLimit<R, C, O>>();
+  readonly #plans: Plans;
+
+  constructor(
+    platform: Platform<R, C>,
+    readonly source: RequestLimiter | Choose<R, C>,
+    readonly options: O,
+    readonly warn: Warn,
+  ) {
+    this.#platform = platform;
+    this.#plans = new Plans(warn);
+    if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn);
+    else if (LIMIT in source) wrongType("limit", source, "a limit, not a middleware. Attach the middleware itself");
+    else FixedLimit.checkOptions(platform, options, warn);
+  }
+
+  /** Lets a plan function return this middleware. */
+  mark<M extends object>(middleware: M): M {
+    return Object.assign(middleware, { [LIMIT]: this });
+  }
+
+  /** Decides about a request. Returns `null` if it goes on. The fields to set are then in its charges. */
+  ask(request: R, context: C): MaybePromise<Denial<O> | null> {
+    const { enabled, skip, countPreflight } = this.options;
+    if (enabled === false || attached.disabled > 0) return null;
+    if (!countPreflight && this.#isPreflight(request)) return this.#pass(request);
+    if (skip === undefined) return this.#decide(request, context);
+    return then(skip(request, context), (isSkipped: unknown) => {
+      if (typeof isSkipped === "function") {
+        this.warn("wrong_result", "skip returned a function, so the request is not limited. Return true or false", "skip");
+      }
+      return isSkipped ? this.#pass(request) : this.#decide(request, context);
+    });
+  }
+
+  /** Returns the limiter, or those that were made for plans. */
+  limiters(): RequestLimiter[] {
+    return typeof this.source === "function" ? this.#plans.all() : [this.source];
+  }
+
+  /** Says whether a browser asks what a script may send. That is no request of the script. */
+  #isPreflight(request: R): boolean {
+    if (this.#platform.method(request) !== "OPTIONS") return false;
+    return ["origin", "access-control-request-method"].every((name) => this.#platform.lines(request, name).length > 0);
+  }
+
+  #pass(request: R): null {
+    return this.#fixed?.pass(request) ?? null;
+  }
+
+  #decide(request: R, context: C): MaybePromise<Denial<O> | null> {
+    if (this.#fixed !== null) return this.#fixed.ask(request, context);
+    return then((this.source as Choose<R, C>)(request, context), (plan) => {
+      if (plan) return this.#limitOf(plan).ask(request, context);
+      if (plan === null) return null;
+      const instead = 'Write plans[name] ?? "10/minute", or return null for no limit';
+      this.warn("missing_limit", `the function for the limit returned ${show(plan)}, so the request is not limited. ${instead}`);
+      return null;
+    });
+  }
+
+  /** Returns the limit for what the plan function has returned. */
+  #limitOf(plan: NonNullable<unknown>): AttachedLimit<R, C, O> {
+    const known = this.#chosen.get(plan);
+    if (known !== undefined) return known;
+    const inner = (plan as { [LIMIT]?: AttachedLimit<R, C, O> })[LIMIT];
+    if (inner !== undefined) return this.#add(plan, inner.source, inner.options);
+    if (isLimiter(plan)) return this.#add(plan, plan, {});
+    if (isCompatible(plan)) {
+      const { limit, ...own } = separated(plan);
+      return this.#add(plan, limit, optionsOf(this.#platform, own as O, this.warn));
+    }
+    const limiter = this.#plans.limiterOf(plan as Policies, this.options);
+    return this.#chosen.get(limiter) ?? this.#add(limiter, plan, {});
+  }
+
+  /** Makes and keeps the limit of a plan. Its own options replace those of this limit. */
+  #add(plan: object, limit: unknown, own: Options<R, C>): AttachedLimit<R, C, O> {
+    const names = own.name === undefined ? this.options.names : undefined;
+    const options = { ...this.options, skip: undefined, names, ...own };
+    if (own.countPreflight && !this.options.countPreflight) {
+      ignored(this.warn, "countPreflight", "preflights pass before a plan is chosen. Give it to the middleware too");
+    }
+    const source = typeof limit === "function" ? (limit as Choose<R, C>)
+      : isLimiter(limit) ? checkLimiter(limit, this.options, this.warn)
+      : this.#plans.limiterOf(limit as Policies, options);
+    const made = new AttachedLimit(this.#platform, source, options, this.warn);
+    this.#chosen.set(plan, made);
+    return made;
+  }
 }

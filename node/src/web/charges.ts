@@ -2,42 +2,36 @@
 import type { Decision } from "../decision.js";
 import type { Field } from "../http.js";
 import type { Key } from "../key.js";
-import { refunds, report } from "../internal.js";
+import { refunds } from "../internal.js";
 import type { RefundIf, RequestLimiter } from "./options.js";
-import { isPromise } from "./platform.js";
+import { isPromise, then } from "./platform.js";
+import { type Warn, ignored } from "./warnings.js";
+
+/** What a refund needs of a limit. */
+interface Charged {
+  readonly limiter: RequestLimiter;
+  readonly refundIf: RefundIf<never, never> | undefined;
+  readonly warn: Warn;
+}
 
 /** What one limit took for a request. */
 export interface Charge {
-  /** Referenced here, because its terms are freed with it. */
-  readonly limiter: RequestLimiter;
+  /** Referenced also if it took nothing, because its terms are freed with it. */
+  readonly limit: Charged;
   readonly terms: number;
   /** `null` if the response does not show the limit: it was not asked, or only in a dry run. */
   readonly decision: Decision | null;
   readonly taken: Taken | null;
 }
 
-/** What a limiter decided about a key. */
-export interface Taken {
+/** What a limiter decided about a request. */
+export interface Taken<R = unknown, C = unknown> {
+  readonly request: R;
+  readonly context: C;
   readonly key: Key;
   readonly decision: Decision;
-  readonly refundIf: RefundIf | undefined;
   /** Whether the permits can still be given back. */
   isOpen: boolean;
-}
-
-function refund(limiter: RequestLimiter, taken: Taken): void {
-  taken.isOpen = false;
-  const given = limiter.refund(taken.key, taken.decision);
-  if (isPromise(given)) given.then(undefined, (error) => reportRefund(limiter, error));
-}
-
-/** Limiters that can never give permits back, and were reported. */
-const unable = new WeakSet<RequestLimiter>();
-
-function reportRefund(limiter: RequestLimiter, error: unknown): void {
-  if (unable.has(limiter)) return;
-  if ((error as { readonly code?: unknown } | null)?.code === "unsupported") unable.add(limiter);
-  report({ code: "refund_failed", message: `refund_failed: permits were not given back: ${error}` });
 }
 
 /** Holds what the limits of a request took, the outermost first. */
@@ -47,6 +41,10 @@ export class Charges {
   fields: readonly Field[] = [];
   /** The names of fields that an outer limit had, and the response must not have any more. */
   stale: readonly string[] = [];
+  /** Whether the status of the response can give permits back: then `settle` has to be called. */
+  hasRefunds = false;
+  /** Refunds that have not ended. A worker has to wait for them, because it ends all work with its response. */
+  pending: PromiseLike<unknown> | undefined;
   #isEntered = false;
 
   /** Returns whether this is the first call: that of the outermost middleware. */
@@ -67,16 +65,37 @@ export class Charges {
 
   /** Gives everything back, for a request that is refused. */
   refund(): void {
-    for (const { limiter, taken } of this.all) if (taken?.isOpen) refund(limiter, taken);
+    for (const { limit, taken } of this.all) if (taken?.isOpen) this.#refundIf(limit, taken, () => true);
   }
 
-  /** Gives back what the status of the handler's response says. Later calls do nothing. */
-  settle(status: number): void {
-    for (const { limiter, taken } of this.all) {
-      if (!taken?.isOpen || taken.refundIf === undefined) continue;
-      const { refundIf } = taken;
-      if (typeof refundIf === "function" ? refundIf(status) : refunds(refundIf, status)) refund(limiter, taken);
-      taken.isOpen = false;
+  /**
+   * Gives back what the status of the handler's response says. Later calls do nothing. The status is `undefined` if the
+   * response is made out of sight, as after a middleware of Next.
+   */
+  settle(status: number | undefined): void {
+    for (const { limit, taken } of this.all) {
+      const { refundIf, warn } = limit;
+      if (!taken?.isOpen || refundIf === undefined) continue;
+      if (status === undefined) ignored(warn, "refundIf", "this limit does not see the response. Limit the route's handler");
+      else if (typeof refundIf !== "function") this.#refundIf(limit, taken, () => refunds(refundIf, status));
+      else this.#refundIf(limit, taken, () => refundIf(status, taken.request as never, taken.context as never));
+    }
+  }
+
+  /** Gives permits back if `ask` says so. An error is a warning, because the response is decided already. */
+  #refundIf({ limiter, warn }: Charged, taken: Taken, ask: () => unknown): void {
+    taken.isOpen = false;
+    const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
+    try {
+      const done = then(ask(), (isRefunded) => {
+        if (isRefunded === undefined) {
+          warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
+        }
+        return isRefunded && limiter.refund(taken.key, taken.decision);
+      });
+      if (isPromise(done)) this.pending = Promise.all([this.pending, Promise.resolve(done).catch(fail)]);
+    } catch (error) {
+      fail(error);
     }
   }
 }

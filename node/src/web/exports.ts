@@ -4,4 +4,5 @@ export type { ClientOptions } from "../http.js";
 export type { Key } from "../key.js";
 export { byHeader, byIp, type FromRequest, type KeySource } from "./key.js";
 export { decisions } from "./charges.js";
-export type { Limit, LimitOptions, RefundIf, RequestLimiter } from "./options.js";
+export type { Limit, LimitOptions, Plan, RefundIf, RequestLimiter } from "./options.js";
+export { clearLimits, disableLimits } from "./testing.js";

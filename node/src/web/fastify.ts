@@ -1,17 +1,28 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions, onRequestHookHandler } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import type { Decision } from "../decision.js";
+import { mistake, wrongType } from "../internal.js";
+import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import type { CompatibleOptions } from "./compatible.js";
-import { attachOnNode, node, settleLater } from "./node.js";
-import type { Limit, LimitOptions } from "./options.js";
+import { type CompatibleOptions, isCompatible } from "./compatible.js";
+import type { Denial } from "./limit.js";
+import { errorOf, node, routeName, settleLater, trustsAll, unlessAnswered } from "./node.js";
+import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
+import { type Warn, noResponse, warnOnce } from "./warnings.js";
 
 export * from "./exports.js";
 
+const HOOKS = ["onRequest", "preParsing", "preValidation", "preHandler"] as const;
+type HookName = (typeof HOOKS)[number];
+
 export interface FastifyOptions
   extends LimitOptions<FastifyRequest, FastifyReply>, CompatibleOptions<FastifyRequest, FastifyReply> {
-  /** Sends the response to a refused request. Its status and fields are already set. */
+  /** Sends the response to a refused request, or returns its body. Its status and fields are already set. */
   readonly onDenied?: ((request: FastifyRequest, reply: FastifyReply, decision: Decision) => unknown) | undefined;
+  /** When the limit is asked; `"onRequest"` by default. A key from the body needs `"preHandler"`. */
+  readonly hook?: HookName | undefined;
+  /** Whether each route has counts of its own. */
+  readonly perRoute?: boolean | undefined;
 }
 
 /** A limit with its options. */
@@ -19,8 +30,11 @@ export interface FastifyLimit extends FastifyOptions {
   readonly limit: Limit<FastifyRequest, FastifyReply>;
 }
 
+/** The options of the plugin that also apply to the limits of routes. */
+type RouteDefaults = Defaults & Pick<FastifyOptions, "hook">;
+
 /** What the plugin is registered with. Without `limit` only routes that have a limit of their own are limited. */
-export type PluginOptions = FastifyLimit | { readonly limit?: undefined };
+export type PluginOptions = FastifyLimit | (RouteDefaults & { readonly limit?: undefined });
 
 declare module "fastify" {
   interface FastifyContextConfig {
@@ -36,57 +50,175 @@ const fastify: Platform<FastifyRequest, FastifyReply> = {
   address: ({ ip }) => ip,
   peer: ({ raw }) => node.peer(raw),
   identity: ({ raw }) => raw,
+  isWorker: node.isWorker,
+  trustsAll,
+  route: ({ routeOptions: { method, url } }) => routeName(method, url),
+  runLater: 'write hook: "preHandler"',
 };
 
 /** Whether any route has no limit. If not, `routeOptions` need not be read, which Fastify makes for each request. */
 let hasUnlimitedRoutes = false;
 
-function hookOf({ limit: given, ...options }: FastifyLimit): onRequestHookHandler {
-  const [limit, onDenied] = attachOnNode(fastify, [given, options as FastifyOptions]);
-  return function rateLimit(request, reply, done) {
+type Done = (error?: Error) => void;
+
+/** A limit, and when it is asked. */
+interface Hook {
+  readonly name: HookName;
+  run(request: FastifyRequest, reply: FastifyReply, done: Done): void;
+}
+
+/** Returns a limit with its options, also if only the limit was given. */
+function withOptions(given: unknown): Partial<FastifyLimit> {
+  return (isCompatible(given) ? given : { limit: given }) as Partial<FastifyLimit>;
+}
+
+function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook {
+  const { limit: own, hook: name = defaults.hook ?? "onRequest", ...options } = withOptions(given);
+  if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
+  const limit = attach<FastifyRequest, FastifyReply, FastifyOptions>(fastify, [own, options], inherited(defaults, route));
+
+  function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
     if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
     const asked = then(limit.ask(request, reply), (denial) => {
       if (reply.sent) return; // Something else has answered while the key was looked for.
-      const { fields, stale } = chargesOf(request.raw);
+      const { fields, stale, hasRefunds } = chargesOf(request.raw);
       for (const name of stale) reply.removeHeader(name);
       for (const [name, value] of fields) reply.header(name, value);
-      if (denial === null) {
-        if (limit.hasRefunds) settleLater(request.raw, reply.raw);
-        return done();
-      }
-      const { refusal, decision } = denial;
-      reply.code(refusal.status);
-      if (onDenied !== undefined && decision !== null) return onDenied(request, reply, decision);
-      // As bytes: to text Fastify adds a charset.
-      reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
+      if (denial !== null) return refuse(request, reply, denial, limit.warn);
+      if (hasRefunds) settleLater(request.raw, reply.raw);
+      return done();
     });
-    if (isPromise(asked)) asked.then(undefined, done);
-  };
+    if (isPromise(asked)) asked.then(undefined, (error) => done(errorOf(error)));
+  }
+  return { name, run: rateLimit };
 }
 
-/** Adds the limits that routes have in their configuration. */
-function limitRoutes(app: FastifyInstance): void {
-  let last: { readonly route: RouteOptions; readonly hook: onRequestHookHandler } | undefined;
-  app.addHook("onRoute", (route) => {
-    const own = route.config?.rateLimit;
-    if (own === false) hasUnlimitedRoutes = true;
-    if (own === undefined || own === false) return;
-    // Fastify adds a HEAD route after each GET route. The two share a limit.
-    const isSame = last !== undefined && route.method === "HEAD" && last.route.url === route.url;
-    const hook = isSame && last ? last.hook : hookOf(typeof own === "string" ? { limit: own } : own);
-    last = { route, hook };
-    route.onRequest = [route.onRequest ?? [], hook].flat() as onRequestHookHandler[];
+function refuse(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
+  const { refusal, decision, onDenied } = denial;
+  // As bytes: to text Fastify adds a charset.
+  const send = () => void reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
+  reply.code(refusal.status);
+  if (onDenied === undefined || decision === null) return send();
+  const answer = onDenied(request, reply, decision);
+  // A reply is like a promise that waits until it is sent.
+  return then(answer === reply ? undefined : answer, (body) => {
+    const isBody = typeof body === "string" || body instanceof Error || body?.constructor === Object;
+    if (isBody && !reply.sent) return void reply.send(body);
+    unlessAnswered(reply.raw, () => {
+      noResponse(warn, '(request, reply) => reply.send("slow down")');
+      send();
+    });
   });
 }
 
-/** Applications whose routes are looked at: the plugin may be registered several times. */
-const LIMITED = Symbol.for("ratelimit-rs.limited");
+/** Returns the function with the arguments that Fastify gives to this hook. */
+function handlerOf({ name, run }: Hook): never {
+  const withPayload = (request: FastifyRequest, reply: FastifyReply, _: unknown, done: Done) => run(request, reply, done);
+  return (name === "preParsing" ? withPayload : run) as never;
+}
 
-function plugin(app: FastifyInstance, options: PluginOptions, done: () => void): void {
-  if (options.limit !== undefined) app.addHook("onRequest", hookOf(options));
-  if (!app.hasDecorator(LIMITED)) {
-    app.decorate(LIMITED, true);
-    limitRoutes(app);
+/** Where a scope has the defaults of its routes. The plugin may be registered several times. */
+const LIMITED = Symbol.for("ratelimit-rs.limited");
+/** Marks the configuration of a route that has its hook. */
+const HOOKED = Symbol.for("ratelimit-rs.hooked");
+
+type Scope = FastifyInstance & { [LIMITED]?: RouteDefaults };
+
+/** Adds the limits that routes have in their configuration. */
+function limitRoutes(app: FastifyInstance, warn: Warn): void {
+  let last: { readonly name: string; readonly hook: Hook } | undefined;
+  app.addHook("onRoute", function (this: Scope, route: RouteOptions) {
+    const own = route.config?.rateLimit;
+    const name = routeName(route.method, route.url);
+    const isMisplaced = Object.entries({ ...route, ...route.config }).some(([key, value]) => value && /^rate_?limit$/i.test(key));
+    if (own === undefined && isMisplaced) {
+      warn("not_attached", `the limit of ${name} is not read. Write config: { rateLimit: "5/minute" }`, name);
+    }
+    if (own === false) hasUnlimitedRoutes = true;
+    if (own === undefined || own === false) return;
+    // Fastify adds a HEAD route after each GET route. The two share a limit.
+    const hook = route.method === "HEAD" && last?.name === name ? last.hook : hookOf(own, this[LIMITED], name);
+    last = { name, hook };
+    route.config = Object.assign({ [HOOKED]: true }, route.config);
+    route[hook.name] = [route[hook.name] ?? [], handlerOf(hook)].flat() as never;
+  });
+}
+
+/**
+ * Limits routes that were added before the plugin ran, as after `register` without `await`. Fastify shows them only with
+ * their requests. `preParsing` is the first hook after the route's own `onRequest`, which can be its login.
+ */
+function limitEarlierRoutes(app: FastifyInstance, warn: Warn): void {
+  const hooks = new Map<unknown, Map<string, Hook | null>>();
+  const instead = "Write await app.register(rateLimit) before the route";
+
+  function make(own: unknown, scope: Scope, name: string): Hook | null {
+    try {
+      const hook = hookOf(own, scope[LIMITED], name);
+      if (hook.name === "onRequest") return { ...hook, name: "preParsing" };
+      warn("not_attached", `the limit of ${name} is asked before the route's own ${hook.name}. ${instead}`, name);
+      return hook;
+    } catch (error) {
+      warn("not_attached", `the limit of ${name} is off: ${error}. ${instead} to see this at start`, name);
+      return null;
+    }
+  }
+
+  function find({ routeOptions: { config, method, url }, server }: FastifyRequest): Hook | null | undefined {
+    const own = config.rateLimit;
+    if (own === undefined || own === false || HOOKED in config) return null;
+    const name = routeName(method, url);
+    const routes = hooks.get(own) ?? new Map<string, Hook | null>();
+    if (!routes.has(name)) hooks.set(own, routes.set(name, make(own, server, name)));
+    return routes.get(name);
+  }
+
+  hasUnlimitedRoutes = true;
+  for (const name of HOOKS.slice(1)) {
+    addHook(app, {
+      name,
+      run(request, reply, done) {
+        const hook = find(request);
+        return hook?.name === name ? hook.run(request, reply, done) : done();
+      },
+    });
+  }
+}
+
+function addHook(app: FastifyInstance, hook: Hook): void {
+  app.addHook(hook.name as "onRequest", handlerOf(hook));
+}
+
+/** What the plugin can have without a limit. The last three are Fastify's own. */
+const WITHOUT_LIMIT = [...DEFAULTS, "hook", "prefix", "logLevel", "logSerializers"];
+
+function register(app: Scope, options: Partial<FastifyLimit>): void {
+  const warn = options.enabled === false ? () => {} : warnOnce();
+  const unused = Object.keys(options).filter((name) => !WITHOUT_LIMIT.includes(name));
+  if (options.limit !== undefined) {
+    addHook(app, hookOf(options));
+  } else if (unused.length > 0) {
+    const instead = 'Write limit: "100/minute", or give them to a route';
+    warn("missing_limit", `the plugin has no limit, so these options have no effect: ${unused.join(", ")}. ${instead}`);
+  }
+  if (app[LIMITED] === undefined) {
+    limitRoutes(app, warn);
+    if (app.printRoutes() !== "(empty tree)") limitEarlierRoutes(app, warn);
+  }
+  if (Object.hasOwn(app, LIMITED)) return;
+  // A scope inherits the properties of its parent. Beside a limit, `enabled` is about that limit only.
+  const enabled = (options.limit === undefined ? options.enabled : undefined) ?? app[LIMITED]?.enabled;
+  app[LIMITED] = { ...app[LIMITED], ...options, enabled };
+}
+
+function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void {
+  if (typeof app?.addHook !== "function") {
+    mistake("limit", 'here rateLimit is a plugin. Write await app.register(rateLimit, { limit: "100/minute" })');
+  }
+  try {
+    register(app, withOptions(options));
+  } catch (error) {
+    return done(error as Error);
   }
   done();
 }

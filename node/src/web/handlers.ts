@@ -1,11 +1,13 @@
 // Limits for handlers that take a `Request` and return a `Response`, on any platform.
 import type { Decision } from "../decision.js";
+import { wrongType } from "../internal.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import type { Denial } from "./limit.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
-import { headersOf, withFields } from "./response.js";
+import { goesOn, headersOf, ownRefusal, withFields } from "./response.js";
+import { noResponse } from "./warnings.js";
 
 export interface FetchOptions<R, C> extends LimitOptions<R, C> {
   /** Returns the response to a refused request. The fields are added to it. */
@@ -26,26 +28,36 @@ export const standard = {
   identity: (request: Request) => request,
 };
 
-/** Returns a function that limits handlers. */
+/** Returns a function that limits handlers. `otherwise` answers if there is no handler, or if it returns nothing. */
 export function limitHandlers<R extends Request, C>(
   platform: Platform<R, C>,
   given: Arguments<R, C, FetchOptions<R, C>>,
+  otherwise?: () => Response,
 ) {
-  const [limit, onDenied] = attach(platform, given);
+  const limit = attach<R, C, FetchOptions<R, C>>(platform, given);
 
-  function refuse(request: R, { refusal, decision }: Denial): Response | Promise<Response> {
-    if (onDenied !== undefined && decision !== null) return onDenied(request, decision);
+  async function refuse(request: R, { refusal, decision, onDenied }: Denial<FetchOptions<R, C>>): Promise<Response> {
+    if (onDenied !== undefined && decision !== null) {
+      const own = ownRefusal(await onDenied(request, decision), refusal);
+      if (own !== undefined) return own;
+      noResponse(limit.warn, '() => new Response("slow down")');
+    }
     return new Response(refusal.body, { status: refusal.status, headers: headersOf(refusal) });
   }
 
-  return <A extends readonly unknown[]>(handler: Handler<R, A>) =>
-    async (request: R, ...others: A): Promise<Response> => {
+  return limit.mark(<A extends readonly unknown[]>(own: Handler<R, A>) => {
+    const handler = own ?? otherwise;
+    if (typeof handler !== "function") wrongType("handler", handler, "a function. Write rateLimit(…)(handler)");
+    return async (request: R, ...others: A): Promise<Response> => {
       const charges = chargesOf(request);
       const isOutermost = charges.enter();
       const denial = await limit.ask(request, others[0] as C);
-      const response = await (denial === null ? handler(request, ...others) : refuse(request, denial));
-      if (!isOutermost) return response;
-      if (denial === null) charges.settle(response.status);
+      const response = (await (denial === null ? handler(request, ...others) : refuse(request, denial))) ?? otherwise?.();
+      // In Bun a handler that opens a websocket returns nothing.
+      if (!isOutermost || response === undefined) return response;
+      if (charges.hasRefunds) charges.settle(goesOn(response) ? undefined : response.status);
+      if (charges.pending !== undefined) await charges.pending;
       return withFields(response, charges.fields);
     };
+  });
 }

@@ -1,12 +1,16 @@
 import type { Context, MiddlewareHandler } from "hono";
+import type { IncomingMessage } from "node:http";
 import type { Decision } from "../decision.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { standard } from "./handlers.js";
+import type { Denial } from "./limit.js";
+import { linesOf } from "./lines.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
-import { headersOf, joined } from "./response.js";
+import { headersOf, joined, ownRefusal } from "./response.js";
 import { addressOf, runtime } from "./runtime.js";
+import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
@@ -17,7 +21,7 @@ export interface HonoOptions extends LimitOptions<Context, undefined> {
 
 /** What the adapter for Node.js puts into `c.env`. */
 interface NodeBindings {
-  readonly incoming?: { readonly socket?: { readonly remoteAddress?: string } };
+  readonly incoming?: IncomingMessage;
 }
 
 function address({ env, req }: Context): string | undefined {
@@ -26,10 +30,20 @@ function address({ env, req }: Context): string | undefined {
   return runtime === "other" ? (given as NodeBindings)?.incoming?.socket?.remoteAddress : addressOf(req.raw, given);
 }
 
+/** A `Request` has all lines of a header in one. On Node.js the single lines are known. */
+function lines({ env, req }: Context, name: string): readonly string[] {
+  const joined = standard.lines(req.raw, name);
+  const incoming = joined[0]?.includes(",") ? ((env?.server ?? env) as NodeBindings | undefined)?.incoming : undefined;
+  if (incoming?.rawHeaders === undefined) return joined;
+  const single = linesOf(incoming, name);
+  // A middleware can have replaced what the client sent.
+  return single.join(", ").trim() === req.raw.headers.get(name)?.trim() ? single : joined;
+}
+
 const hono: Platform<Context, undefined> = {
   hasAddress: true,
   method: ({ req }) => req.method,
-  lines: ({ req }, name) => standard.lines(req.raw, name),
+  lines,
   address,
   peer: address,
   identity: ({ req }) => req.raw,
@@ -45,22 +59,27 @@ const hono: Platform<Context, undefined> = {
  * ```
  */
 export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler {
-  const [limit, onDenied] = attach(hono, given);
-  return async function rateLimit(context, next) {
+  const limit = attach<Context, undefined, HonoOptions>(hono, given);
+
+  async function refuse(context: Context, { refusal, decision, onDenied }: Denial<HonoOptions>): Promise<Response> {
+    context.status(refusal.status as 429);
+    if (onDenied !== undefined && decision !== null) {
+      const own = ownRefusal(await onDenied(context, decision), refusal);
+      if (own !== undefined) return own;
+      noResponse(limit.warn, '(context) => context.json("slow down")');
+    }
+    return context.body(refusal.body, { headers: headersOf(refusal) });
+  }
+
+  return limit.mark<MiddlewareHandler>(async function rateLimit(context, next) {
     const charges = chargesOf(context.req.raw);
     const isOutermost = charges.enter();
     const denial = await limit.ask(context, undefined);
-    if (denial === null) {
-      await next();
-    } else {
-      const { refusal, decision } = denial;
-      context.status(refusal.status as 429);
-      context.res = await (onDenied !== undefined && decision !== null
-        ? onDenied(context, decision)
-        : context.body(refusal.body, { headers: headersOf(refusal) }));
-    }
+    if (denial === null) await next();
+    else context.res = await refuse(context, denial);
     if (!isOutermost) return;
-    if (denial === null) charges.settle(context.res.status);
+    if (charges.hasRefunds) charges.settle(context.res.status);
+    if (charges.pending !== undefined) await charges.pending;
     for (const [name, value] of joined(context.res.headers, charges.fields)) context.header(name, value);
-  };
+  });
 }

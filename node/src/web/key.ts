@@ -1,10 +1,16 @@
-import type { Key } from "../key.js";
 import type { ClientOptions } from "../http.js";
-import { client, headerKey, makeClient, mistake, report, wrongType } from "../internal.js";
+import type { Key, KeyLike } from "../key.js";
+import { headerKey, readKey, wrongType } from "../internal.js";
+import { addressesOf } from "./address.js";
+import type { Options } from "./options.js";
 import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
+import type { Warn } from "./warnings.js";
 
-/** A key, or nothing if the request has none. */
-export type FoundKey = Key | null | undefined;
+/** A key, where to find it, or nothing if the request has none. A list with a missing part is no key. */
+export type FoundKey = KeyLike | FromRequest | null | undefined | readonly FoundKey[];
+
+/** Returns the key of a request for a limiter; `null` if there is none. */
+export type KeyReader<R, C> = (request: R, context: C) => MaybePromise<Key | null>;
 
 /** Reads the key of a request. */
 export type ReadKey<R, C> = (request: R, context: C) => MaybePromise<FoundKey>;
@@ -15,7 +21,7 @@ export type KeySource<R, C> = FromRequest | ReadKey<R, C> | readonly KeySource<R
 /** What `byIp` and `byHeader` return. */
 export interface FromRequest {
   /** @internal */
-  reader<R, C>(platform: Platform<R, C>): ReadKey<R, C>;
+  reader<R, C>(platform: Platform<R, C>, warn: Warn): (request: R, context: C) => Key | null;
   /** @internal The header that has to be there. */
   readonly header?: string;
 }
@@ -28,11 +34,11 @@ export interface FromRequest {
  *
  * ```js
  * app.use(rateLimit("100/minute", { key: byIp({ trustedProxies: 1 }) }));
+ * app.use(rateLimit("100/minute", { key: (request) => request.user?.id ?? byIp() }));
  * ```
  */
 export function byIp(options: ClientOptions = {}): FromRequest {
-  const addresses = new Addresses(options);
-  return { reader: (platform) => addresses.reader(platform) };
+  return addressesOf(options);
 }
 
 /**
@@ -57,85 +63,58 @@ function received(line: string): string | Uint8Array {
   return Uint8Array.from(line, (character) => character.charCodeAt(0));
 }
 
-/** Clients whose keys are kept, so that a further request of theirs need not ask for it. */
-const KEPT = 1000;
-
-/** Finds the addresses of clients. */
-class Addresses {
-  readonly #client: number;
-  readonly #field: string;
-  readonly #hasProxies: boolean;
-  readonly #kept = new Map<string, string>();
-  readonly #reported = new Set<string>();
-
-  constructor(options: ClientOptions) {
-    this.#client = makeClient(options);
-    this.#field = (options.forwardingField ?? "x-forwarded-for").toLowerCase();
-    this.#hasProxies = options.trustedProxies !== undefined;
-  }
-
-  reader<R, C>(platform: Platform<R, C>): ReadKey<R, C> {
-    if (!platform.hasAddress && !this.#hasProxies) {
-      const why = "here a request does not have its client's address";
-      mistake("key", `key is missing: ${why}. Write key: byIp({ trustedProxies: 1 }) behind a proxy, or byHeader(…)`);
-    }
-    const address = this.#hasProxies ? platform.peer : platform.address;
-    return (request, context) => this.#key(address(request, context) ?? "", platform.lines(request, this.#field));
-  }
-
-  #key(peer: string, lines: readonly string[]): string {
-    if (lines.length > 0 || peer === "") return this.#find(peer, lines);
-    let key = this.#kept.get(peer);
-    if (key === undefined) {
-      key = this.#find(peer, lines);
-      if (this.#kept.size >= KEPT) this.#kept.clear();
-      this.#kept.set(peer, key);
-    }
-    return key;
-  }
-
-  #find(peer: string, lines: readonly string[]): string {
-    const { key, untrustedField } = client(this.#client, peer, lines);
-    if (untrustedField) this.#report("untrusted_forwarding_field", UNTRUSTED);
-    if (key === "unknown") this.#report("unknown_peer", UNKNOWN);
-    return key;
-  }
-
-  /** Reports a problem, once. */
-  #report(code: string, message: string): void {
-    if (this.#reported.has(code)) return;
-    this.#reported.add(code);
-    report({ code, message: `${code}: ${message}` });
-  }
+/** Makes the function that reads the key of a request. */
+export function keyReader<R, C>({ key = byIp(), perRoute }: Options<R, C>, platform: Platform<R, C>, warn: Warn) {
+  return readerOf(perRoute && platform.route ? [platform.route, key] : key, platform, warn);
 }
 
-const UNTRUSTED = "a request has a forwarding header, but its peer is not trusted, so the limit counts the peer. " +
-  "If it is a proxy of yours, write key: byIp({ trustedProxies: 1 })";
-const UNKNOWN = "a request does not have its client's address, and all such requests share one limit. Write key: " +
-  "byHeader(…) or a function";
-
-/** Makes the function that reads the key of a request. */
-export function keyReader<R, C>(source: KeySource<R, C>, platform: Platform<R, C>): ReadKey<R, C> {
-  if (typeof source === "function") return source;
-  if (isFromRequest(source)) return source.reader(platform);
+function readerOf<R, C>(source: KeySource<R, C>, platform: Platform<R, C>, warn: Warn): KeyReader<R, C> {
+  if (typeof source === "function") return fromFunction(source as ReadKey<R, C>, platform, warn);
+  if (isFromRequest(source)) return source.reader(platform, warn);
   if (!Array.isArray(source)) wrongType("key", source, "byIp(), byHeader(name), a function or a list of these");
-  const readers = source.map((part) => keyReader(part, platform));
+  const readers = source.map((part) => readerOf(part, platform, warn));
   return (request, context) => {
-    const parts = readers.map((read) => read(request, context));
-    return then(parts.some(isPromise) ? Promise.all(parts) : (parts as FoundKey[]), join);
+    // One after the other: if a function throws, no promise of another is left without a handler.
+    let parts: MaybePromise<(Key | null)[]> = [];
+    for (const read of readers) {
+      parts = then(parts, (found) => then(read(request, context), (part) => (found.push(part), found)));
+    }
+    return then(parts, join);
+  };
+}
+
+function fromFunction<R, C>(read: ReadKey<R, C>, platform: Platform<R, C>, warn: Warn): KeyReader<R, C> {
+  const readers = new WeakMap<FromRequest, (request: R, context: C) => Key | null>();
+
+  function keyOf(found: FoundKey, request: R, context: C): Key | null {
+    if (typeof found === "string") return found;
+    if (Array.isArray(found)) return join(found.map((part) => keyOf(part, request, context)));
+    // The limiter refuses what is no key.
+    if (!isFromRequest(found)) return readKey(found as KeyLike) ?? null;
+    let reader = readers.get(found);
+    if (reader === undefined) readers.set(found, (reader = found.reader(platform, warn)));
+    return reader(request, context);
+  }
+
+  return (request, context) => {
+    const found = read(request, context);
+    return isPromise(found) ? found.then((found) => keyOf(found, request, context)) : keyOf(found, request, context);
   };
 }
 
 /** Returns the header without which requests have no key, if that depends on a header alone. */
-export function headerOf<R, C>(source: KeySource<R, C>): string | undefined {
+export function headerOf(source: unknown): string | undefined {
   return isFromRequest(source) ? source.header : undefined;
 }
 
 function isFromRequest(source: unknown): source is FromRequest {
-  return typeof source === "object" && source !== null && "reader" in source;
+  return typeof source === "object" && typeof (source as FromRequest | null)?.reader === "function";
 }
 
 /** Joins parts to one key; without one of them there is no key. */
-function join(parts: readonly FoundKey[]): FoundKey {
-  return parts.some((part) => part === null || part === undefined) ? null : (parts as Key);
+function join(parts: readonly (Key | null)[]): Key | null {
+  if (parts.includes(null)) return null;
+  if (!parts.some(Array.isArray)) return parts as Key;
+  // With their lengths, so that [["a", "b"], "c"] is not ["a", ["b", "c"]].
+  return parts.flatMap((part) => (Array.isArray(part) ? [String(part.length), ...part] : ["", part]));
 }

@@ -1,20 +1,22 @@
 import type { Context, Middleware } from "koa";
 import type { Decision } from "../decision.js";
-import type { Arguments } from "./attach.js";
+import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { attachOnNode, node, setFields, settleLater } from "./node.js";
+import { node, setFields, settleLater } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
+import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
 export interface KoaOptions extends LimitOptions<Context, undefined> {
   /** Writes the response to a refused request. Its status and fields are already set. */
-  readonly onDenied?: ((context: Context, decision: Decision) => void | Promise<void>) | undefined;
+  readonly onDenied?: ((context: Context, decision: Decision) => unknown) | undefined;
 }
 
 const koa: Platform<Context, undefined> = {
   hasAddress: true,
+  isWorker: node.isWorker,
   method: ({ method }) => method,
   lines: ({ req }, name) => node.lines(req, name),
   // Without `maxIpsCount` Koa takes the address that the client itself can write.
@@ -32,12 +34,12 @@ const koa: Platform<Context, undefined> = {
  * ```
  */
 export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): Middleware {
-  const [limit, onDenied] = attachOnNode(koa, given);
-  return async function rateLimit(context, next) {
+  const limit = attach<Context, undefined, KoaOptions>(koa, given);
+  return limit.mark<Middleware>(async function rateLimit(context, next) {
     const denial = await limit.ask(context, undefined);
     setFields(context.req, context.res);
     if (denial === null) {
-      if (limit.hasRefunds) settleLater(context.req, context.res);
+      settleLater(context.req, context.res);
       return next().catch((error: unknown) => {
         // Koa answers an error without the fields that were set, but with those that the error has.
         const { fields } = chargesOf(context.req);
@@ -46,12 +48,17 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
         throw error;
       });
     }
-    const { refusal, decision } = denial;
+    const { refusal, decision, onDenied } = denial;
     context.status = refusal.status;
-    if (onDenied !== undefined && decision !== null) return onDenied(context, decision);
+    if (onDenied !== undefined && decision !== null) {
+      await onDenied(context, decision);
+      const isWritten = context.headerSent || context.respond === false;
+      if (isWritten || context.body !== undefined || context.status !== refusal.status) return;
+      noResponse(limit.warn, '(context) => { context.body = "slow down"; }');
+    }
     context.set("content-type", refusal.contentType);
     context.body = refusal.body;
-  };
+  });
 }
 
 interface KoaError extends Error {

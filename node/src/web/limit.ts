@@ -1,82 +1,83 @@
 import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
+import type { Policy } from "../policy.js";
 import { missingKey, report, respond, template, termsOf } from "../internal.js";
 import { type Charges, chargesOf } from "./charges.js";
-import { type ReadKey, headerOf, keyReader } from "./key.js";
-import {
-  type Limit, type LimitOptions, type RequestLimiter, type Settings, checkLimiter, makeLimiter, namesOf,
-  settingsOf,
-} from "./options.js";
+import { type KeyReader, headerOf, keyReader } from "./key.js";
+import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
+import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./options.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
+import { type Warn, warnOnce } from "./warnings.js";
 
 /** Why a request is refused. */
-export interface Denial {
+export type Denial<O extends { readonly onDenied?: unknown }> = {
   /** What to answer with, unless the program has an answer of its own. */
   readonly refusal: Refusal;
-  /** The decision; `null` if the request has no key. */
-  readonly decision: Decision | null;
-}
+} & (
+  | { readonly decision: Decision; readonly onDenied: O["onDenied"] }
+  // The request has no key.
+  | { readonly decision: null; readonly onDenied: undefined }
+);
 
-/** A limiter, and the number of its terms. */
-interface Termed {
-  readonly limiter: RequestLimiter;
+const warnProcess = warnOnce();
+
+/** One limiter with the options of a middleware. */
+export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly terms: number;
-  /** What writes the fields of allowed requests, for each policy that a decision can be about. */
-  readonly templates: Template[];
-}
-
-/** A limit that is attached to an application, a group or a route. */
-export class AttachedLimit<R, C> {
+  readonly refundIf: RefundIf<R, C> | undefined;
   readonly #platform: Platform<R, C>;
-  readonly #options: Settings<R, C>;
-  readonly #key: ReadKey<R, C>;
-  readonly #limiter: Termed | null;
-  readonly #choose: ((request: R, context: C) => MaybePromise<RequestLimiter | null | undefined>) | null;
-  readonly #warned = new Set<string>();
-  readonly #termed = new WeakMap<RequestLimiter, Termed>();
+  readonly #options: O;
+  readonly #policies: readonly Policy[];
+  readonly #key: KeyReader<R, C>;
+  readonly #onlyCounts: boolean;
+  readonly #usage: Usage;
+  /** What writes the fields of allowed requests, for each policy that a decision can be about. */
+  readonly #templates: Template[] = [];
 
-  constructor(platform: Platform<R, C>, limit: Limit<R, C>, options: LimitOptions<R, C>) {
+  constructor(platform: Platform<R, C>, readonly limiter: RequestLimiter, options: O, readonly warn: Warn) {
+    const { fields, saturatedStatus } = options;
     this.#platform = platform;
-    this.#options = settingsOf(options);
-    this.#key = keyReader(this.#options.key, platform);
-    this.#choose = typeof limit === "function" ? limit : null;
-    this.#limiter = typeof limit === "function" ? null : this.#terms(makeLimiter(limit, this.#options));
-  }
-
-  /** Puts a limiter on the terms of the options. */
-  #terms(limiter: RequestLimiter): Termed {
-    let termed = this.#termed.get(limiter);
-    if (termed === undefined) {
-      const { fields, saturatedStatus } = this.#options;
-      const terms = termsOf(limiter, { names: namesOf(limiter, this.#options), fields, saturatedStatus });
-      termed = { limiter, terms, templates: [] };
-      this.#termed.set(limiter, termed);
+    this.#options = options;
+    this.#policies = limiter.policies;
+    this.#key = keyReader(options, platform, warn);
+    this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus });
+    this.#onlyCounts = onlyCounts(limiter, options, warn);
+    this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
+    this.#usage = usageOf(limiter);
+    if (platform.isWorker && options.enabled !== false && isInMemory(limiter)) {
+      const effect = "each worker process counts for itself, so a client can use a limit in each";
+      warnProcess("split_over_workers", `${effect}. Write store: "redis://…", or give the limiter a path`);
     }
-    return termed;
   }
 
-  /** Decides about a request. Returns `null` if it goes on. The fields to set are then in its charges. */
-  ask(request: R, context: C): MaybePromise<Denial | null> {
-    const { skip, countPreflight } = this.#options;
-    if (!countPreflight && this.#isPreflight(request)) return this.#pass(request, this.#limiter);
-    if (skip === undefined) return this.#pick(request, context);
-    return then(skip(request, context), (isSkipped) =>
-      isSkipped ? this.#pass(request, this.#limiter) : this.#pick(request, context),
-    );
+  /** Checks options at start, although a plan function chooses the limiter later. */
+  static checkOptions<R, C>(platform: Platform<R, C>, options: Options<R, C>, warn: Warn): void {
+    const { fields, saturatedStatus, store, name } = options;
+    const limiter = makeLimiter("1/second", store === undefined ? {} : options);
+    keyReader(options, platform, warn);
+    termsOf(limiter, limiter.policies, { names: namesOf(limiter, { name }), fields, saturatedStatus });
+    onlyCounts(limiter, options, warn);
   }
 
-  /** Says whether a browser asks what a script may send. That is no request of the script. */
-  #isPreflight(request: R): boolean {
-    if (this.#platform.method(request) !== "OPTIONS") return false;
-    return ["origin", "access-control-request-method"].every((name) => this.#platform.lines(request, name).length > 0);
+  /** Finds the key and the cost of a request, and decides. Returns `null` if it goes on. */
+  ask(request: R, context: C): MaybePromise<Denial<O> | null> {
+    return then(this.#key(request, context), (key) => {
+      if (key === null) return this.#answerMissing(request);
+      const { cost = 1 } = this.#options;
+      if (typeof cost === "number") return this.#check(request, context, key, cost);
+      return then(cost(request, context), (cost) => {
+        if (cost === 0) return this.pass(request);
+        if (cost !== undefined) return this.#check(request, context, key, cost);
+        this.warn("wrong_result", "cost returned nothing, so the request takes 1 permit. Return 0 or more", "cost");
+        return this.#check(request, context, key, 1);
+      });
+    });
   }
 
   /** Lets a request go on without asking the limiter. The limit's names stay reserved. */
-  #pass(request: R, termed: Termed | null): null {
-    if (termed === null) return null;
-    const { limiter, terms } = termed;
-    this.#charges(request).all.push({ limiter, terms, decision: null, taken: null });
+  pass(request: R): null {
+    this.#charges(request).all.push({ limit: this, terms: this.terms, decision: null, taken: null });
     return null;
   }
 
@@ -84,34 +85,20 @@ export class AttachedLimit<R, C> {
     return chargesOf(this.#platform.identity(request));
   }
 
-  #pick(request: R, context: C): MaybePromise<Denial | null> {
-    if (this.#limiter !== null) return this.#find(request, context, this.#limiter);
-    return then(this.#choose?.(request, context), (limiter) =>
-      limiter ? this.#find(request, context, this.#terms(checkLimiter(limiter))) : null,
-    );
-  }
-
-  /** Finds the key and the cost of a request. */
-  #find(request: R, context: C, termed: Termed): MaybePromise<Denial | null> {
-    return then(this.#key(request, context), (key) => {
-      if (key === null || key === undefined) return this.#answerMissing(request, termed);
-      const { cost } = this.#options;
-      if (typeof cost === "number") return this.#check(request, termed, key, cost);
-      return then(cost(request, context), (cost) => this.#check(request, termed, key, cost));
-    });
-  }
-
   /** Asks the limiter. No other code of the middlewares does. */
-  #check(request: R, termed: Termed, key: Key, cost: number): MaybePromise<Denial | null> {
-    return then(termed.limiter.check(key, cost), (decision) => this.#answer(request, termed, key, decision));
+  #check(request: R, context: C, key: Key, cost: number): MaybePromise<Denial<O> | null> {
+    this.#usage.note();
+    const decided = this.limiter.check(key, this.#onlyCounts ? 1 : cost);
+    return then(decided, (decision) => this.#answer(request, context, key, decision));
   }
 
-  #answer(request: R, termed: Termed, key: Key, decision: Decision): Denial | null {
+  #answer(request: R, context: C, key: Key, decision: Decision): Denial<O> | null {
     const charges = this.#charges(request);
-    const { dryRun, refundIf } = this.#options;
-    const { limiter, terms } = termed;
-    const taken = { key, decision, refundIf, isOpen: decision.allowed };
-    charges.all.push({ limiter, terms, decision: dryRun ? null : decision, taken });
+    const { dryRun, onDenied } = this.#options;
+    const taken = { request, context, key, decision, isOpen: decision.allowed };
+    charges.all.push({ limit: this, terms: this.terms, decision: dryRun ? null : decision, taken });
+    if (this.refundIf !== undefined) charges.hasRefunds = true;
+    this.#platform.decided?.(taken, this.#policies[decision.policy] as Policy, this.#options);
     if (dryRun) {
       // Without the key, which can be a secret.
       if (!decision.allowed) reportDryRun(`${decision.kind}, policy ${decision.policy}`);
@@ -119,55 +106,41 @@ export class AttachedLimit<R, C> {
     }
     // A degraded decision can have other fields than the next ones.
     if (decision.allowed && !decision.degraded && charges.all.length === 1) {
-      charges.fields = (termed.templates[decision.policy] ??= this.#template(termed, decision)).fields(decision);
+      charges.fields = (this.#templates[decision.policy] ??= this.#template(decision)).fields(decision);
       return null;
     }
     const { fields, refusal, warning } = respond(charges.all, () => this.#platform.lines(request, "accept"));
-    if (warning !== "") this.#warn("duplicate_policy_name", warning);
+    if (warning !== "") this.warn("duplicate_policy_name", warning);
     charges.show(fields);
     if (refusal === null) return null;
     charges.refund();
-    return { refusal, decision };
+    return { refusal, decision, onDenied };
   }
 
-  #template({ terms }: Termed, decision: Decision): Template {
-    const made = template(terms, decision);
-    if (made.warning !== "") this.#warn("duplicate_policy_name", made.warning);
+  #template(decision: Decision): Template {
+    const made = template(this.terms, decision);
+    if (made.warning !== "") this.warn("duplicate_policy_name", made.warning);
     return made;
   }
 
-  #answerMissing(request: R, termed: Termed): Denial | null {
-    this.#pass(request, termed);
+  #answerMissing(request: R): Denial<O> | null {
+    this.pass(request);
     const { key, onMissingKey, dryRun } = this.#options;
-    if (onMissingKey === "allow") {
-      const header = headerOf(key);
-      if (header !== undefined) this.#warn("missing_key", missingHeader(header));
-      return null;
-    }
+    if (onMissingKey === undefined) this.warn("missing_key", withoutKey(headerOf(key), this.#platform.runLater));
+    if (onMissingKey !== "deny") return null;
     if (dryRun) {
       reportDryRun("it has no key");
       return null;
     }
     this.#charges(request).refund();
-    return { refusal: missingKey(this.#platform.lines(request, "accept")), decision: null };
-  }
-
-  /** Reports a problem, once. The message begins with the code. */
-  #warn(code: string, message: string): void {
-    if (this.#warned.has(code)) return;
-    this.#warned.add(code);
-    report({ code, message });
-  }
-
-  /** Whether the status of a response can give permits back: then `settle` has to be called. */
-  get hasRefunds(): boolean {
-    return this.#options.refundIf !== undefined;
+    return { refusal: missingKey(this.#platform.lines(request, "accept")), decision: null, onDenied: undefined };
   }
 }
 
-function missingHeader(name: string): string {
-  const instead = 'To refuse such requests write onMissingKey: "deny"';
-  return `missing_key: a request without the header ${name} is not limited. ${instead}`;
+function withoutKey(header: string | undefined, runLater = "attach the limit after that middleware"): string {
+  const instead = 'Write onMissingKey: "deny" to refuse such requests, or "allow" if they need no limit';
+  if (header !== undefined) return `a request without the header ${header} is not limited. ${instead}`;
+  return `a request has no key, so it is not limited. ${instead}. If the key comes from a login or the body, ${runLater}`;
 }
 
 function reportDryRun(why: string): void {

@@ -1,6 +1,6 @@
 import type { NextRequest } from "next/server.js";
 import type { Arguments } from "./attach.js";
-import { type FetchOptions, type Handler, limitHandlers, standard } from "./handlers.js";
+import { type FetchOptions, limitHandlers, standard } from "./handlers.js";
 import type { Platform } from "./platform.js";
 
 export * from "./exports.js";
@@ -12,6 +12,11 @@ const next: Platform<NextRequest, unknown> = {
   address: () => undefined,
   peer: () => undefined,
 };
+
+/** Limits a handler. A middleware of Next can return nothing. */
+type Limited = <A extends readonly unknown[]>(
+  handler?: (request: NextRequest, ...others: A) => Response | void | Promise<Response | void>,
+) => (request: NextRequest, ...others: A) => Promise<Response>;
 
 /** Lets Next continue with the page or the route. */
 function goOn(): Response {
@@ -29,6 +34,5 @@ function goOn(): Response {
  * ```
  */
 export function rateLimit<C = unknown>(...given: Arguments<NextRequest, C, FetchOptions<NextRequest, C>>) {
-  const limited = limitHandlers(next as Platform<NextRequest, C>, given);
-  return <A extends readonly unknown[]>(handler: Handler<NextRequest, A> = goOn) => limited(handler);
+  return limitHandlers(next as Platform<NextRequest, C>, given, goOn) as Limited;
 }

@@ -2,41 +2,35 @@
 import cluster from "node:cluster";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Refusal } from "../http.js";
-import { isShared, report } from "../internal.js";
-import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import type { LimitOptions } from "./options.js";
+import { linesOf } from "./lines.js";
 import type { Platform } from "./platform.js";
 
-let hasReported = false;
+/** An address that no proxy has (RFC 5737), and the one that it claims. */
+const [STRANGER, CLAIMED] = ["192.0.2.1", "192.0.2.2"];
 
-/** Does the same as `attach`, and reports it once if there are several processes. */
-export function attachOnNode<R, C, O extends LimitOptions<R, C> & { readonly onDenied?: unknown }>(
-  platform: Platform<R, C>,
-  given: Arguments<R, C, O>,
-) {
-  if (cluster.isWorker && !hasReported && !isShared(given[0])) {
-    hasReported = true;
-    const message = "split_over_workers: each worker process counts for itself, so a client can use a limit in each";
-    report({ code: "split_over_workers", message });
-  }
-  return attach<R, C, O>(platform, given);
+/**
+ * Returns whether Express or Fastify believes every forwarding header. Fastify does not show its setting, so this reads
+ * `ip` of an object that looks like a request through ten strangers.
+ */
+export function trustsAll(request: object): boolean {
+  const headers = { "x-forwarded-for": [CLAIMED, ...Array(10).fill(STRANGER)].join() };
+  const socket = { remoteAddress: STRANGER };
+  const parts = Object.getOwnPropertyDescriptors({ headers, socket, raw: { headers, socket } });
+  const { ip } = request as { readonly ip?: string };
+  return ip !== CLAIMED && Object.create(request, parts).ip === CLAIMED;
 }
 
-const NONE: readonly string[] = [];
-
-/** Returns the lines of a header. `headers` joins them, and keeps only the first of some. */
-export function linesOf({ headers, rawHeaders }: IncomingMessage, name: string): readonly string[] {
-  const joined = headers[name];
-  if (joined === undefined) return NONE;
-  const lines = rawHeaders.filter((_, index) => index % 2 === 1 && rawHeaders[index - 1]?.toLowerCase() === name);
-  // A request that was made by hand, as some cloud functions do, has no lines.
-  return lines.length > 0 ? lines : [joined].flat();
+/** Names a route. HEAD belongs to GET. */
+export function routeName(methods: string | readonly string[] = [], pattern: unknown = ""): string {
+  const all = [methods].flat().map((method) => method.toUpperCase());
+  return `${all.includes("GET") || all.includes("HEAD") ? "GET" : all[0]} ${String(pattern).replace(/(.)\/$/, "$1")}`;
 }
 
 /** The parts of a platform that are the same for all frameworks on Node.js. */
 export const node = {
   hasAddress: true,
+  isWorker: cluster.isWorker,
   method: ({ method }: IncomingMessage) => method ?? "",
   lines: linesOf,
   peer: ({ socket }: IncomingMessage) => socket?.remoteAddress,
@@ -58,7 +52,23 @@ export function sendRefusal(response: ServerResponse, { status, contentType, bod
 
 /** Gives permits back when the status of the response is known. */
 export function settleLater(request: IncomingMessage, response: ServerResponse): void {
+  const charges = chargesOf(request);
+  if (!charges.hasRefunds) return;
+  charges.hasRefunds = false;
   response.once("close", () => {
-    if (response.headersSent) chargesOf(request).settle(response.statusCode);
+    if (response.headersSent) charges.settle(response.statusCode);
   });
+}
+
+/** How long `onDenied` may take to begin its response after it has returned, as `response.render` does. */
+const ANSWER_MS = 1000;
+
+/** Calls `action` unless the response begins soon. */
+export function unlessAnswered(response: ServerResponse, action: () => void): void {
+  if (!response.headersSent) setTimeout(() => response.headersSent || action(), ANSWER_MS).unref();
+}
+
+/** Returns an error for a callback of Express or Fastify. Without one they would go on, and the request would pass. */
+export function errorOf(thrown: unknown): Error {
+  return (thrown as Error) || new Error(`a function of a rate limit threw ${thrown}`);
 }

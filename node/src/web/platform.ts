@@ -1,3 +1,8 @@
+import type { Policy } from "../policy.js";
+import type { Taken } from "./charges.js";
+import type { Options } from "./options.js";
+import type { Warn } from "./warnings.js";
+
 /** A value, or a promise of it. */
 export type MaybePromise<T> = T | PromiseLike<T>;
 
@@ -29,4 +34,16 @@ export interface Platform<R, C> {
   peer(request: R, context: C): string | undefined;
   /** Returns the object that stands for the request in every middleware, whatever framework it is for. */
   identity(request: R): object;
+  /** Whether this is one of several processes that serve the same clients. */
+  readonly isWorker?: boolean;
+  /** Returns whether the framework believes every forwarding header. */
+  trustsAll?(request: R): boolean;
+  /** Returns the method and the pattern of the request's route, where a limit for all routes can know it. */
+  readonly route?: (request: R) => string;
+  /** What to write so that a limit runs after a login, for a warning. */
+  readonly runLater?: string;
+  /** Checks the options that only this framework has, and separates them from the others. */
+  translate?(options: Options<R, C>, warn: Warn): [common: Options<R, C>, own: object];
+  /** Is called with each decision, and the policy that it refers to. */
+  decided?(taken: Taken<R, C>, policy: Policy, options: Options<R, C>): void;
 }

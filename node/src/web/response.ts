@@ -5,6 +5,20 @@ export function headersOf({ contentType, body }: Refusal): Record<string, string
   return { "content-type": contentType, "content-length": String(body.length) };
 }
 
+/** Returns what `onDenied` has returned, if it is a response. One without a status of its own gets that of the refusal. */
+export function ownRefusal(answer: unknown, { status }: Refusal): Response | undefined {
+  // Not by `instanceof`: adapters replace the class.
+  const response = answer as Response | undefined;
+  if (typeof response?.headers?.get !== "function") return undefined;
+  if (response.status !== 200 || goesOn(response)) return response;
+  return new Response(response.body, { status, headers: response.headers });
+}
+
+/** Returns whether a middleware of Next lets the request go on to a page or a route. */
+export function goesOn({ headers }: Response): boolean {
+  return headers.has("x-middleware-next") || headers.has("x-middleware-rewrite");
+}
+
 /** Lists to which the application can have added, from another server. */
 const LISTS = ["ratelimit-policy", "ratelimit"];
 /** Fields that belong together. */

@@ -1,0 +1,82 @@
+// The address of a client as a key.
+import type { ClientOptions } from "../http.js";
+import { checkOptions, client, makeClient, mistake } from "../internal.js";
+import type { Platform } from "./platform.js";
+import type { Warn } from "./warnings.js";
+
+/** Clients whose keys are kept, so that a further request of theirs need not ask for it. */
+const KEPT = 1000;
+
+const UNTRUSTED = "a request has a forwarding header, but its peer is not trusted, so the limit counts the peer. " +
+  "If it is a proxy of yours, write key: byIp({ trustedProxies: 1 })";
+const UNKNOWN = "a request does not have its client's address, and all such requests share one limit. Write key: " +
+  "byHeader(…) or a function";
+const ALL_TRUSTED = "the application trusts every proxy, so a client can choose its address and has no limit. Set " +
+  "trust proxy or trustProxy to the networks of your proxies, or write key: byIp({ trustedProxies: 1 })";
+
+/** Finds the addresses of clients. */
+export class Addresses {
+  readonly #client: number;
+  readonly #field: string;
+  readonly #hasProxies: boolean;
+  readonly #kept = new Map<string, string>();
+
+  constructor(options: ClientOptions) {
+    this.#client = makeClient(options);
+    this.#field = (options.forwardingField ?? "x-forwarded-for").toLowerCase();
+    this.#hasProxies = options.trustedProxies !== undefined;
+  }
+
+  reader<R, C>(platform: Platform<R, C>, warn: Warn): (request: R, context: C) => string {
+    if (!platform.hasAddress && !this.#hasProxies) {
+      const why = "here a request does not have its client's address";
+      mistake("key", `key is missing: ${why}. Write key: byIp({ trustedProxies: 1 }) behind a proxy, or byHeader(…)`);
+    }
+    const address = this.#hasProxies ? platform.peer : platform.address;
+    let isTrustChecked = this.#hasProxies;
+    return (request, context) => {
+      if (!isTrustChecked && platform.trustsAll?.(request)) warn("spoofable_address", ALL_TRUSTED);
+      isTrustChecked = true;
+      const peer = address(request, context) ?? "";
+      const lines = platform.lines(request, this.#field);
+      const key = lines.length === 0 ? this.keyOf(peer) : this.#forwarded(peer, lines, warn);
+      if (key === "unknown") warn("unknown_peer", UNKNOWN);
+      return key;
+    };
+  }
+
+  /** Throws, because the text would be the same for all clients. */
+  toString(): never {
+    mistake("key", 'byIp() cannot be part of a text. Return a list: ["guest", byIp()]');
+  }
+
+  /** Returns the key of an address. */
+  keyOf(address: string): string {
+    let key = this.#kept.get(address);
+    if (key === undefined) {
+      key = client(this.#client, address, []).key;
+      if (this.#kept.size >= KEPT) this.#kept.clear();
+      this.#kept.set(address, key);
+    }
+    return key;
+  }
+
+  #forwarded(peer: string, lines: readonly string[], warn: Warn): string {
+    const { key, untrustedField } = client(this.#client, peer, lines);
+    if (untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
+    return key;
+  }
+}
+
+const made = new Map<string, Addresses>();
+
+/** Returns the same object for equal options, because a key function can ask for it at each request. */
+export function addressesOf(options: ClientOptions): Addresses {
+  checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
+  const { trustedProxies, forwardingField, ipv6Prefix } = options;
+  const proxies = trustedProxies instanceof Set ? [...trustedProxies] : trustedProxies;
+  const id = `${typeof proxies} ${proxies}\n${forwardingField}\n${ipv6Prefix}`;
+  let addresses = made.get(id);
+  if (addresses === undefined) made.set(id, (addresses = new Addresses(options)));
+  return addresses;
+}

@@ -1,0 +1,132 @@
+// Makes the limiters of middlewares, and notices those that cannot limit.
+import type { Policy } from "../policy.js";
+import { CountedLimiter, Limiter, isShared, mistake, shared, wrongType } from "../internal.js";
+import type { LimitOptions, RequestLimiter } from "./options.js";
+import { register } from "./testing.js";
+import { type Warn, ignored, warnOnce } from "./warnings.js";
+
+/** A limit without counts: text such as `"100/minute"`, a policy or a list of them. */
+export type Policies = string | Policy | readonly Policy[];
+
+type Options = LimitOptions<never, never>;
+
+export function isLimiter(limit: unknown): limit is RequestLimiter {
+  return typeof limit === "object" && limit !== null && "check" in limit;
+}
+
+/** Makes a limiter in the store of the options, or in memory. */
+export function makeLimiter(policies: Policies, options: Options): RequestLimiter {
+  if (typeof policies !== "string" && (typeof policies !== "object" || policies === null)) {
+    wrongType("limit", policies, 'text such as "100/minute", a policy or a Limiter');
+  }
+  const { store, name, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
+  if (store === undefined || options.enabled === false) return new Limiter(policies, { maxIdentities, clock });
+  if (name === undefined) mistake("name", 'name is missing: it separates limits in a store. Write name: "api"');
+  if (clock !== undefined) mistake("clock", "clock cannot be given with store: processes that share a limit use one clock");
+  return shared(policies, { name, store, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
+}
+
+/** Checks a limiter that the program has made, and reports the options that are too late for it. */
+export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Warn): RequestLimiter {
+  if (typeof limiter.check !== "function" || !Array.isArray(limiter.policies)) {
+    wrongType("limit", limiter, "a Limiter, or an object with policies, check and refund");
+  }
+  for (const name of ["store", "maxIdentities", "clock"] as const) {
+    if (options[name] === undefined) continue;
+    ignored(warn, name, "the limiter exists already. Write the limit as text, or give the option to the limiter");
+  }
+  return limiter;
+}
+
+/** Returns whether the store can only count single calls, and reports the options that need more. */
+export function onlyCounts(limiter: RequestLimiter, { cost = 1, refundIf }: Options, warn: Warn): boolean {
+  if (!(limiter instanceof CountedLimiter)) return false;
+  const instead = 'Write store: "redis://…", or leave the option out';
+  if (cost !== 1) ignored(warn, "cost", `with a function as store each request takes 1 permit. ${instead}`);
+  if (refundIf !== undefined) ignored(warn, "refundIf", `a function as store gives no permits back. ${instead}`);
+  return true;
+}
+
+export function isInMemory(limiter: RequestLimiter): boolean {
+  return limiter instanceof Limiter && !isShared(limiter);
+}
+
+/** More plans than this are probably made from a value that changes. */
+const MANY_PLANS = 1000;
+
+/** The limiters for what a plan function returns. None is dropped, because its clients would get a new limit. */
+export class Plans {
+  readonly #limiters = new Map<string, RequestLimiter>();
+  readonly #warn: Warn;
+  #count = 0;
+
+  constructor(warn: Warn) {
+    this.#warn = warn;
+  }
+
+  all(): RequestLimiter[] {
+    return [...new Set(this.#limiters.values())];
+  }
+
+  /** Returns the same limiter for equal names and policies, however these are written. */
+  limiterOf(policies: Policies, options: Options): RequestLimiter {
+    const prefix = `${options.name ?? ""}\n`;
+    const written = prefix + (typeof policies === "string" ? policies : JSON.stringify(policies));
+    const known = this.#limiters.get(written);
+    if (known !== undefined) return known;
+    const made = makeLimiter(policies, options);
+    const canonical = prefix + String(made);
+    const limiter = this.#limiters.get(canonical) ?? made;
+    this.#limiters.set(written, limiter).set(canonical, limiter);
+    if (++this.#count > MANY_PLANS) {
+      const effect = "Each has its own counts and stays in memory. Return one of a few limits";
+      this.#warn("many_plans", `the function for the limit has returned over ${MANY_PLANS} different limits. ${effect}`);
+    }
+    return limiter;
+  }
+}
+
+/** After so many limiters that each decided one request only, they were probably made in a handler. */
+const MANY_IN_A_ROW = 10;
+/** For each limit as text: how many limiters in a row appeared after the last had decided its only request. */
+const inARow = new Map<string, number>();
+const usages = new WeakMap<RequestLimiter, Usage>();
+const warnProcess = warnOnce();
+
+/** Notices limiters in memory that are made for each request, and so never refuse. */
+export class Usage {
+  /** The limit; `undefined` when there is nothing more to notice. */
+  #text: string | undefined;
+  readonly #earlier: number;
+  #isUsed = false;
+
+  constructor(limiter: RequestLimiter) {
+    this.#text = isInMemory(limiter) ? String(limiter) : undefined;
+    this.#earlier = inARow.get(this.#text ?? "") ?? 0;
+  }
+
+  /** Notes that the limiter decides a request. */
+  note(): void {
+    if (this.#text === undefined) return;
+    if (this.#isUsed) {
+      inARow.delete(this.#text);
+      this.#text = undefined;
+      return;
+    }
+    this.#isUsed = true;
+    inARow.set(this.#text, this.#earlier + 1);
+    if (this.#earlier + 1 < MANY_IN_A_ROW) return;
+    const instead = "Call rateLimit(…) and new Limiter(…) once, when the program starts";
+    warnProcess("limiter_per_request", `"${this.#text}" seems to be made for each request, so it refuses nothing. ${instead}`);
+  }
+}
+
+/** Notes that a middleware has this limiter, and returns what watches it. */
+export function usageOf(limiter: RequestLimiter): Usage {
+  let usage = usages.get(limiter);
+  if (usage === undefined) {
+    usages.set(limiter, (usage = new Usage(limiter)));
+    register(limiter);
+  }
+  return usage;
+}

@@ -1,0 +1,41 @@
+// Helpers for the tests of an application.
+import { CountedLimiter, attached } from "../internal.js";
+import type { RequestLimiter } from "./options.js";
+import { warnOnce } from "./warnings.js";
+
+const collected = new FinalizationRegistry<WeakRef<RequestLimiter>>((gone) => attached.limiters.delete(gone));
+const warn = warnOnce();
+
+/** Notes that a middleware uses this limiter. */
+export function register(limiter: RequestLimiter): void {
+  const reference = new WeakRef(limiter);
+  attached.limiters.add(reference);
+  collected.register(limiter, reference);
+}
+
+/** Turns the limits of all middlewares off, and returns the function that turns them on again. For tests. */
+export function disableLimits(): () => void {
+  let isDisabled = true;
+  attached.disabled += 1;
+  return () => {
+    if (isDisabled) attached.disabled -= 1;
+    isDisabled = false;
+  };
+}
+
+/** Removes the counts of all middlewares, also those in a store that other processes use. For tests. */
+export async function clearLimits(): Promise<void> {
+  for (const reference of [...attached.limiters]) {
+    const limiter = reference.deref();
+    if (limiter === undefined) continue;
+    if (limiter.clear === undefined || limiter instanceof CountedLimiter) {
+      warn("not_cleared", "clearLimits cannot clear a store or a limiter of your own. Remove its counts in your test");
+      continue;
+    }
+    try {
+      await limiter.clear();
+    } catch (error) {
+      if ((error as { readonly code?: unknown }).code !== "disposed") throw error;
+    }
+  }
+}
