@@ -28,6 +28,7 @@ typedef enum {
   RATELIMIT_FILE_ERROR = 109,
   RATELIMIT_FOREIGN_FILE = 110,
   RATELIMIT_FILE_IN_USE = 111,
+  RATELIMIT_NOT_READY = 112,
 } ratelimit_status;
 
 typedef enum {
@@ -47,6 +48,12 @@ typedef enum {
   RATELIMIT_SATURATED = 2,
   RATELIMIT_EXCEEDS_LIMIT = 3,
 } ratelimit_kind;
+
+typedef enum {
+  RATELIMIT_DECIDED_BY_STORE = 0,
+  RATELIMIT_DECIDED_BY_LOCAL = 1,
+  RATELIMIT_DECIDED_BY_NOBODY = 2,
+} ratelimit_decider;
 
 typedef enum {
   RATELIMIT_ON_STORE_ERROR_ALLOW = 0,
@@ -87,6 +94,13 @@ typedef int32_t (*ratelimit_increment_fn)(void *context,
                                           uint64_t *count);
 
 typedef struct {
+  const char *name;
+  size_t name_length;
+  const char *value;
+  size_t value_length;
+} ratelimit_option;
+
+typedef struct {
   size_t size;
   const ratelimit_policy *policies;
   size_t policy_count;
@@ -107,6 +121,8 @@ typedef struct {
   void *increment_context;
   uint64_t refusal_memory_ms;
   const ratelimit_cluster *cluster;
+  const ratelimit_option *options;
+  size_t option_count;
 } ratelimit_config;
 
 typedef struct {
@@ -191,6 +207,8 @@ typedef struct {
   const void *secret;
   size_t secret_length;
   uint64_t max_identities;
+  const ratelimit_option *options;
+  size_t option_count;
 } ratelimit_cluster_config;
 
 ratelimit_status ratelimit_new(const ratelimit_config *config, ratelimit_limiter **limiter);
@@ -243,6 +261,15 @@ ratelimit_status ratelimit_consume_start(ratelimit_limiter *limiter,
                                          void *context,
                                          uint64_t *ticket);
 
+ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
+                                            const ratelimit_key *key,
+                                            uint64_t cost,
+                                            uint64_t timeout_ms,
+                                            ratelimit_consume_fn done,
+                                            void *context,
+                                            ratelimit_decision *decision,
+                                            uint64_t *ticket);
+
 ratelimit_status ratelimit_consume_cancel(uint64_t ticket, bool *cancelled);
 
 ratelimit_status ratelimit_close(ratelimit_limiter *limiter);
@@ -255,6 +282,10 @@ ratelimit_status ratelimit_len(const ratelimit_limiter *limiter, uint64_t *len);
 
 ratelimit_status ratelimit_stats(const ratelimit_limiter *limiter, ratelimit_stats_t *stats);
 
+ratelimit_status ratelimit_degraded_stats(const ratelimit_limiter *limiter, uint64_t *busy, uint64_t *failed);
+
+ratelimit_status ratelimit_ready(ratelimit_limiter *limiter, uint64_t timeout_ms);
+
 ratelimit_status ratelimit_clear(ratelimit_limiter *limiter);
 
 ratelimit_status ratelimit_save(const ratelimit_limiter *limiter, void *buffer, size_t capacity, size_t *length);
@@ -264,6 +295,8 @@ ratelimit_status ratelimit_restore(ratelimit_limiter *limiter,
                                    size_t length,
                                    uint64_t now_ms,
                                    ratelimit_restored *restored);
+
+ratelimit_status ratelimit_on_warning(ratelimit_warning_fn warning, void *context);
 
 ratelimit_status ratelimit_policies_from_text(const char *text,
                                               size_t length,
@@ -282,6 +315,8 @@ ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
                                     void *buffer,
                                     size_t capacity,
                                     size_t *length);
+
+int32_t ratelimit_decided_by(const ratelimit_decision *decision);
 
 bool ratelimit_is_degraded(const ratelimit_decision *decision);
 
@@ -346,5 +381,7 @@ const char *ratelimit_version(void);
 ratelimit_status ratelimit_cluster_join(const ratelimit_cluster_config *config, ratelimit_cluster **cluster);
 
 ratelimit_status ratelimit_cluster_leave(ratelimit_cluster *cluster, uint64_t deadline_ms, bool *in_order);
+
+ratelimit_status ratelimit_cluster_leave_all(uint64_t deadline_ms, bool *in_order);
 
 ratelimit_status ratelimit_cluster_free(ratelimit_cluster *cluster);

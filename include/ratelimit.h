@@ -35,14 +35,14 @@
  * Permits are whole numbers, and nothing is rounded.
  *
  * Ownership. Free limiters with ratelimit_free. All other memory is yours. The library keeps no pointer to it after a
- * call, except the functions of a config and their contexts. Strings that functions return belong to the library.
+ * call, except your functions and their contexts. Strings that functions return belong to the library.
  * If memory runs out, the process ends.
  *
  * Threads. Any thread may call any function at any time, also with the same limiter. But no other call may use a
  * limiter while it is freed, or later. Calls for different keys rarely wait for each other. Each thread has its own
- * last error. After fork() parent and child count separately, except with config.path, config.store and
- * config.increment. Do not fork while another thread is in a call. A successful check takes one short lock and allocates
- * no memory for a stored key, except with one of these and when the log of a sliding window grows.
+ * last error. After fork() parent and child count separately if the limiter is in memory. Do not fork while another
+ * thread is in a call. In memory, a successful check takes one short lock and allocates nothing for a stored key, except
+ * when the log of a sliding window grows.
  *
  * Versions. A program that was compiled with this header works with every library of the same ABI version. That is the
  * number at the end of the library's name: libratelimit.so.ABI. New fields of ratelimit_config are added at its end.
@@ -86,11 +86,11 @@
  */
 #define RATELIMIT_CONFIG_INIT \
   { sizeof(ratelimit_config), NULL, 0, RATELIMIT_DEFAULT_MAX_IDENTITIES, NULL, NULL, NULL, NULL, \
-    NULL, 0, NULL, 0, RATELIMIT_ON_STORE_ERROR_ALLOW, 0, NULL, 0, NULL, NULL, 1000, NULL }
+    NULL, 0, NULL, 0, RATELIMIT_ON_STORE_ERROR_ALLOW, 0, NULL, 0, NULL, NULL, 1000, NULL, NULL, 0 }
 
 /** A ratelimit_cluster_config with default values. */
 #define RATELIMIT_CLUSTER_CONFIG_INIT \
-  { sizeof(ratelimit_cluster_config), NULL, 0, NULL, 0, NULL, 0, NULL, 0, RATELIMIT_DEFAULT_MAX_IDENTITIES }
+  { sizeof(ratelimit_cluster_config), NULL, 0, NULL, 0, NULL, 0, NULL, 0, RATELIMIT_DEFAULT_MAX_IDENTITIES, NULL, 0 }
 
 /** A ratelimit_http_client_options that trusts no proxy. */
 #define RATELIMIT_HTTP_CLIENT_OPTIONS_INIT \
@@ -155,7 +155,7 @@ typedef enum {
   RATELIMIT_TOO_MANY_KEYS = 11,
   /** The limiter was closed by ratelimit_close, so no call can wait for it. */
   RATELIMIT_CLOSED = 12,
-  /** Too many calls wait for permits of this limiter: 10,000. */
+  /** Too many calls wait for permits of this limiter: the option max_waiters, by default 10,000. */
   RATELIMIT_TOO_MANY_WAITERS = 13,
   /** A required pointer is NULL. */
   RATELIMIT_NULL_POINTER = 100,
@@ -181,6 +181,8 @@ typedef enum {
   RATELIMIT_FOREIGN_FILE = 110,
   /** The file in config.path is in use by processes that cannot share a lock with this one. */
   RATELIMIT_FILE_IN_USE = 111,
+  /** The store did not work before the timeout of ratelimit_ready. The message has the cause. */
+  RATELIMIT_NOT_READY = 112,
 } ratelimit_status;
 
 /** The algorithms. None is 0, so a policy that was not filled in is an error. */
@@ -222,9 +224,20 @@ typedef enum {
   RATELIMIT_EXCEEDS_LIMIT = 3,
 } ratelimit_kind;
 
+/** Who made a decision. */
+typedef enum {
+  /** The place that keeps the counts: memory, a folder, a server, a cluster or config.increment. */
+  RATELIMIT_DECIDED_BY_STORE = 0,
+  /** A limiter in this process, because the store was busy or had failed. */
+  RATELIMIT_DECIDED_BY_LOCAL = 1,
+  /** Nothing counted the request: config.on_store_error allowed or denied it. */
+  RATELIMIT_DECIDED_BY_NOBODY = 2,
+} ratelimit_decider;
+
 /**
- * What a limiter with config.path, config.store or config.increment answers if it cannot use its file or server, for
- * example because there is no answer before the deadline. ratelimit_is_degraded returns true for such a decision.
+ * What a limiter answers if its store has failed: it returned an error, or answered nothing until the deadline. If the
+ * store is only busy, this process counts alone, except with RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded returns
+ * true for all such decisions.
  */
 typedef enum {
   /** Allows the request. */
@@ -243,7 +256,7 @@ typedef enum {
    */
   RATELIMIT_WARNING_FORKED = 1,
   /**
-   * The file of a limiter with config.path cannot be used, so config.on_store_error decides: at most once a second.
+   * A store is busy or cannot be used (at most once a second), or works again. Or a cluster has a problem.
    * Or the limiter does not share the counts that it seems to share; the message says why.
    */
   RATELIMIT_WARNING_STORE = 2,
@@ -290,9 +303,9 @@ typedef uint64_t (*ratelimit_clock_fn)(void *context);
  * Receives a warning: a ratelimit_warning and its text in English. `message` ends in a NUL and is valid until the
  * function returns. `context` is config.warning_context.
  *
- * It is called on the thread of the call that causes the warning, before that call does anything else, or for
- * RATELIMIT_WARNING_STORE at its end. No lock is held. It may use the limiter, but not free it. It must return
- * normally: no exception, no longjmp, no exit of the thread.
+ * It is called on the thread of the call that causes the warning. For a started wait, and for a warning that belongs to no
+ * call, that is a thread of the library. No lock is held. It may use the limiter, but not wait for its permits or free it.
+ * It must return normally: no exception, no longjmp, no exit of the thread.
  */
 typedef void (*ratelimit_warning_fn)(void *context, int32_t warning, const char *message);
 
@@ -303,14 +316,27 @@ typedef void (*ratelimit_warning_fn)(void *context, int32_t warning, const char 
  * `key` is short printable ASCII, ends in a NUL and is valid until the function returns. A call for an older window than
  * the key has counts in the newer one. From `expires_at_ms` on, in Unix time, the count can be deleted.
  *
- * It is called on the thread of the check, several threads may call it at once, and no lock is held. It must return
- * normally, and should give up before config.deadline_ms. `context` is config.increment_context.
+ * It is called on the thread of the check, or for a started wait on a thread of the library. Several threads may call it
+ * at once, and no lock is held. It must return normally, and should give up before config.deadline_ms. `context` is
+ * config.increment_context.
  */
 typedef int32_t (*ratelimit_increment_fn)(void *context,
                                           const char *key,
                                           uint64_t window,
                                           uint64_t expires_at_ms,
                                           uint64_t *count);
+
+/** An option with the name that it has in every language, and its value as text, such as "max_waiters" and "100". */
+typedef struct {
+  /** The name. */
+  const char *name;
+  /** How many bytes `name` has, without a NUL. */
+  size_t name_length;
+  /** The value, in UTF-8. The secret of a cluster can be any bytes. */
+  const char *value;
+  /** How many bytes `value` has, without a NUL. */
+  size_t value_length;
+} ratelimit_option;
 
 /**
  * The configuration of a limiter. Start from RATELIMIT_CONFIG_INIT, which sets `size` and `max_identities`.
@@ -337,7 +363,10 @@ typedef struct {
   ratelimit_clock_fn clock;
   /** The argument of `clock`. */
   void *clock_context;
-  /** Receives warnings; NULL for none. It must stay valid until the limiter is freed. */
+  /**
+   * Receives warnings. It must stay valid until the limiter is freed. With NULL there is no warning of forks, and
+   * those of a store go where ratelimit_on_warning says.
+   */
   ratelimit_warning_fn warning;
   /** The argument of `warning`. */
   void *warning_context;
@@ -349,21 +378,21 @@ typedef struct {
   const char *path;
   /** How many bytes `path` has, without a NUL. */
   size_t path_length;
-  /** The name of the limit in the folder or store, in UTF-8. Required with `path`, `store` and `increment`. */
+  /** The name of the limit in the folder or store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`. */
   const char *name;
   /** How many bytes `name` has, without a NUL. */
   size_t name_length;
   /** A ratelimit_on_store_error. Ignored for a limiter in memory. */
   int32_t on_store_error;
   /**
-   * How long a call may wait for the server, or for another process that uses the file, before `on_store_error`
-   * decides. 0 for the default, 50 ms. Ignored for a limiter in memory.
+   * How long a call may wait for its store, connecting included. 0 for the default, one second. Ignored for a limiter
+   * in memory.
    */
   uint64_t deadline_ms;
   /**
-   * The address of a Redis or Valkey server, in UTF-8, such as "redis://host:6379/0": all processes that reach it, on
-   * any machine, share one exact limit if they have the same name and policies. NULL for none. Calls block until the
-   * server answers. Not together with `path` or `increment`.
+   * The address of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
+   * "cluster://a:7946,b:7946". Limiters with the same store, name and policies share one limit. NULL for none. Calls
+   * block until the store answers. Not together with `path`, `increment` or `cluster`.
    */
   const char *store;
   /** How many bytes `store` has, without a NUL. */
@@ -385,6 +414,13 @@ typedef struct {
    * NULL for none. Not together with `path`, `store` or `increment`.
    */
   const ratelimit_cluster *cluster;
+  /**
+   * Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
+   * "local"), refusal_memory_ms, max_identities and max_waiters. May be NULL if `option_count` is 0.
+   */
+  const ratelimit_option *options;
+  /** How many options there are. */
+  size_t option_count;
 } ratelimit_config;
 
 /** What is limited: an address, a user, an API key. The library keeps no pointer to it after the call. */
@@ -420,7 +456,7 @@ typedef struct {
   uint32_t remaining;
   /** The cost of the request. */
   uint32_t cost;
-  /** Read it with ratelimit_is_degraded. */
+  /** Read it with ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it in a copy. */
   uint32_t reserved;
   /** Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated. */
   uint64_t reset_after_ms;
@@ -440,9 +476,10 @@ typedef struct {
  * Receives the answer of ratelimit_consume_start: a ratelimit_status, and the decision if that is RATELIMIT_OK, else NULL.
  * The decision is valid until the function returns. `context` is the one that was passed to ratelimit_consume_start.
  *
- * It is called once, on a thread of the library. It should return soon, because other answers wait for it: pass the
- * answer on to your own thread or event loop. It must return normally: no exception, no longjmp, no exit of the thread.
- * It may use the limiter, but not free it.
+ * It is called once, on a thread of the library that only passes on answers, in their order. There
+ * ratelimit_last_error_message explains an error. It may call any function, also one that blocks, but not free its own
+ * limiter. Other answers wait until it returns, so it must not wait for one of them. It must return normally: no
+ * exception, no longjmp, no exit of the thread.
  */
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
 
@@ -592,6 +629,13 @@ typedef struct {
   size_t secret_length;
   /** How many keys of each limiter are stored if this process decides. Use the same number in all processes. */
   uint64_t max_identities;
+  /**
+   * More options, which win over the fields above: announce, insecure ("true" or "false"), and cert, key and ca in
+   * PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count` is 0.
+   */
+  const ratelimit_option *options;
+  /** How many options there are. */
+  size_t option_count;
 } ratelimit_cluster_config;
 
 #ifdef __cplusplus
@@ -601,14 +645,15 @@ extern "C" {
 /* ---- Make and free a limiter ---- */
 
 /**
- * Makes a limiter. It uses no thread, and no file unless config.path is set. Free it with ratelimit_free.
+ * Makes a limiter. Without a store it uses no thread and no file. It does not wait for a server or a cluster: see
+ * ratelimit_ready. Free it with ratelimit_free.
  *
- * - `config`: is copied. Only its two functions and their contexts must stay valid.
+ * - `config`: is copied. Only its functions and their contexts must stay valid.
  * - `limiter`: receives the limiter.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_CONFIG_SIZE, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_POLICY_COUNT,
- * RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With config.path also with
- * RATELIMIT_MALFORMED (`name`, `path`), RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
+ * RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also with
+ * RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
  * RATELIMIT_FILE_IN_USE, RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
  */
 RATELIMIT_API
@@ -725,7 +770,7 @@ ratelimit_status ratelimit_remaining(const ratelimit_limiter *limiter,
  * For other decisions nothing is refunded. A key never gets more permits than its limit, however often you refund.
  *
  * - `key`: the key that was checked.
- * - `decision`: the decision of that check.
+ * - `decision`: the decision of that check, with all its fields. The permits go back to who counted them.
  * - `now_ms`: as for ratelimit_check.
  * - `refunded`: receives how many permits were refunded; may be NULL.
  *
@@ -764,7 +809,8 @@ ratelimit_status ratelimit_consume(ratelimit_limiter *limiter,
                                    ratelimit_decision *decision);
 
 /**
- * Starts to wait like ratelimit_consume, and returns at once. `done` receives the answer.
+ * Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
+ * answer. With a timeout of 0 this is a check that does not block for a server or a cluster.
  *
  * - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
  * - `context`: is passed to `done`.
@@ -783,10 +829,30 @@ ratelimit_status ratelimit_consume_start(ratelimit_limiter *limiter,
                                          uint64_t *ticket);
 
 /**
- * Ends a wait that ratelimit_consume_start has started. It then takes nothing.
+ * Does the same as ratelimit_consume_start, but an answer that is known at once is returned, and `done` is not called. So
+ * a free permit in memory or in a folder needs no other thread.
  *
- * - `cancelled`: receives true if `done` will not be called, and false if it has been called or is being called now; may
- *   be NULL.
+ * - `decision`: receives the decision if it is known at once.
+ * - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
+ *
+ * Fails as ratelimit_consume does. Then `done` is not called.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
+                                            const ratelimit_key *key,
+                                            uint64_t cost,
+                                            uint64_t timeout_ms,
+                                            ratelimit_consume_fn done,
+                                            void *context,
+                                            ratelimit_decision *decision,
+                                            uint64_t *ticket);
+
+/**
+ * Ends a wait that ratelimit_consume_start or ratelimit_consume_or_start has started. It then takes nothing.
+ *
+ * - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
+ *   may be NULL.
  *
  * Always returns RATELIMIT_OK, also for a number that no wait has.
  */
@@ -831,7 +897,7 @@ RATELIMIT_API ratelimit_status ratelimit_sweep(ratelimit_limiter *limiter, uint6
  * - `len`: receives the number.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_UNSUPPORTED (a limiter with
- * config.store or config.increment).
+ * a server, a cluster or config.increment).
  */
 RATELIMIT_API RATELIMIT_MUST_USE ratelimit_status ratelimit_len(const ratelimit_limiter *limiter, uint64_t *len);
 
@@ -846,6 +912,30 @@ RATELIMIT_API
 RATELIMIT_MUST_USE
 ratelimit_status ratelimit_stats(const ratelimit_limiter *limiter,
                                  ratelimit_stats_t *stats);
+
+/**
+ * Returns how many decisions the limiter has made without its store. ratelimit_stats counts them too.
+ *
+ * - `busy`: receives the number of those for which the store or this process had no time.
+ * - `failed`: receives the number of those for which the store could not be used.
+ *
+ * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_degraded_stats(const ratelimit_limiter *limiter,
+                                          uint64_t *busy,
+                                          uint64_t *failed);
+
+/**
+ * Blocks until a write to the store has worked. Use it at start and in health checks. It takes no permits of your keys.
+ *
+ * - `timeout_ms`: how long to try at most, or RATELIMIT_FOREVER. 0 tries once, for config.deadline_ms.
+ *
+ * Fails with RATELIMIT_NOT_READY, whose message names the store and the cause, and with RATELIMIT_NULL_POINTER,
+ * RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+ */
+RATELIMIT_API RATELIMIT_MUST_USE ratelimit_status ratelimit_ready(ratelimit_limiter *limiter, uint64_t timeout_ms);
 
 /**
  * Forgets all keys and all times of earlier calls. The counts of ratelimit_stats stay.
@@ -898,6 +988,19 @@ ratelimit_status ratelimit_restore(ratelimit_limiter *limiter,
                                    size_t length,
                                    uint64_t now_ms,
                                    ratelimit_restored *restored);
+
+/* ---- Warnings ---- */
+
+/**
+ * Sets the function that receives the warnings of clusters and connections, which belong to no limiter, and
+ * RATELIMIT_WARNING_STORE of limiters without config.warning. Until it is set, they are written to stderr.
+ *
+ * - `warning`: the function, or NULL to ignore these warnings. It must stay valid until the process ends.
+ * - `context`: is passed to the function, and must stay valid as long.
+ *
+ * Always returns RATELIMIT_OK.
+ */
+RATELIMIT_API ratelimit_status ratelimit_on_warning(ratelimit_warning_fn warning, void *context);
 
 /* ---- Policies ---- */
 
@@ -965,13 +1068,14 @@ ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
 
 /* ---- Decisions ---- */
 
+/** Returns who made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY. */
+RATELIMIT_API RATELIMIT_MUST_USE int32_t ratelimit_decided_by(const ratelimit_decision *decision);
+
 /**
- * Returns whether the file or store of a limiter could not be used for a decision, so that config.on_store_error decided.
+ * Returns whether a decision may not be exact: the store was busy or had failed, or a cluster has lost a process.
  * It is false for limiters in memory, and for NULL.
  */
-RATELIMIT_API
-RATELIMIT_MUST_USE
-bool ratelimit_is_degraded(const ratelimit_decision *decision);
+RATELIMIT_API RATELIMIT_MUST_USE bool ratelimit_is_degraded(const ratelimit_decision *decision);
 
 /**
  * Returns whether a decision ended a wait without permits, because the timeout had passed or would have. It is false for
@@ -1170,7 +1274,7 @@ RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_version(void);
 
 /**
  * Joins a cluster of connected processes, which share exact limits without a server. Returns at once: the others are
- * searched in the background, and it is no error if none runs. Join after a fork, not before.
+ * searched in the background, and it is no error if none runs. The child of a fork joins at its first call.
  *
  * - `config`: is copied.
  * - `cluster`: receives the cluster. Free it with ratelimit_cluster_free.
@@ -1196,6 +1300,14 @@ RATELIMIT_API
 ratelimit_status ratelimit_cluster_leave(ratelimit_cluster *cluster,
                                          uint64_t deadline_ms,
                                          bool *in_order);
+
+/**
+ * Leaves all clusters of this process like ratelimit_cluster_leave, also those that config.store has joined. Call it
+ * before the program ends.
+ *
+ * Always returns RATELIMIT_OK.
+ */
+RATELIMIT_API ratelimit_status ratelimit_cluster_leave_all(uint64_t deadline_ms, bool *in_order);
 
 /**
  * Frees a cluster. NULL is allowed and does nothing. Limiters that use the cluster can be freed before or later; the

@@ -29,7 +29,7 @@ LIES_AT(ratelimit_policy, limit, 8);
 LIES_AT(ratelimit_policy, window_ms, 16);
 LIES_AT(ratelimit_policy, refill, 24);
 
-static_assert(sizeof(ratelimit_config) == 160, "ratelimit_config");
+static_assert(sizeof(ratelimit_config) == 176, "ratelimit_config");
 LIES_AT(ratelimit_config, size, 0);
 LIES_AT(ratelimit_config, policies, 8);
 LIES_AT(ratelimit_config, policy_count, 16);
@@ -50,6 +50,8 @@ LIES_AT(ratelimit_config, increment, 128);
 LIES_AT(ratelimit_config, increment_context, 136);
 LIES_AT(ratelimit_config, refusal_memory_ms, 144);
 LIES_AT(ratelimit_config, cluster, 152);
+LIES_AT(ratelimit_config, options, 160);
+LIES_AT(ratelimit_config, option_count, 168);
 static_assert(RATELIMIT_ON_STORE_ERROR_ALLOW == 0, "on_store_error");
 static_assert(RATELIMIT_ON_STORE_ERROR_DENY == 1, "on_store_error");
 static_assert(RATELIMIT_ON_STORE_ERROR_LOCAL == 2, "on_store_error");

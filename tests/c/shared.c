@@ -28,7 +28,6 @@ static ratelimit_limiter *open_limit(const char *folder, uint64_t limit) {
   config.path_length = strlen(folder);
   config.name = "test";
   config.name_length = 4;
-  config.deadline_ms = 60000;
   if (!EXPECT(ratelimit_new(&config, &limiter) == RATELIMIT_OK)) {
     fprintf(stderr, "%s\n", ratelimit_last_error_message());
   }

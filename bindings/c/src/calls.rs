@@ -1,13 +1,13 @@
 //! Check requests.
 
-use crate::clock::{RATELIMIT_NOW, time};
+use crate::clock::{RATELIMIT_NOW, given_time, time};
 use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded};
 use crate::key::{self, key, ratelimit_key};
 use crate::limiter::{live, quiet, ratelimit_limiter};
 use crate::memory::{self, Answer, Items};
 use crate::status::ratelimit_status;
-use crate::store::Store;
+use ratelimit_core::driver::Operation;
 use ratelimit_core::{Decision, Field, KeyRef};
 
 /// How many keys are passed to core at once.
@@ -37,7 +37,7 @@ pub unsafe extern "C" fn ratelimit_check(
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let given = unsafe { (quiet(limiter), self::key(key).ok(), Answer::new(decision, "decision").ok()) };
         if let ((Some(limiter), Some(key), Some(answer)), 1, RATELIMIT_NOW) = (given, cost, now_ms) {
-            answer.put((&limiter.check(key)).into());
+            answer.put(ratelimit_decision::without_flags(&limiter.check(key)));
             return Ok(());
         }
         // SAFETY: the header requires the same.
@@ -60,7 +60,7 @@ unsafe fn check(
 ) -> Result<(), Failure> {
     // SAFETY: the caller promises a limiter, a key, and memory for a decision.
     let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-    put(answer, limiter.check(key, now_ms, cost))
+    put(answer, limiter.decide(key, cost, true, now_ms))
 }
 
 /// Checks several keys in order, like one ratelimit_check for each. A key may be there more than once.
@@ -102,14 +102,11 @@ pub unsafe extern "C" fn ratelimit_check_many(
             unsafe { answers.at(written) }.put((&decision).into());
             written += 1;
         };
-        let limiter = match limiter {
-            Store::Memory(limiter) => limiter,
-            Store::Common(limiter) => {
-                // SAFETY: the header requires that a key points to its bytes.
-                let keys: Vec<_> = keys.iter().map(|key| unsafe { key::borrow(key) }).collect::<Result<_, _>>()?;
-                limiter.check_many(&keys, now_ms, cost)?.into_iter().for_each(put);
-                return Ok(());
-            }
+        let Some(limiter) = limiter.handle.memory() else {
+            // SAFETY: the header requires that a key points to its bytes.
+            let keys: Vec<_> = keys.iter().map(|key| unsafe { key::borrow(key) }).collect::<Result<_, _>>()?;
+            limiter.block(|handle| handle.start_many(&keys, cost, given_time(now_ms)))?.into_iter().for_each(put);
+            return Ok(());
         };
         let (now_ms, mut batch) = (time(limiter, now_ms), [KeyRef::plain(&[]); BATCH]);
         for first in (0..count).step_by(BATCH) {
@@ -149,7 +146,7 @@ pub unsafe extern "C" fn ratelimit_peek(
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        put(answer, limiter.peek(key, now_ms, cost))
+        put(answer, limiter.decide(key, cost, false, now_ms))
     })
 }
 
@@ -172,7 +169,7 @@ pub unsafe extern "C" fn ratelimit_remaining(
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a number.
         let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(remaining, "remaining")?) };
-        answer.put(limiter.remaining(key, now_ms)?);
+        answer.put(limiter.run(Operation::Remaining(key), now_ms)?.permits());
         Ok(())
     })
 }
@@ -183,7 +180,7 @@ pub unsafe extern "C" fn ratelimit_remaining(
 /// For other decisions nothing is refunded. A key never gets more permits than its limit, however often you refund.
 ///
 /// - `key`: the key that was checked.
-/// - `decision`: the decision of that check.
+/// - `decision`: the decision of that check, with all its fields. The permits go back to who counted them.
 /// - `now_ms`: as for ratelimit_check.
 /// - `refunded`: receives how many permits were refunded; may be NULL.
 ///
@@ -201,7 +198,7 @@ pub unsafe extern "C" fn ratelimit_refund(
         // SAFETY: the header requires a limiter, a key and a decision.
         let (limiter, key, given) = unsafe { (live(limiter)?, self::key(key)?, memory::read(decision, "decision")?) };
         let decision = given.to_core()?;
-        let permits = limiter.refund(key, &decision, now_ms)?;
+        let permits = limiter.run(Operation::Refund { key, decision }, now_ms)?.permits();
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { memory::put_if_wanted(refunded, permits) }
         Ok(())

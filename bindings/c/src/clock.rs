@@ -41,5 +41,11 @@ pub(crate) fn clock(now_ms: ratelimit_clock_fn, context: *mut c_void) -> Option<
 /// Returns the time of a call: `now_ms`, or the limiter's clock if that is RATELIMIT_NOW.
 #[inline]
 pub(crate) fn time(limiter: &Limiter, now_ms: u64) -> u64 {
-    if now_ms == RATELIMIT_NOW { limiter.clock().now_ms() } else { now_ms }
+    given_time(now_ms).unwrap_or_else(|| limiter.clock().now_ms())
+}
+
+/// Returns nothing for RATELIMIT_NOW.
+#[inline]
+pub(crate) fn given_time(now_ms: u64) -> Option<u64> {
+    (now_ms != RATELIMIT_NOW).then_some(now_ms)
 }

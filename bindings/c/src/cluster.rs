@@ -2,10 +2,12 @@
 
 use crate::failure::{Failure, guarded};
 use crate::memory::{self, Answer, put_if_wanted};
+use crate::option::{named, ratelimit_option};
 use crate::status::ratelimit_status;
-use ::ratelimit_cluster::{Cluster, ClusterConfig};
+use crate::warning::receive_log;
 use core::ffi::{c_char, c_void};
-use ratelimit_network::{block_on, runtime};
+use core::mem::offset_of;
+use ratelimit_any::{Cluster, ClusterConfig, leave_all, runtime};
 use std::time::Duration;
 
 /// A process in a cluster. Join once, and use it for all limiters: set config.cluster.
@@ -43,10 +45,15 @@ pub struct ratelimit_cluster_config {
     pub secret_length: usize,
     /// How many keys of each limiter are stored if this process decides. Use the same number in all processes.
     pub max_identities: u64,
+    /// More options, which win over the fields above: announce, insecure ("true" or "false"), and cert, key and ca in
+    /// PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count` is 0.
+    pub options: *const ratelimit_option,
+    /// How many options there are.
+    pub option_count: usize,
 }
 
 /// Joins a cluster of connected processes, which share exact limits without a server. Returns at once: the others are
-/// searched in the background, and it is no error if none runs. Join after a fork, not before.
+/// searched in the background, and it is no error if none runs. The child of a fork joins at its first call.
 ///
 /// - `config`: is copied.
 /// - `cluster`: receives the cluster. Free it with ratelimit_cluster_free.
@@ -63,7 +70,8 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
         // SAFETY: the header requires a config of the size that it says, and memory for a pointer.
         let (answer, given) = unsafe {
             let fields = ["config", "config.size"];
-            let given = memory::read_sized(config, fields, "ratelimit_cluster_config", &[])?;
+            let earlier = [offset_of!(ratelimit_cluster_config, options)];
+            let given = memory::read_sized(config, fields, "ratelimit_cluster_config", &earlier)?;
             (Answer::new(cluster, "cluster")?, given)
         };
         // SAFETY: the header requires as many bytes as the config says.
@@ -87,6 +95,11 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
         if !secret.is_empty() {
             config = config.secret(secret);
         }
+        // SAFETY: the header requires so many options.
+        for (name, value) in unsafe { named(given.options, given.option_count) }? {
+            config.set(name, value).map_err(Failure::of_option)?;
+        }
+        receive_log();
         let joined = Cluster::join(config.runtime(runtime().handle().clone()))?;
         answer.put(Box::into_raw(Box::new(joined)).cast());
         Ok(())
@@ -109,7 +122,21 @@ pub unsafe extern "C" fn ratelimit_cluster_leave(
     guarded(|| {
         // SAFETY: the header requires a pointer from ratelimit_cluster_join.
         let cluster = unsafe { joined(cluster) }.ok_or(Failure::Null { field: "cluster" })?;
-        let left = block_on(cluster.leave(Duration::from_millis(deadline_ms)));
+        let left = runtime().block_on(cluster.leave(Duration::from_millis(deadline_ms)));
+        // SAFETY: the header requires NULL or memory for a bool.
+        unsafe { put_if_wanted(in_order, left) }
+        Ok(())
+    })
+}
+
+/// Leaves all clusters of this process like ratelimit_cluster_leave, also those that config.store has joined. Call it
+/// before the program ends.
+///
+/// Always returns RATELIMIT_OK.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_cluster_leave_all(deadline_ms: u64, in_order: *mut bool) -> ratelimit_status {
+    guarded(|| {
+        let left = leave_all(Duration::from_millis(deadline_ms));
         // SAFETY: the header requires NULL or memory for a bool.
         unsafe { put_if_wanted(in_order, left) }
         Ok(())

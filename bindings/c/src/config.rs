@@ -2,19 +2,17 @@
 
 use crate::clock::{clock, ratelimit_clock_fn};
 use crate::cluster::{joined, ratelimit_cluster};
-use crate::common::{Common, Place};
 use crate::failure::Failure;
-use crate::increment::{increment, ratelimit_increment_fn};
+use crate::increment::{Increment, ratelimit_increment_fn};
 use crate::memory;
+use crate::option::{named, ratelimit_option};
 use crate::policy::{policies, ratelimit_policy};
 use crate::store::Store;
-use crate::warning::{Receiver, Warner, keep, ratelimit_warning_fn, reported};
+use crate::warning::{Receiver, keep, ratelimit_warning_fn, receive_log, reported};
 use core::ffi::{c_char, c_void};
 use core::mem::offset_of;
-use ratelimit_core::{Clock, Config, Limiter, Policy};
-use ratelimit_host::{OnStoreError, OpenOptions};
-use ratelimit_network::connect;
-use ratelimit_shared::SharedOptions;
+use ratelimit_any::{OnStoreError, Options};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The default of ratelimit_config.max_identities.
@@ -22,8 +20,9 @@ pub const RATELIMIT_DEFAULT_MAX_IDENTITIES: u64 = 100_000;
 
 const _: () = assert!(RATELIMIT_DEFAULT_MAX_IDENTITIES == ratelimit_core::DEFAULT_MAX_IDENTITIES);
 
-/// What a limiter with config.path, config.store or config.increment answers if it cannot use its file or server, for
-/// example because there is no answer before the deadline. ratelimit_is_degraded returns true for such a decision.
+/// What a limiter answers if its store has failed: it returned an error, or answered nothing until the deadline. If the
+/// store is only busy, this process counts alone, except with RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded returns
+/// true for all such decisions.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_on_store_error {
@@ -56,7 +55,8 @@ pub struct ratelimit_config {
     pub clock: ratelimit_clock_fn,
     /// The argument of `clock`.
     pub clock_context: *mut c_void,
-    /// Receives warnings; NULL for none. It must stay valid until the limiter is freed.
+    /// Receives warnings. It must stay valid until the limiter is freed. With NULL there is no warning of forks, and
+    /// those of a store go where ratelimit_on_warning says.
     pub warning: ratelimit_warning_fn,
     /// The argument of `warning`.
     pub warning_context: *mut c_void,
@@ -66,18 +66,18 @@ pub struct ratelimit_config {
     pub path: *const c_char,
     /// How many bytes `path` has, without a NUL.
     pub path_length: usize,
-    /// The name of the limit in the folder or store, in UTF-8. Required with `path`, `store` and `increment`.
+    /// The name of the limit in the folder or store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`.
     pub name: *const c_char,
     /// How many bytes `name` has, without a NUL.
     pub name_length: usize,
     /// A ratelimit_on_store_error. Ignored for a limiter in memory.
     pub on_store_error: i32,
-    /// How long a call may wait for the server, or for another process that uses the file, before `on_store_error`
-    /// decides. 0 for the default, 50 ms. Ignored for a limiter in memory.
+    /// How long a call may wait for its store, connecting included. 0 for the default, one second. Ignored for a limiter
+    /// in memory.
     pub deadline_ms: u64,
-    /// The address of a Redis or Valkey server, in UTF-8, such as "redis://host:6379/0": all processes that reach it, on
-    /// any machine, share one exact limit if they have the same name and policies. NULL for none. Calls block until the
-    /// server answers. Not together with `path` or `increment`.
+    /// The address of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
+    /// "cluster://a:7946,b:7946". Limiters with the same store, name and policies share one limit. NULL for none. Calls
+    /// block until the store answers. Not together with `path`, `increment` or `cluster`.
     pub store: *const c_char,
     /// How many bytes `store` has, without a NUL.
     pub store_length: usize,
@@ -92,41 +92,53 @@ pub struct ratelimit_config {
     /// A cluster from ratelimit_cluster_join: its processes share one exact limit if they have the same name and policies.
     /// NULL for none. Not together with `path`, `store` or `increment`.
     pub cluster: *const ratelimit_cluster,
+    /// Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
+    /// "local"), refusal_memory_ms, max_identities and max_waiters. May be NULL if `option_count` is 0.
+    pub options: *const ratelimit_option,
+    /// How many options there are.
+    pub option_count: usize,
 }
 
-/// The default of ratelimit_config.deadline_ms.
-const DEADLINE_MS: u64 = 50;
-
-/// The sizes of a config before it had a path, a store and a cluster.
-const EARLIER_SIZES: [usize; 3] =
-    [offset_of!(ratelimit_config, path), offset_of!(ratelimit_config, store), offset_of!(ratelimit_config, cluster)];
+/// The sizes of a config in earlier headers.
+const EARLIER_SIZES: [usize; 4] = [
+    offset_of!(ratelimit_config, path),
+    offset_of!(ratelimit_config, store),
+    offset_of!(ratelimit_config, cluster),
+    offset_of!(ratelimit_config, options),
+];
 
 /// Makes the limiter of a config.
 ///
 /// # Safety
 /// A pointer that is not NULL points to `size` bytes, and that config at what its fields say.
-pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<(Store, Warner), Failure> {
+pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Failure> {
     // SAFETY: the caller promises a config of the size that it says.
     let config = unsafe { memory::read_sized(pointer, ["config", "config.size"], "ratelimit_config", &EARLIER_SIZES) }?;
     let fields = ["config.policies", "config.policy_count"];
     // SAFETY: the caller promises so many policies.
     let policies = unsafe { policies(config.policies, config.policy_count, fields) }?;
-    let clock = clock(config.clock, config.clock_context);
-    let receiver = Receiver::new(config.warning, config.warning_context);
+    // SAFETY: the caller promises so many options.
+    let named = unsafe { named(config.options, config.option_count) }?;
     // SAFETY: the caller promises the texts of the config.
-    if let Some(place) = unsafe { place(&config, &policies, receiver) }? {
-        // After a fork the processes share the limit, so there is no warning.
-        return Ok((Store::Common(Box::new(Common { place, clock, receiver })), Warner::new(Receiver::NONE)));
+    let mut options = unsafe { store_options(&config, &named) }?.max_identities(config.max_identities).on_warning(keep);
+    if let Some(clock) = clock(config.clock, config.clock_context) {
+        options = options.clock(clock);
     }
-    let core = Config::with_clock(policies, clock.unwrap_or_else(Clock::system)).max_identities(config.max_identities);
-    Ok((Store::Memory(Limiter::from_config(core)?), Warner::new(receiver)))
+    for (name, value) in named {
+        options = options.set(name, memory::as_text(value, "option.value")?).map_err(Failure::of_option)?;
+    }
+    receive_log();
+    let receiver = Receiver::new(config.warning, config.warning_context);
+    let handle = reported(receiver, || options.open(&policies))?;
+    let increment = Increment { function: config.increment, context: config.increment_context };
+    Ok(Store { handle, increment, receiver })
 }
 
-/// Opens the folder or store of a config; returns nothing for a limiter in memory.
+/// Reads the fields that concern a store. Together with the options by name they must have at most one store.
 ///
 /// # Safety
 /// Each pointer that is not NULL points to as many bytes as the config says.
-unsafe fn place(config: &ratelimit_config, policies: &[Policy], receiver: Receiver) -> Result<Option<Place>, Failure> {
+unsafe fn store_options(config: &ratelimit_config, named: &[(&str, &[u8])]) -> Result<Options, Failure> {
     // SAFETY: the caller promises so many bytes.
     let (path, store, name) = unsafe {
         (
@@ -140,34 +152,32 @@ unsafe fn place(config: &ratelimit_config, policies: &[Policy], receiver: Receiv
             return Err(Failure::NotText { field });
         }
     }
-    let increment = increment(config.increment, config.increment_context);
     // SAFETY: the caller promises a cluster or NULL.
     let cluster = unsafe { joined(config.cluster) };
-    let stores = [path.is_some(), store.is_some(), increment.is_some(), cluster.is_some()];
+    let has = |option| named.iter().any(|(name, _)| *name == option);
+    let stores = [path.is_some(), store.is_some() || has("store"), config.increment.is_some(), cluster.is_some()];
     match stores.into_iter().filter(|is_set| *is_set).count() {
-        0 if name.is_none() => return Ok(None),
+        0 if has("name") => {
+            return Err(Failure::Option("name is set without a store; set store too, such as memory://".into()));
+        }
+        0 if name.is_none() => return Ok(Options::new()),
         0 => return Err(Failure::Null { field: "config.path" }),
         1 => {}
         _ => return Err(Failure::SeveralStores),
     }
-    let (name, on_store_error) = (name.unwrap_or_default(), on_store_error(config.on_store_error)?);
-    let deadline = Duration::from_millis(if config.deadline_ms == 0 { DEADLINE_MS } else { config.deadline_ms });
-    reported(receiver, || {
-        if let Some(path) = path {
-            let options = OpenOptions::new().max_identities(config.max_identities).deadline(deadline);
-            let options = options.on_store_error(on_store_error).on_warning(keep);
-            return Ok(Some(Place::Folder(options.open(path, name, policies)?)));
-        }
-        let options = SharedOptions::new().max_identities(config.max_identities).deadline(deadline);
-        let options = options.refusal_memory(Duration::from_millis(config.refusal_memory_ms));
-        let options = options.on_store_error(on_store_error).on_warning(keep);
-        let limiter = match (store, &increment, cluster) {
-            (Some(address), ..) => options.open(policies, name, &*connect(address)?),
-            (_, Some(increment), _) => options.open(policies, name, increment),
-            (.., Some(cluster)) => options.open(policies, name, cluster),
-            _ => return Ok(None),
-        };
-        Ok(Some(Place::Network(limiter?)))
+    let mut options = Options::new()
+        .name(name.unwrap_or_default())
+        .on_store_error(on_store_error(config.on_store_error)?)
+        .refusal_memory(Duration::from_millis(config.refusal_memory_ms));
+    if config.deadline_ms != 0 {
+        options = options.deadline(Duration::from_millis(config.deadline_ms));
+    }
+    Ok(match (path, store, cluster) {
+        (Some(path), ..) => options.folder(path),
+        (_, Some(address), _) => options.address(address),
+        (.., Some(cluster)) => options.store(Arc::new(cluster.clone())),
+        _ if config.increment.is_some() => options.function(),
+        _ => options,
     })
 }
 

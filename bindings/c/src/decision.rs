@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::memory;
 use crate::policy::RATELIMIT_MAX_POLICIES;
 use core::mem::offset_of;
-use ratelimit_core::{Decision, Kind};
+use ratelimit_core::{DecidedBy, Decision, Kind};
 
 /// As retry_after_ms: waiting never helps.
 pub const RATELIMIT_NEVER: u64 = u64::MAX;
@@ -21,6 +21,18 @@ pub enum ratelimit_kind {
     RATELIMIT_SATURATED = 2,
     /// The cost is above the limit. Waiting never helps.
     RATELIMIT_EXCEEDS_LIMIT = 3,
+}
+
+/// Who made a decision.
+#[repr(C)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ratelimit_decider {
+    /// The place that keeps the counts: memory, a folder, a server, a cluster or config.increment.
+    RATELIMIT_DECIDED_BY_STORE = 0,
+    /// A limiter in this process, because the store was busy or had failed.
+    RATELIMIT_DECIDED_BY_LOCAL = 1,
+    /// Nothing counted the request: config.on_store_error allowed or denied it.
+    RATELIMIT_DECIDED_BY_NOBODY = 2,
 }
 
 /// Whether a request may pass, how many permits are left, and how long to wait.
@@ -41,7 +53,7 @@ pub struct ratelimit_decision {
     pub remaining: u32,
     /// The cost of the request.
     pub cost: u32,
-    /// Read it with ratelimit_is_degraded.
+    /// Read it with ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it in a copy.
     pub reserved: u32,
     /// Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated.
     pub reset_after_ms: u64,
@@ -76,6 +88,17 @@ fn apart<T: Copy>(field: &T) -> T {
 impl From<&Decision> for ratelimit_decision {
     #[inline(always)]
     fn from(decision: &Decision) -> ratelimit_decision {
+        let reserved = u32::from(apart(&decision.degraded))
+            | u32::from(apart(&decision.timed_out)) << 1
+            | (apart(&decision.decided_by) as u32) << 2;
+        ratelimit_decision { reserved, ..ratelimit_decision::without_flags(decision) }
+    }
+}
+
+impl ratelimit_decision {
+    /// Converts all but the reserved field, which is 0 for a check in memory.
+    #[inline(always)]
+    pub(crate) fn without_flags(decision: &Decision) -> ratelimit_decision {
         let kind = match decision.kind {
             Kind::Allowed => ratelimit_kind::RATELIMIT_ALLOWED,
             Kind::Denied => ratelimit_kind::RATELIMIT_DENIED,
@@ -88,23 +111,26 @@ impl From<&Decision> for ratelimit_decision {
             limit: apart(&decision.limit),
             remaining: apart(&decision.remaining),
             cost: apart(&decision.cost),
-            reserved: u32::from(apart(&decision.degraded)) | u32::from(apart(&decision.timed_out)) << 1,
+            reserved: 0,
             reset_after_ms: decision.reset_after_ms,
             retry_after_ms: decision.retry_after_ms.unwrap_or(RATELIMIT_NEVER),
             at_ms: decision.at_ms,
         }
     }
-}
 
-impl ratelimit_decision {
     /// Bit 0 of the reserved field.
     fn is_degraded(self) -> bool {
         self.reserved & 1 != 0
     }
 
-    /// Bit 1 of the reserved field. The other bits are 0.
+    /// Bit 1 of the reserved field.
     fn is_timed_out(self) -> bool {
         self.reserved & 2 != 0
+    }
+
+    /// Bits 2 and 3 of the reserved field. The higher bits are 0.
+    fn decided_by(self) -> DecidedBy {
+        DecidedBy::ALL.get((self.reserved >> 2 & 3) as usize).copied().unwrap_or(DecidedBy::Nobody)
     }
 
     /// Returns core's decision, or an error if no limiter can have written this one.
@@ -136,11 +162,20 @@ impl ratelimit_decision {
         decision.retry_after_ms = Some(self.retry_after_ms).filter(|wait| *wait != RATELIMIT_NEVER);
         decision.at_ms = self.at_ms;
         (decision.degraded, decision.timed_out) = (self.is_degraded(), self.is_timed_out());
+        decision.decided_by = self.decided_by();
         Ok(decision)
     }
 }
 
-/// Returns whether the file or store of a limiter could not be used for a decision, so that config.on_store_error decided.
+/// Returns who made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_decided_by(decision: *const ratelimit_decision) -> i32 {
+    // SAFETY: the header requires NULL or a decision.
+    unsafe { memory::read(decision, "decision") }.map_or(DecidedBy::Nobody, ratelimit_decision::decided_by) as i32
+}
+
+/// Returns whether a decision may not be exact: the store was busy or had failed, or a cluster has lost a process.
 /// It is false for limiters in memory, and for NULL.
 #[must_use]
 #[unsafe(no_mangle)]

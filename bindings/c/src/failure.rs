@@ -2,8 +2,8 @@
 
 use crate::error;
 use crate::status::ratelimit_status;
+use ratelimit_any::{CallError, OpenError};
 use ratelimit_core::{Error, RestoreError, WaitError};
-use ratelimit_shared::{CallError, OpenError};
 use std::any::Any;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -46,6 +46,9 @@ pub(crate) enum Failure {
     NotInMemory,
     SeveralStores,
     Unsupported(&'static str),
+    /// The message of an option that is unknown or has a wrong value.
+    Option(Box<str>),
+    NotReady(Box<str>),
     Freed,
     NotALimiter,
     Panicked {
@@ -54,6 +57,19 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Converts the error of an option that was set by its name.
+    pub(crate) fn of_option(error: OpenError) -> Failure {
+        match error {
+            OpenError::Config(error) => Failure::Core(error),
+            error => Failure::Option(error.to_string().into()),
+        }
+    }
+
+    pub(crate) fn of_panic(payload: &(dyn Any + Send)) -> Failure {
+        let text = payload.downcast_ref::<&str>().copied().or(payload.downcast_ref::<String>().map(String::as_str));
+        Failure::Panicked { text: text.unwrap_or("it panicked").to_owned() }
+    }
+
     pub(crate) fn status(&self) -> ratelimit_status {
         use ratelimit_status::*;
         match self {
@@ -78,7 +94,8 @@ impl Failure {
                 OpenError::InUse { .. } => RATELIMIT_FILE_IN_USE,
                 _ => RATELIMIT_FILE_ERROR,
             },
-            Failure::NotText { .. } | Failure::SeveralStores => RATELIMIT_MALFORMED,
+            Failure::NotText { .. } | Failure::SeveralStores | Failure::Option(_) => RATELIMIT_MALFORMED,
+            Failure::NotReady(_) => RATELIMIT_NOT_READY,
             Failure::NotInMemory | Failure::Unsupported(_) => RATELIMIT_UNSUPPORTED,
             Failure::Null { .. } => RATELIMIT_NULL_POINTER,
             Failure::Unknown { .. } => RATELIMIT_UNKNOWN_VALUE,
@@ -103,7 +120,8 @@ impl Failure {
             Failure::Open(error) if matches!(**error, OpenError::Address(_)) => "config.store",
             Failure::Open(error) if matches!(**error, OpenError::Unsupported(_)) => "policies",
             Failure::Open(_) => "path",
-            Failure::SeveralStores => "config.store",
+            Failure::SeveralStores | Failure::NotReady(_) => "config.store",
+            Failure::Option(_) => "config.options",
             Failure::BufferTooSmall { .. } => "capacity",
             Failure::Wait(_)
             | Failure::NotInMemory
@@ -148,6 +166,7 @@ impl fmt::Display for Failure {
                 f.write_str("config has several of path, store, increment and cluster; set one of them")
             }
             Failure::Unsupported(text) => f.write_str(text),
+            Failure::Option(text) | Failure::NotReady(text) => f.write_str(text),
             Failure::Freed => f.write_str("limiter was freed"),
             Failure::NotALimiter => f.write_str("limiter is not a pointer that ratelimit_new returned"),
             Failure::Panicked { text } => write!(f, "the library has a bug: {text}"),
@@ -185,6 +204,7 @@ impl From<CallError> for Failure {
             CallError::Argument(error) => Failure::Core(error),
             CallError::Unsupported(text) => Failure::Unsupported(text),
             CallError::Wait(error) => Failure::Wait(error),
+            CallError::NotReady(text) => Failure::NotReady(text.into()),
             error => Failure::Panicked { text: error.to_string() },
         }
     }
@@ -210,16 +230,16 @@ pub(crate) fn guarded(call: impl FnOnce() -> Result<(), Failure>) -> ratelimit_s
     }
 }
 
+/// Stores an error for this thread, and returns its status.
 #[cold]
-fn report(failure: &Failure) -> ratelimit_status {
+pub(crate) fn report(failure: &Failure) -> ratelimit_status {
     error::remember(failure);
     failure.status()
 }
 
 #[cold]
 fn report_panic(payload: &(dyn Any + Send)) -> ratelimit_status {
-    let text = payload.downcast_ref::<&str>().copied().or(payload.downcast_ref::<String>().map(String::as_str));
-    report(&Failure::Panicked { text: text.unwrap_or("it panicked").to_owned() })
+    report(&Failure::of_panic(payload))
 }
 
 #[cfg(test)]

@@ -1,10 +1,13 @@
 //! Statistics and maintenance.
 
+use crate::clock::RATELIMIT_NOW;
 use crate::failure::guarded;
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
 use crate::memory::{self, Answer};
 use crate::status::ratelimit_status;
+use crate::waiting::timeout;
+use ratelimit_core::driver::Operation;
 
 /// How many decisions of each kind a limiter has made. Peeks are not counted.
 #[repr(C)]
@@ -35,7 +38,7 @@ pub unsafe extern "C" fn ratelimit_reset(
     guarded(|| {
         // SAFETY: the header requires a limiter and a key.
         let (limiter, key) = unsafe { (live(limiter)?, self::key(key)?) };
-        let had = limiter.reset(key)?;
+        let had = limiter.run(Operation::Reset(key), RATELIMIT_NOW)?.count() > 0;
         // SAFETY: the header requires NULL or memory for a bool.
         unsafe { memory::put_if_wanted(had_row, had) }
         Ok(())
@@ -57,7 +60,7 @@ pub unsafe extern "C" fn ratelimit_sweep(
     guarded(|| {
         // SAFETY: the header requires a limiter.
         let limiter = unsafe { live(limiter) }?;
-        let rows = limiter.sweep(now_ms)?;
+        let rows = limiter.run(Operation::Sweep, now_ms)?.count();
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { memory::put_if_wanted(removed, rows) }
         Ok(())
@@ -70,14 +73,14 @@ pub unsafe extern "C" fn ratelimit_sweep(
 /// - `len`: receives the number.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_UNSUPPORTED (a limiter with
-/// config.store or config.increment).
+/// a server, a cluster or config.increment).
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_len(limiter: *const ratelimit_limiter, len: *mut u64) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and memory for a number.
         let (limiter, answer) = unsafe { (live(limiter)?, Answer::new(len, "len")?) };
-        answer.put(limiter.len()?);
+        answer.put(limiter.run(Operation::Len, RATELIMIT_NOW)?.count());
         Ok(())
     })
 }
@@ -96,7 +99,7 @@ pub unsafe extern "C" fn ratelimit_stats(
     guarded(|| {
         // SAFETY: the header requires a limiter and memory for the counts.
         let (limiter, answer) = unsafe { (live(limiter)?, Answer::new(stats, "stats")?) };
-        let stats = limiter.stats();
+        let stats = limiter.handle.stats();
         answer.put(ratelimit_stats_t {
             allowed: stats.allowed,
             denied: stats.denied,
@@ -107,6 +110,45 @@ pub unsafe extern "C" fn ratelimit_stats(
     })
 }
 
+/// Returns how many decisions the limiter has made without its store. ratelimit_stats counts them too.
+///
+/// - `busy`: receives the number of those for which the store or this process had no time.
+/// - `failed`: receives the number of those for which the store could not be used.
+///
+/// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_degraded_stats(
+    limiter: *const ratelimit_limiter,
+    busy: *mut u64,
+    failed: *mut u64,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter and memory for two numbers.
+        let (limiter, busy, failed) =
+            unsafe { (live(limiter)?, Answer::new(busy, "busy")?, Answer::new(failed, "failed")?) };
+        let stats = limiter.handle.stats();
+        busy.put(stats.busy);
+        failed.put(stats.failed);
+        Ok(())
+    })
+}
+
+/// Blocks until a write to the store has worked. Use it at start and in health checks. It takes no permits of your keys.
+///
+/// - `timeout_ms`: how long to try at most, or RATELIMIT_FOREVER. 0 tries once, for config.deadline_ms.
+///
+/// Fails with RATELIMIT_NOT_READY, whose message names the store and the cause, and with RATELIMIT_NULL_POINTER,
+/// RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_ready(limiter: *mut ratelimit_limiter, timeout_ms: u64) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter.
+        unsafe { live(limiter) }?.block(|handle| handle.start_ready(timeout(timeout_ms)))
+    })
+}
+
 /// Forgets all keys and all times of earlier calls. The counts of ratelimit_stats stay.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
@@ -114,6 +156,6 @@ pub unsafe extern "C" fn ratelimit_stats(
 pub unsafe extern "C" fn ratelimit_clear(limiter: *mut ratelimit_limiter) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter.
-        unsafe { live(limiter) }?.clear()
+        unsafe { live(limiter) }?.run(Operation::Clear, RATELIMIT_NOW).map(drop)
     })
 }

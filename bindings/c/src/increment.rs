@@ -2,9 +2,7 @@
 
 use core::ffi::{c_char, c_void};
 use ratelimit_core::Hit;
-use ratelimit_shared::Increment;
 use std::ffi::CString;
-use std::future::ready;
 
 /// Adds 1 to the count of `key` in window number `window`, atomically, and writes the new count to `count`. Returns 0, or
 /// any other number if it cannot; then config.on_store_error decides.
@@ -12,8 +10,9 @@ use std::future::ready;
 /// `key` is short printable ASCII, ends in a NUL and is valid until the function returns. A call for an older window than
 /// the key has counts in the newer one. From `expires_at_ms` on, in Unix time, the count can be deleted.
 ///
-/// It is called on the thread of the check, several threads may call it at once, and no lock is held. It must return
-/// normally, and should give up before config.deadline_ms. `context` is config.increment_context.
+/// It is called on the thread of the check, or for a started wait on a thread of the library. Several threads may call it
+/// at once, and no lock is held. It must return normally, and should give up before config.deadline_ms. `context` is
+/// config.increment_context.
 pub type ratelimit_increment_fn = Option<
     unsafe extern "C" fn(
         context: *mut c_void,
@@ -24,32 +23,29 @@ pub type ratelimit_increment_fn = Option<
     ) -> i32,
 >;
 
-/// The caller's function and its argument.
+/// The caller's function, if there is one, and its argument.
 #[derive(Clone, Copy)]
-struct Function {
-    increment: unsafe extern "C" fn(*mut c_void, *const c_char, u64, u64, *mut u64) -> i32,
-    context: *mut c_void,
+pub(crate) struct Increment {
+    pub(crate) function: ratelimit_increment_fn,
+    pub(crate) context: *mut c_void,
 }
 
 // SAFETY: the header says that any thread may call the function with its context.
-unsafe impl Send for Function {}
+unsafe impl Send for Increment {}
 // SAFETY: the header says that several threads may do so at once.
-unsafe impl Sync for Function {}
+unsafe impl Sync for Increment {}
 
-impl Function {
-    fn count(&self, hit: &Hit) -> Result<u64, String> {
+impl Increment {
+    pub(crate) const NONE: Increment = Increment { function: None, context: core::ptr::null_mut() };
+
+    pub(crate) fn count(&self, hit: &Hit) -> Result<u64, String> {
+        let function = self.function.ok_or("config.increment is NULL")?;
         let (key, mut count) = (CString::new(hit.key.as_str()).unwrap_or_default(), 0);
         // SAFETY: the header requires a function that takes this context for as long as the limiter lives.
-        match unsafe { (self.increment)(self.context, key.as_ptr(), hit.window, hit.expires_at_ms, &mut count) } {
+        match unsafe { function(self.context, key.as_ptr(), hit.window, hit.expires_at_ms, &mut count) } {
             0 if count > 0 => Ok(count),
             0 => Err("config.increment returned 0 and wrote no count".to_owned()),
             status => Err(format!("config.increment returned {status}")),
         }
     }
-}
-
-/// Returns the store of a function, if there is one.
-pub(crate) fn increment(function: ratelimit_increment_fn, context: *mut c_void) -> Option<Increment> {
-    let function = Function { increment: function?, context };
-    Some(Increment::new(move |hit| ready(function.count(&hit))))
 }

@@ -23,6 +23,8 @@ mod saved;
 
 mod config;
 
+mod option;
+
 mod clock;
 
 mod warning;
@@ -49,9 +51,10 @@ mod increment;
 
 mod cluster;
 
-mod common;
+mod callbacks;
 mod failure;
 mod memory;
+mod started;
 mod store;
 
 pub use calls::*;
@@ -59,11 +62,12 @@ pub use client::ratelimit_http_client_options;
 pub use clock::{RATELIMIT_NOW, ratelimit_clock_fn};
 pub use cluster::{
     ratelimit_cluster, ratelimit_cluster_config, ratelimit_cluster_free, ratelimit_cluster_join,
-    ratelimit_cluster_leave,
+    ratelimit_cluster_leave, ratelimit_cluster_leave_all,
 };
 pub use config::{RATELIMIT_DEFAULT_MAX_IDENTITIES, ratelimit_config, ratelimit_on_store_error};
 pub use decision::{
-    RATELIMIT_NEVER, ratelimit_decision, ratelimit_is_degraded, ratelimit_is_timed_out, ratelimit_kind,
+    RATELIMIT_NEVER, ratelimit_decided_by, ratelimit_decider, ratelimit_decision, ratelimit_is_degraded,
+    ratelimit_is_timed_out, ratelimit_kind,
 };
 pub use error::*;
 pub use housekeeping::*;
@@ -75,10 +79,11 @@ pub use http::{
 pub use increment::ratelimit_increment_fn;
 pub use key::*;
 pub use limiter::*;
+pub use option::ratelimit_option;
 pub use policy::*;
 pub use response::{ratelimit_http_respond, ratelimit_http_response};
 pub use saved::*;
 pub use status::*;
 pub use version::*;
 pub use waiting::*;
-pub use warning::{ratelimit_warning, ratelimit_warning_fn};
+pub use warning::{ratelimit_on_warning, ratelimit_warning, ratelimit_warning_fn};

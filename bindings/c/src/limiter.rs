@@ -1,9 +1,12 @@
 //! Make and free a limiter.
 
+use crate::callbacks::run_pending;
 use crate::config::{open, ratelimit_config};
 use crate::failure::{Failure, guarded};
+use crate::increment::Increment;
 use crate::memory::Answer;
 use crate::policy::stack;
+use crate::started::lock;
 use crate::status::ratelimit_status;
 use crate::store::Store;
 use crate::warning::{Receiver, Warner};
@@ -12,9 +15,11 @@ use core::ffi::c_char;
 use core::mem::MaybeUninit;
 use core::ptr;
 use core::sync::atomic::{AtomicU64, Ordering};
-use ratelimit_core::{Config, Limiter};
+use ratelimit_any::{Options, PerProcess};
+use ratelimit_core::Limiter;
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
 
 /// A limiter. Make one and share it: all threads may use it at the same time.
 #[derive(Debug)]
@@ -35,59 +40,47 @@ struct Handle {
 pub(crate) struct Inside {
     store: Store,
     warner: Warner,
-    users: Users,
+    users: PerProcess<Users>,
 }
 
-/// Counts the tasks that use a limiter, so that it is not freed before they end.
+/// Counts the started waits of a limiter, so that it is not freed before they end.
 #[derive(Default)]
 struct Users {
-    /// The process that has the tasks, and how many there are. A fork has none of them.
-    count: Mutex<(u32, usize)>,
-    none: Condvar,
+    count: Mutex<usize>,
+    changed: Condvar,
 }
 
-impl Users {
-    fn lock(&self) -> MutexGuard<'_, (u32, usize)> {
-        let mut count = self.count.lock().unwrap_or_else(PoisonError::into_inner);
-        if count.0 != std::process::id() {
-            *count = (std::process::id(), 0);
-        }
-        count
-    }
-}
-
-/// A limiter that a task uses.
-pub(crate) struct InUse(&'static Inside);
-
-impl InUse {
-    pub(crate) fn store(&self) -> &Store {
-        &self.0.store
-    }
+/// The caller's functions for a started wait. `ratelimit_free` does not return while this exists, so they stay valid.
+pub(crate) struct InUse {
+    pub(crate) increment: Increment,
+    pub(crate) receiver: Receiver,
+    users: Arc<Users>,
 }
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        let mut count = self.0.users.lock();
-        count.1 = count.1.saturating_sub(1);
-        if count.1 == 0 {
-            self.0.users.none.notify_all();
-        }
+        *lock(&self.users.count) -= 1;
+        self.users.changed.notify_all();
     }
 }
 
 impl Inside {
-    fn new(store: Store, warner: Warner) -> Inside {
-        Inside { store, warner, users: Users::default() }
+    fn new(store: Store) -> Inside {
+        // If the processes share the limit after a fork, there is no warning.
+        let warner = Warner::new(if store.handle.is_shared() { Receiver::NONE } else { store.receiver });
+        Inside { store, warner, users: PerProcess::new() }
     }
 
-    /// Ends the calls that wait in tasks, and returns when no task uses the limiter.
+    /// Ends the started waits, and returns when their functions have returned.
     fn end_tasks(&self) {
-        let mut count = self.users.lock();
-        if count.1 > 0 {
-            self.store.close();
+        let users = self.users.get(Users::default);
+        if *lock(&users.count) > 0 {
+            self.store.handle.close();
         }
-        while count.1 > 0 {
-            count = self.users.none.wait(count).unwrap_or_else(PoisonError::into_inner);
+        while *lock(&users.count) > 0 {
+            // This can be the function of another limiter's wait, with those of this limiter queued behind it.
+            run_pending();
+            drop(users.changed.wait_timeout_while(lock(&users.count), Duration::from_millis(5), |count| *count > 0));
         }
     }
 }
@@ -184,16 +177,16 @@ pub(crate) unsafe fn live<'a>(limiter: *const ratelimit_limiter) -> Result<&'a S
     Ok(&inside.store)
 }
 
-/// Returns the limiter for a task that goes on after the call.
+/// Counts a wait that goes on after the call.
 ///
 /// # Safety
 /// As for [`handle`]. Only `ratelimit_free` frees the limiter, which waits for the task.
 pub(crate) unsafe fn for_task(limiter: *const ratelimit_limiter) -> Result<InUse, Failure> {
     // SAFETY: the caller promises the same.
-    let inside: &'static Inside = unsafe { inside(limiter) }?;
-    inside.warner.warn_if_due();
-    inside.users.lock().1 += 1;
-    Ok(InUse(inside))
+    let Inside { store, users, .. } = unsafe { inside(limiter) }?;
+    let users = users.get(Users::default);
+    *lock(&users.count) += 1;
+    Ok(InUse { increment: store.increment, receiver: store.receiver, users })
 }
 
 /// Returns the limiter if it is live and in memory, and no warning is due.
@@ -204,20 +197,18 @@ pub(crate) unsafe fn for_task(limiter: *const ratelimit_limiter) -> Result<InUse
 pub(crate) unsafe fn quiet<'a>(limiter: *const ratelimit_limiter) -> Option<&'a Limiter> {
     // SAFETY: the caller promises the same.
     let inside = unsafe { inside(limiter) }.ok()?;
-    match &inside.store {
-        Store::Memory(limiter) if inside.warner.is_quiet() => Some(limiter),
-        _ => None,
-    }
+    inside.store.handle.memory().filter(|_| inside.warner.is_quiet())
 }
 
-/// Makes a limiter. It uses no thread, and no file unless config.path is set. Free it with ratelimit_free.
+/// Makes a limiter. Without a store it uses no thread and no file. It does not wait for a server or a cluster: see
+/// ratelimit_ready. Free it with ratelimit_free.
 ///
-/// - `config`: is copied. Only its two functions and their contexts must stay valid.
+/// - `config`: is copied. Only its functions and their contexts must stay valid.
 /// - `limiter`: receives the limiter.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_CONFIG_SIZE, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_POLICY_COUNT,
-/// RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With config.path also with
-/// RATELIMIT_MALFORMED (`name`, `path`), RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
+/// RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also with
+/// RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
 /// RATELIMIT_FILE_IN_USE, RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
 #[must_use]
 #[unsafe(no_mangle)]
@@ -227,8 +218,8 @@ pub unsafe extern "C" fn ratelimit_new(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a config and memory for a pointer.
-        let (answer, (store, warner)) = unsafe { (Answer::new(limiter, "limiter")?, open(config)?) };
-        answer.put(Handle::make(Inside::new(store, warner)));
+        let (answer, store) = unsafe { (Answer::new(limiter, "limiter")?, open(config)?) };
+        answer.put(Handle::make(Inside::new(store)));
         Ok(())
     })
 }
@@ -250,8 +241,8 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
     guarded(|| {
         // SAFETY: the header requires `length` bytes and memory for a pointer.
         let (answer, stack) = unsafe { (Answer::new(limiter, "limiter")?, stack(text, length)?) };
-        let store = Store::Memory(Limiter::from_config(Config::stack(stack))?);
-        answer.put(Handle::make(Inside::new(store, Warner::new(Receiver::NONE))));
+        let store = Options::new().open(&stack)?.into();
+        answer.put(Handle::make(Inside::new(store)));
         Ok(())
     })
 }
@@ -289,10 +280,8 @@ mod tests {
 
     /// Makes a limiter whose clock panics. A clock in C cannot do that.
     fn panicking() -> *mut ratelimit_limiter {
-        let config = Config::stack(Policy::parse_stack("5/minute").unwrap());
-        let clock = Clock::from_fn(|| panic!("the clock is broken"));
-        let limiter = Limiter::from_config(config.clock(clock)).unwrap();
-        Handle::make(Inside::new(Store::Memory(limiter), Warner::new(Receiver::NONE)))
+        let options = Options::new().clock(Clock::from_fn(|| panic!("the clock is broken")));
+        Handle::make(Inside::new(options.open(&Policy::parse_stack("5/minute").unwrap()).unwrap().into()))
     }
 
     #[test]

@@ -59,8 +59,12 @@ pub(crate) unsafe fn text<'a>(
 ) -> Result<&'a str, Failure> {
     // SAFETY: the caller promises the same.
     let bytes = unsafe { bytes(pointer.cast(), length, fields) }?;
-    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.ok_or(Failure::NotText { field: fields[0] })
+    as_text(bytes, fields[0])
+}
+
+/// Does the same for bytes that are borrowed already.
+pub(crate) fn as_text<'a>(bytes: &'a [u8], field: &'static str) -> Result<&'a str, Failure> {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or(Failure::NotText { field })
 }
 
 /// Borrows bytes. NULL is allowed if the length is 0.

@@ -33,7 +33,7 @@ pub enum ratelimit_status {
     RATELIMIT_TOO_MANY_KEYS = 11,
     /// The limiter was closed by ratelimit_close, so no call can wait for it.
     RATELIMIT_CLOSED = 12,
-    /// Too many calls wait for permits of this limiter: 10,000.
+    /// Too many calls wait for permits of this limiter: the option max_waiters, by default 10,000.
     RATELIMIT_TOO_MANY_WAITERS = 13,
     /// A required pointer is NULL.
     RATELIMIT_NULL_POINTER = 100,
@@ -59,6 +59,8 @@ pub enum ratelimit_status {
     RATELIMIT_FOREIGN_FILE = 110,
     /// The file in config.path is in use by processes that cannot share a lock with this one.
     RATELIMIT_FILE_IN_USE = 111,
+    /// The store did not work before the timeout of ratelimit_ready. The message has the cause.
+    RATELIMIT_NOT_READY = 112,
 }
 
 /// Returns a short English text for a status, also for an unknown one. Never NULL. Do not free it.
@@ -96,6 +98,7 @@ const fn text(status: i32) -> &'static CStr {
         109 => c"the folder or its file cannot be used",
         110 => c"the file is not one of this limit",
         111 => c"the file is in use",
+        112 => c"the store is not ready",
         _ => c"unknown status",
     }
 }

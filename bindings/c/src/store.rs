@@ -1,131 +1,83 @@
-//! The two kinds of limiter: in memory, and in a store that several processes use.
-//!
-//! Calls get `now_ms` as the caller passed it: a time, or RATELIMIT_NOW.
+//! A limiter in any store, with the caller's functions. Its calls block the thread.
 
-use crate::clock::{RATELIMIT_NOW, time};
-use crate::common::Common;
+use crate::clock::given_time;
 use crate::failure::Failure;
-use ratelimit_core::queue::Permits;
-use ratelimit_core::{Decision, KeyRef, Limiter, Stats};
+use crate::increment::Increment;
+use crate::warning::{Receiver, reported};
+use ratelimit_any::{CallError, Handle};
+use ratelimit_core::driver::{Call, Operation, Reply, Step};
+use ratelimit_core::{Decision, KeyRef, Limiter};
+use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::task::{Wake, Waker};
 use std::time::Duration;
-use tokio::time::sleep;
 
-#[allow(clippy::large_enum_variant, reason = "a box would make each check in memory slower")]
-pub(crate) enum Store {
-    Memory(Limiter),
-    Common(Box<Common>),
+pub(crate) struct Store {
+    pub(crate) handle: Handle,
+    pub(crate) increment: Increment,
+    pub(crate) receiver: Receiver,
 }
 
 impl Store {
-    /// Returns the limiter if it is in memory. Others cannot be saved or restored.
+    /// Returns the limiter if it has no store. Others cannot be saved or restored.
     pub(crate) fn in_memory(&self) -> Result<&Limiter, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter),
-            Store::Common(_) => Err(Failure::NotInMemory),
+        self.handle.memory().ok_or(Failure::NotInMemory)
+    }
+
+    /// Checks, or without `take` peeks. `now_ms` is a time or RATELIMIT_NOW.
+    #[inline(always)]
+    pub(crate) fn decide(&self, key: KeyRef<'_>, cost: u64, take: bool, now_ms: u64) -> Result<Decision, Failure> {
+        match (self.handle.memory(), take, given_time(now_ms)) {
+            (Some(limiter), true, None) => Ok(limiter.check_cost(key, cost)?),
+            (Some(limiter), true, Some(now_ms)) => Ok(limiter.check_at(key, now_ms, cost)?),
+            (.., at_ms) => self.block(move |handle| handle.decide(key, cost, take, at_ms)),
         }
     }
 
-    #[inline]
-    pub(crate) fn check(&self, key: KeyRef<'_>, now_ms: u64, cost: u64) -> Result<Decision, Failure> {
-        match self {
-            // For RATELIMIT_NOW core reads the clock itself, at the best moment.
-            Store::Memory(limiter) if now_ms == RATELIMIT_NOW => Ok(limiter.check_cost(key, cost)?),
-            Store::Memory(limiter) => Ok(limiter.check_at(key, now_ms, cost)?),
-            Store::Common(limiter) => limiter.check(key, now_ms, cost),
-        }
+    /// Runs an operation. `now_ms` is a time or RATELIMIT_NOW.
+    pub(crate) fn run(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Result<Reply, Failure> {
+        self.block(|handle| handle.start(operation, given_time(now_ms)))
     }
 
-    pub(crate) fn peek(&self, key: KeyRef<'_>, now_ms: u64, cost: u64) -> Result<Decision, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.peek_at(key, time(limiter, now_ms), cost)?),
-            Store::Common(limiter) => limiter.peek(key, now_ms, cost),
-        }
-    }
-
-    pub(crate) fn remaining(&self, key: KeyRef<'_>, now_ms: u64) -> Result<u32, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.remaining_at(key, time(limiter, now_ms))?),
-            Store::Common(limiter) => limiter.remaining(key, now_ms),
-        }
-    }
-
-    pub(crate) fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64) -> Result<u32, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.refund_at(key, decision, time(limiter, now_ms))?),
-            Store::Common(limiter) => limiter.refund(key, decision, now_ms),
-        }
-    }
-
-    pub(crate) fn sweep(&self, now_ms: u64) -> Result<u64, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.sweep_at(time(limiter, now_ms))?),
-            Store::Common(limiter) => limiter.sweep(now_ms),
-        }
-    }
-
-    pub(crate) fn reset(&self, key: KeyRef<'_>) -> Result<bool, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.reset(key)),
-            Store::Common(limiter) => limiter.reset(key),
-        }
-    }
-
-    pub(crate) fn len(&self) -> Result<u64, Failure> {
-        match self {
-            Store::Memory(limiter) => Ok(limiter.len()),
-            Store::Common(limiter) => limiter.len(),
-        }
-    }
-
-    pub(crate) fn clear(&self) -> Result<(), Failure> {
-        match self {
-            Store::Memory(limiter) => limiter.clear(),
-            Store::Common(limiter) => limiter.clear()?,
-        }
-        Ok(())
-    }
-
-    pub(crate) fn consume_blocking(
+    /// Begins a call and waits for its answer. Warnings are passed on after each step, because a wait can be long.
+    #[inline(never)]
+    pub(crate) fn block<T: 'static>(
         &self,
-        key: KeyRef<'_>,
-        cost: u64,
-        timeout: Option<Duration>,
-    ) -> Result<Decision, Failure> {
-        match self {
-            Store::Memory(limiter) => {
-                limiter.queue().enter_process(std::process::id());
-                Ok(limiter.consume_blocking(key, cost, timeout)?)
+        begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
+    ) -> Result<T, Failure> {
+        let (mut step, mut call) = reported(self.receiver, || {
+            let mut call = begin(&self.handle);
+            (call.poll(Waker::noop()), call)
+        });
+        if let Step::Done(answer) = step {
+            return Ok(answer?);
+        }
+        let (sender, woken) = sync_channel(1);
+        let waker = Waker::from(Arc::new(Signal(sender)));
+        // The call does not have this waker yet, so the first sleep ends at once.
+        waker.wake_by_ref();
+        loop {
+            match step {
+                Step::Done(answer) => return Ok(answer?),
+                Step::Sleep(wait_ms) => _ = woken.recv_timeout(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
+                Step::Count(hit, _) => call.counted(self.increment.count(&hit)),
             }
-            Store::Common(limiter) => limiter.consume_blocking(key, cost, timeout),
+            step = reported(self.receiver, || call.poll(&waker));
         }
     }
+}
 
-    pub(crate) async fn consume(
-        &self,
-        key: KeyRef<'_>,
-        cost: u64,
-        timeout: Option<Duration>,
-    ) -> Result<Decision, Failure> {
-        match self {
-            Store::Memory(limiter) => {
-                limiter.queue().enter_process(std::process::id());
-                Ok(limiter.consume_with(key, cost, timeout, sleep).await?)
-            }
-            Store::Common(limiter) => limiter.consume(key, cost, timeout).await,
-        }
+impl From<Handle> for Store {
+    fn from(handle: Handle) -> Store {
+        Store { handle, increment: Increment::NONE, receiver: Receiver::NONE }
     }
+}
 
-    pub(crate) fn close(&self) {
-        match self {
-            Store::Memory(limiter) => limiter.close(),
-            Store::Common(limiter) => limiter.close(),
-        }
-    }
+/// Wakes one call. Each has its own, because the caller's functions can make other calls on the same thread.
+struct Signal(SyncSender<()>);
 
-    pub(crate) fn stats(&self) -> Stats {
-        match self {
-            Store::Memory(limiter) => limiter.stats(),
-            Store::Common(limiter) => limiter.stats(),
-        }
+impl Wake for Signal {
+    fn wake(self: Arc<Signal>) {
+        let _ = self.0.try_send(());
     }
 }

@@ -1,20 +1,19 @@
 //! Wait for permits.
 
-use crate::clock::RATELIMIT_NOW;
 use crate::decision::ratelimit_decision;
-use crate::failure::{Failure, guarded};
+use crate::failure::{Failure, guarded, report};
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{for_task, live, ratelimit_limiter};
 use crate::memory::{Answer, put_if_wanted};
+use crate::started;
 use crate::status::ratelimit_status;
+use crate::warning::reported;
 use core::ffi::c_void;
 use core::ptr;
-use ratelimit_core::{Decision, Field, KeyRef};
-use ratelimit_network::runtime;
-use std::collections::HashMap;
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use ratelimit_core::driver::Step;
+use ratelimit_core::{Decision, Field};
+use std::task::Waker;
 use std::time::Duration;
-use tokio::task::AbortHandle;
 
 /// As timeout_ms: wait for ever.
 pub const RATELIMIT_FOREVER: u64 = u64::MAX;
@@ -22,9 +21,10 @@ pub const RATELIMIT_FOREVER: u64 = u64::MAX;
 /// Receives the answer of ratelimit_consume_start: a ratelimit_status, and the decision if that is RATELIMIT_OK, else NULL.
 /// The decision is valid until the function returns. `context` is the one that was passed to ratelimit_consume_start.
 ///
-/// It is called once, on a thread of the library. It should return soon, because other answers wait for it: pass the
-/// answer on to your own thread or event loop. It must return normally: no exception, no longjmp, no exit of the thread.
-/// It may use the limiter, but not free it.
+/// It is called once, on a thread of the library that only passes on answers, in their order. There
+/// ratelimit_last_error_message explains an error. It may call any function, also one that blocks, but not free its own
+/// limiter. Other answers wait until it returns, so it must not wait for one of them. It must return normally: no
+/// exception, no longjmp, no exit of the thread.
 pub type ratelimit_consume_fn =
     Option<unsafe extern "C" fn(context: *mut c_void, status: i32, decision: *const ratelimit_decision)>;
 
@@ -52,12 +52,13 @@ pub unsafe extern "C" fn ratelimit_consume(
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        answer.put((&limiter.consume_blocking(key, cost, timeout(timeout_ms))?).into());
+        answer.put((&limiter.block(|handle| handle.wait(key, cost, timeout(timeout_ms)))?).into());
         Ok(())
     })
 }
 
-/// Starts to wait like ratelimit_consume, and returns at once. `done` receives the answer.
+/// Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
+/// answer. With a timeout of 0 this is a check that does not block for a server or a cluster.
 ///
 /// - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
 /// - `context`: is passed to `done`.
@@ -77,50 +78,73 @@ pub unsafe extern "C" fn ratelimit_consume_start(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and a key.
-        let (limiter, key) = unsafe { (for_task(limiter)?, self::key(key)?) };
+        let (store, user, key) = unsafe { (live(limiter)?, for_task(limiter)?, self::key(key)?) };
         let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context };
         let cost = Field::Cost.judge(cost)?;
-        let (key, is_parts): (Box<[u8]>, bool) = (key.bytes().into(), key.is_parts());
-        // The wait is in the list before its task can look for it.
-        let mut list = waits();
-        let number = list.next;
-        list.next += 1;
-        let task = runtime().spawn(async move {
-            let key = if is_parts { KeyRef::parts(&key) } else { KeyRef::plain(&key) };
-            let answer = limiter.store().consume(key, cost, timeout(timeout_ms)).await;
-            // Whoever removes the wait from the list decides whether the answer is delivered.
-            if waits().tasks.remove(&number).is_some() {
-                receiver.receive(answer);
-            } else if let Ok(decision) = answer {
-                // It was cancelled just now. This task can end at any moment, so another one gives the permits back.
-                let key: Box<[u8]> = key.bytes().into();
-                runtime().spawn_blocking(move || {
-                    let key = if is_parts { KeyRef::parts(&key) } else { KeyRef::plain(&key) };
-                    let _ = limiter.store().refund(key, &decision, RATELIMIT_NOW);
-                });
-            }
+        let number = reported(store.receiver, || {
+            started::start(user, store.handle.wait(key, cost, timeout(timeout_ms)), |answer| receiver.receive(answer))
         });
-        list.tasks.insert(number, task.abort_handle());
-        drop(list);
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { put_if_wanted(ticket, number) }
         Ok(())
     })
 }
 
-/// Ends a wait that ratelimit_consume_start has started. It then takes nothing.
+/// Does the same as ratelimit_consume_start, but an answer that is known at once is returned, and `done` is not called. So
+/// a free permit in memory or in a folder needs no other thread.
 ///
-/// - `cancelled`: receives true if `done` will not be called, and false if it has been called or is being called now; may
-///   be NULL.
+/// - `decision`: receives the decision if it is known at once.
+/// - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
+///
+/// Fails as ratelimit_consume does. Then `done` is not called.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_consume_or_start(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    cost: u64,
+    timeout_ms: u64,
+    done: ratelimit_consume_fn,
+    context: *mut c_void,
+    decision: *mut ratelimit_decision,
+    ticket: *mut u64,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter, a key, and memory for a decision and a number.
+        let (store, key, decision, ticket) = unsafe {
+            (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?, Answer::new(ticket, "ticket")?)
+        };
+        let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context };
+        let cost = Field::Cost.judge(cost)?;
+        reported(store.receiver, || {
+            let mut call = store.handle.wait(key, cost, timeout(timeout_ms));
+            // A poll could ask to run config.increment, which can block.
+            if store.increment.function.is_none()
+                && let Step::Done(answer) = call.poll(Waker::noop())
+            {
+                decision.put((&answer?).into());
+                ticket.put(0);
+            } else {
+                // SAFETY: the header requires a limiter.
+                ticket.put(started::start(unsafe { for_task(limiter) }?, call, |answer| receiver.receive(answer)));
+            }
+            Ok(())
+        })
+    })
+}
+
+/// Ends a wait that ratelimit_consume_start or ratelimit_consume_or_start has started. It then takes nothing.
+///
+/// - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
+///   may be NULL.
 ///
 /// Always returns RATELIMIT_OK, also for a number that no wait has.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_consume_cancel(ticket: u64, cancelled: *mut bool) -> ratelimit_status {
     guarded(|| {
-        let task = waits().tasks.remove(&ticket);
+        let is_cancelled = started::cancel(ticket);
         // SAFETY: the header requires NULL or memory for a bool.
-        unsafe { put_if_wanted(cancelled, task.is_some()) }
-        task.iter().for_each(AbortHandle::abort);
+        unsafe { put_if_wanted(cancelled, is_cancelled) }
         Ok(())
     })
 }
@@ -133,23 +157,9 @@ pub unsafe extern "C" fn ratelimit_consume_cancel(ticket: u64, cancelled: *mut b
 pub unsafe extern "C" fn ratelimit_close(limiter: *mut ratelimit_limiter) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter.
-        unsafe { live(limiter) }?.close();
+        unsafe { live(limiter) }?.handle.close();
         Ok(())
     })
-}
-
-/// The waits that have not ended.
-static WAITS: LazyLock<Mutex<Waits>> = LazyLock::new(Mutex::default);
-
-#[derive(Default)]
-struct Waits {
-    /// The ticket of the next wait.
-    next: u64,
-    tasks: HashMap<u64, AbortHandle>,
-}
-
-fn waits() -> MutexGuard<'static, Waits> {
-    WAITS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The caller's function and its argument.
@@ -165,13 +175,13 @@ impl Receiver {
     fn receive(self, answer: Result<Decision, Failure>) {
         let (status, decision) = match answer {
             Ok(decision) => (ratelimit_status::RATELIMIT_OK, Some(ratelimit_decision::from(&decision))),
-            Err(failure) => (failure.status(), None),
+            Err(failure) => (report(&failure), None),
         };
         // SAFETY: the header requires a function that takes this context until it was called.
         unsafe { (self.done)(self.context, status as i32, decision.as_ref().map_or(ptr::null(), ptr::from_ref)) }
     }
 }
 
-fn timeout(timeout_ms: u64) -> Option<Duration> {
+pub(crate) fn timeout(timeout_ms: u64) -> Option<Duration> {
     (timeout_ms != RATELIMIT_FOREVER).then(|| Duration::from_millis(timeout_ms))
 }

@@ -1,9 +1,13 @@
 //! Warnings.
 
+use crate::callbacks::WARNINGS;
+use crate::status::ratelimit_status;
 use core::cell::RefCell;
 use core::ffi::{CStr, c_char, c_void};
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::ffi::CString;
+use std::io::Write;
+use std::sync::{PoisonError, RwLock};
 
 /// The kinds of warnings.
 #[repr(C)]
@@ -12,7 +16,7 @@ pub enum ratelimit_warning {
     /// The process has forked since the limiter was made. Parent and child count separately, so a key can use its whole
     /// limit in each. Each child gets the warning once, in its first call with the limiter.
     RATELIMIT_WARNING_FORKED = 1,
-    /// The file of a limiter with config.path cannot be used, so config.on_store_error decides: at most once a second.
+    /// A store is busy or cannot be used (at most once a second), or works again. Or a cluster has a problem.
     /// Or the limiter does not share the counts that it seems to share; the message says why.
     RATELIMIT_WARNING_STORE = 2,
 }
@@ -20,11 +24,27 @@ pub enum ratelimit_warning {
 /// Receives a warning: a ratelimit_warning and its text in English. `message` ends in a NUL and is valid until the
 /// function returns. `context` is config.warning_context.
 ///
-/// It is called on the thread of the call that causes the warning, before that call does anything else, or for
-/// RATELIMIT_WARNING_STORE at its end. No lock is held. It may use the limiter, but not free it. It must return
-/// normally: no exception, no longjmp, no exit of the thread.
+/// It is called on the thread of the call that causes the warning. For a started wait, and for a warning that belongs to no
+/// call, that is a thread of the library. No lock is held. It may use the limiter, but not wait for its permits or free it.
+/// It must return normally: no exception, no longjmp, no exit of the thread.
 pub type ratelimit_warning_fn =
     Option<unsafe extern "C" fn(context: *mut c_void, warning: i32, message: *const c_char)>;
+
+/// Sets the function that receives the warnings of clusters and connections, which belong to no limiter, and
+/// RATELIMIT_WARNING_STORE of limiters without config.warning. Until it is set, they are written to stderr.
+///
+/// - `warning`: the function, or NULL to ignore these warnings. It must stay valid until the process ends.
+/// - `context`: is passed to the function, and must stay valid as long.
+///
+/// Always returns RATELIMIT_OK.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_on_warning(warning: ratelimit_warning_fn, context: *mut c_void) -> ratelimit_status {
+    *OF_PROCESS.write().unwrap_or_else(PoisonError::into_inner) = Some(Receiver::new(warning, context));
+    ratelimit_status::RATELIMIT_OK
+}
+
+/// What `ratelimit_on_warning` has set.
+static OF_PROCESS: RwLock<Option<Receiver>> = RwLock::new(None);
 
 const FORKED: &CStr = c"the process has forked since the limiter was made: parent and child count separately";
 
@@ -48,6 +68,16 @@ impl Receiver {
 
     pub(crate) fn new(warn: ratelimit_warning_fn, context: *mut c_void) -> Receiver {
         Receiver { warn, context }
+    }
+
+    /// Passes on the warning of a store.
+    pub(crate) fn report(self, text: &str) {
+        let receiver = self.warn.map(|_| self).or(*OF_PROCESS.read().unwrap_or_else(PoisonError::into_inner));
+        let message = CString::new(text.replace('\0', " ")).unwrap_or_default();
+        match receiver {
+            Some(receiver) => receiver.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, &message),
+            None => _ = std::io::stderr().write_all(format!("ratelimit: {text}\n").as_bytes()),
+        }
     }
 
     fn warn(self, warning: ratelimit_warning, message: &CStr) {
@@ -99,23 +129,56 @@ impl Warner {
 }
 
 thread_local! {
-    /// The warnings of a store in the current call.
-    static KEPT: RefCell<Vec<CString>> = const { RefCell::new(Vec::new()) };
+    /// The warnings of the current call, if this thread is in one.
+    static KEPT: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
 }
 
-/// Keeps a warning of a store for [`reported`].
+/// Takes the warning of a store. It runs none of the caller's code, because this thread can hold a lock or do I/O.
 pub(crate) fn keep(text: &str) {
-    let message = CString::new(text).unwrap_or_default();
-    let _ = KEPT.try_with(|kept| kept.borrow_mut().push(message));
+    let kept = KEPT.try_with(|kept| kept.borrow_mut().as_mut().map(|kept| kept.push(text.to_owned())));
+    if kept != Ok(Some(())) {
+        let text = text.to_owned();
+        WARNINGS.send(move || Receiver::NONE.report(&text));
+    }
 }
 
-/// Runs a call of a limiter with a store. Passes its warnings to the caller's function when it has returned, because a
-/// lock can be held before.
-pub(crate) fn reported<T>(receiver: Receiver, call: impl FnOnce() -> T) -> T {
-    let result = call();
-    let messages = KEPT.try_with(RefCell::take).unwrap_or_default();
-    messages.iter().for_each(|message| receiver.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, message));
+/// Runs a step of a call, and returns its warnings too.
+#[inline]
+pub(crate) fn collected<T>(step: impl FnOnce() -> T) -> (T, Vec<String>) {
+    let replace = |new| KEPT.try_with(|kept| kept.replace(new)).unwrap_or_default();
+    let outer = replace(Some(Vec::new()));
+    (step(), replace(outer).unwrap_or_default())
+}
+
+/// Runs a step of a call, and then passes on its warnings.
+#[inline]
+pub(crate) fn reported<T>(receiver: Receiver, step: impl FnOnce() -> T) -> T {
+    let (result, warnings) = collected(step);
+    warnings.iter().for_each(|text| receiver.report(text));
     result
+}
+
+/// Begins to take the warnings that stores write to the crate `log`.
+pub(crate) fn receive_log() {
+    if log::set_logger(&Logger).is_ok() {
+        log::set_max_level(log::LevelFilter::Warn);
+    }
+}
+
+struct Logger;
+
+impl log::Log for Logger {
+    fn enabled(&self, metadata: &log::Metadata<'_>) -> bool {
+        metadata.target().starts_with("ratelimit")
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        if self.enabled(record.metadata()) {
+            keep(&record.args().to_string());
+        }
+    }
+
+    fn flush(&self) {}
 }
 
 #[cfg(unix)]

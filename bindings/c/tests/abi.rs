@@ -85,7 +85,9 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
             increment,
             increment_context,
             refusal_memory_ms,
-            cluster
+            cluster,
+            options,
+            option_count
         }
     );
     layout!(
@@ -100,9 +102,12 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
             name_length,
             secret,
             secret_length,
-            max_identities
+            max_identities,
+            options,
+            option_count
         }
     );
+    layout!(out, ratelimit_option { name, name_length, value, value_length });
     layout!(out, ratelimit_policy { algorithm, limit, window_ms, refill });
     layout!(out, ratelimit_key { bytes, length, kind });
     layout!(out, ratelimit_part { bytes, length });
@@ -170,8 +175,13 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
             RATELIMIT_UNSUPPORTED,
             RATELIMIT_FILE_ERROR,
             RATELIMIT_FOREIGN_FILE,
-            RATELIMIT_FILE_IN_USE
+            RATELIMIT_FILE_IN_USE,
+            RATELIMIT_NOT_READY
         }
+    );
+    numbers!(
+        out,
+        ratelimit_decider { RATELIMIT_DECIDED_BY_STORE, RATELIMIT_DECIDED_BY_LOCAL, RATELIMIT_DECIDED_BY_NOBODY }
     );
     numbers!(out, ratelimit_warning { RATELIMIT_WARNING_FORKED, RATELIMIT_WARNING_STORE });
     Ok(text)

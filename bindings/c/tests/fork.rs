@@ -8,6 +8,8 @@ use ratelimit::*;
 use std::ffi::{CStr, c_char, c_void};
 use std::ptr::{null, null_mut};
 use std::sync::Mutex;
+use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
 
 type Warnings = Mutex<Vec<(i32, String)>>;
 
@@ -19,7 +21,15 @@ unsafe extern "C" fn warn(context: *mut c_void, warning: i32, message: *const c_
 }
 
 fn limiter(warning: ratelimit_warning_fn, warnings: &Warnings) -> *mut ratelimit_limiter {
-    let policy = ratelimit_policy { algorithm: 1, limit: 2, window_ms: 1000, refill: 0 };
+    limiter_with(warning, warnings, &[])
+}
+
+fn limiter_with(
+    warning: ratelimit_warning_fn,
+    warnings: &Warnings,
+    options: &[ratelimit_option],
+) -> *mut ratelimit_limiter {
+    let policy = ratelimit_policy { algorithm: 3, limit: 2, window_ms: 86_400_000, refill: 0 };
     let config = ratelimit_config {
         size: size_of::<ratelimit_config>(),
         policies: &policy,
@@ -41,6 +51,8 @@ fn limiter(warning: ratelimit_warning_fn, warnings: &Warnings) -> *mut ratelimit
         increment_context: null_mut(),
         refusal_memory_ms: 0,
         cluster: null(),
+        options: options.as_ptr(),
+        option_count: options.len(),
     };
     let mut limiter = null_mut();
     // SAFETY: each pointer is to what it says.
@@ -75,6 +87,43 @@ fn in_child(run: impl FnOnce() -> bool) -> bool {
 
 /// All in one test: while a test forks, no other thread may be in a call.
 #[test]
+fn forks() {
+    a_child_is_warned_once_of_each_limiter_that_is_older_than_it();
+    a_child_has_threads_of_its_own_and_shares_the_store();
+}
+
+/// Takes a permit on the threads of the library; returns what is left.
+fn started(limiter: *mut ratelimit_limiter) -> Option<u32> {
+    unsafe extern "C" fn done(context: *mut c_void, _: i32, decision: *const ratelimit_decision) {
+        // SAFETY: the context is made below, and the header says what the decision is.
+        let _ =
+            unsafe { Box::from_raw(context.cast::<Sender<_>>()).send(decision.as_ref().map(|made| made.remaining)) };
+    }
+    let (key, (sender, answers)) = (ratelimit_key { bytes: null(), length: 0, kind: 0 }, channel::<Option<u32>>());
+    let context = Box::into_raw(Box::new(sender)).cast();
+    // SAFETY: each pointer is to what it says, or NULL.
+    unsafe { ratelimit_consume_start(limiter, &key, 1, RATELIMIT_FOREVER, Some(done), context, null_mut()) };
+    answers.recv_timeout(Duration::from_secs(60)).ok()?
+}
+
+fn a_child_has_threads_of_its_own_and_shares_the_store() {
+    let options =
+        [("name", "forked"), ("store", "cluster://?listen=127.0.0.1:0")].map(|(name, value)| ratelimit_option {
+            name: name.as_ptr().cast(),
+            name_length: name.len(),
+            value: value.as_ptr().cast(),
+            value_length: value.len(),
+        });
+    let warnings = Warnings::default();
+    let limiter = limiter_with(Some(warn), &warnings, &options);
+    // SAFETY: each process frees it once.
+    let free = || unsafe { ratelimit_free(limiter) } == RATELIMIT_OK;
+    let is_warned = || warnings.lock().unwrap().iter().any(|(warning, _)| *warning == 1);
+    assert_eq!(started(limiter), Some(1));
+    assert!(in_child(|| started(limiter) == Some(0) && !is_warned() && free()));
+    assert!(free());
+}
+
 fn a_child_is_warned_once_of_each_limiter_that_is_older_than_it() {
     let warnings = Warnings::default();
     let warned = || warnings.lock().unwrap().len();

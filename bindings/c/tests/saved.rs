@@ -142,6 +142,8 @@ impl Subject for C {
             increment_context: null_mut(),
             refusal_memory_ms: 0,
             cluster: null(),
+            options: null(),
+            option_count: 0,
         };
         // SAFETY: the config is complete, and its clock is freed after the limiter.
         let status = unsafe { ratelimit_new(&config, &mut handle.limiter) };

@@ -107,6 +107,8 @@ impl Twin {
             increment_context: std::ptr::null_mut(),
             refusal_memory_ms: 0,
             cluster: std::ptr::null(),
+            options: std::ptr::null(),
+            option_count: 0,
         };
         let nothing = std::ptr::without_provenance_mut(64);
         let mut made = nothing;

@@ -42,6 +42,8 @@ fn limiter(clock: &Clock) -> *mut ratelimit_limiter {
         increment_context: null_mut(),
         refusal_memory_ms: 0,
         cluster: null(),
+        options: null(),
+        option_count: 0,
     };
     let mut limiter = null_mut();
     // SAFETY: each pointer is to what it says.

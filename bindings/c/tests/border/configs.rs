@@ -30,6 +30,8 @@ pub(crate) fn config(policies: &[ratelimit_policy]) -> ratelimit_config {
         increment_context: null_mut(),
         refusal_memory_ms: 0,
         cluster: null(),
+        options: null(),
+        option_count: 0,
     }
 }
 

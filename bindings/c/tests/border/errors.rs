@@ -88,9 +88,9 @@ fn a_message_is_cut_where_its_room_ends() {
 
 #[test]
 fn each_status_has_a_text_of_its_own_and_other_numbers_have_one_too() {
-    let known = (0..=13).chain(100..=111);
+    let known = (0..=13).chain(100..=112);
     let mut texts: Vec<&str> = known.map(|status| text(ratelimit_status_text(status))).collect();
-    for other in [-1, 14, 99, 112, i32::MAX, i32::MIN] {
+    for other in [-1, 14, 99, 113, i32::MAX, i32::MIN] {
         assert_eq!(text(ratelimit_status_text(other)), "unknown status");
     }
     texts.push("unknown status");

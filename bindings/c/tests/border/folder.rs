@@ -32,13 +32,15 @@ fn config(path: &str, name: &str) -> ratelimit_config {
         name: name.as_ptr().cast(),
         name_length: name.len(),
         on_store_error: 0,
-        deadline_ms: 60_000,
+        deadline_ms: 0,
         store: null(),
         store_length: 0,
         increment: None,
         increment_context: null_mut(),
         refusal_memory_ms: 0,
         cluster: null(),
+        options: null(),
+        option_count: 0,
     }
 }
 
@@ -155,7 +157,7 @@ fn a_file_of_another_program_or_machine_is_refused_and_unchanged() {
     free(open(&config));
     let file = file(folder.path());
     let good = fs::read(&file).unwrap();
-    for (at, bytes, status) in [(0, b"SQLi", RATELIMIT_FOREIGN_FILE), (8, &[2, 0, 0, 0], RATELIMIT_NEWER_VERSION)] {
+    for (at, bytes, status) in [(0, b"SQLi", RATELIMIT_FOREIGN_FILE), (8, &[3, 0, 0, 0], RATELIMIT_NEWER_VERSION)] {
         let mut content = good.clone();
         content[at..at + 4].copy_from_slice(bytes);
         fs::write(&file, &content).unwrap();

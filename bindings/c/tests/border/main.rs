@@ -12,6 +12,8 @@ mod folder;
 mod handles;
 mod http;
 mod keys;
+#[cfg(all(target_os = "linux", not(miri)))]
+mod options;
 mod policies;
 #[cfg(not(miri))]
 mod stores;
@@ -53,6 +55,16 @@ fn free(limiter: *mut ratelimit_limiter) {
 fn key(bytes: &[u8]) -> ratelimit_key {
     let kind = ratelimit_key_kind::RATELIMIT_KEY_PLAIN as i32;
     ratelimit_key { bytes: bytes.as_ptr().cast(), length: bytes.len(), kind }
+}
+
+#[cfg(not(miri))]
+fn option(name: &str, value: &str) -> ratelimit_option {
+    ratelimit_option {
+        name: name.as_ptr().cast(),
+        name_length: name.len(),
+        value: value.as_ptr().cast(),
+        value_length: value.len(),
+    }
 }
 
 /// Checks at `now_ms`, which has to succeed.

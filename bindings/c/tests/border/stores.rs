@@ -1,9 +1,11 @@
 //! Limiters with a store behind a network, or with one of the caller's own.
 
 use super::configs::config;
+use super::waiting::{next, start};
 use super::*;
 use std::collections::HashMap;
 use std::ffi::{CStr, c_char, c_void};
+use std::mem::offset_of;
 use std::ptr::null_mut;
 use std::sync::Mutex;
 
@@ -46,7 +48,7 @@ fn with_store(name: &'static str, store: Option<&'static str>, counts: &Counts) 
 }
 
 /// Opens a limiter; returns the status and the field of the error.
-fn open(config: &ratelimit_config) -> (ratelimit_status, &'static str, *mut ratelimit_limiter) {
+pub(crate) fn open(config: &ratelimit_config) -> (ratelimit_status, &'static str, *mut ratelimit_limiter) {
     let mut limiter = null_mut();
     // SAFETY: each pointer is to what it says.
     let status = unsafe { ratelimit_new(config, &mut limiter) };
@@ -93,11 +95,15 @@ fn a_store_that_cannot_be_used_is_refused() {
     assert_eq!(message(), "config has several of path, store, increment and cluster; set one of them");
 }
 
+fn silent_server() -> (std::net::TcpListener, &'static str) {
+    let socket = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = keep(&format!("redis://{}", socket.local_addr().expect("it is bound")));
+    (socket, address)
+}
+
 #[test]
 fn a_server_that_does_not_answer_makes_decisions_degraded() {
-    let socket = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let port = socket.local_addr().expect("it is bound").port();
-    let address: &'static str = format!("redis://127.0.0.1:{port}").leak();
+    let (_socket, address) = silent_server();
     let (status, _, limiter) = open(&with_store("login", Some(address), &Counts::default()));
     assert_eq!(status, RATELIMIT_OK, "{}", message());
     let decision = check(limiter, &key(b"ada"), RATELIMIT_NOW);
@@ -106,10 +112,17 @@ fn a_server_that_does_not_answer_makes_decisions_degraded() {
     free(limiter);
 }
 
-/// Joins a cluster of this test at a free port; returns an error as its status and message.
-fn join(listen: &str, secret: &[u8]) -> Result<*mut ratelimit_cluster, (ratelimit_status, &'static str)> {
+/// An error is its status and message.
+type Joined = Result<*mut ratelimit_cluster, (ratelimit_status, &'static str)>;
+
+/// Joins a cluster of this test at a free port, with a config of the first header.
+fn join(listen: &str, secret: &[u8]) -> Joined {
+    join_with(listen, secret, &[], offset_of!(ratelimit_cluster_config, options))
+}
+
+fn join_with(listen: &str, secret: &[u8], options: &[ratelimit_option], size: usize) -> Joined {
     let config = ratelimit_cluster_config {
-        size: size_of::<ratelimit_cluster_config>(),
+        size,
         addresses: ptr::null(),
         addresses_length: 0,
         listen: listen.as_ptr().cast(),
@@ -119,6 +132,8 @@ fn join(listen: &str, secret: &[u8]) -> Result<*mut ratelimit_cluster, (ratelimi
         secret: secret.as_ptr().cast(),
         secret_length: secret.len(),
         max_identities: 100,
+        options: options.as_ptr(),
+        option_count: options.len(),
     };
     let mut cluster = null_mut();
     // SAFETY: each pointer is to what it says.
@@ -132,8 +147,7 @@ fn join(listen: &str, secret: &[u8]) -> Result<*mut ratelimit_cluster, (ratelimi
 fn limiters_of_a_cluster_share_their_counts() {
     let cluster = join("127.0.0.1:0", &[]).expect("the port is free");
     let counts = Counts::default();
-    let config =
-        ratelimit_config { increment: None, cluster, deadline_ms: 30_000, ..with_store("login", None, &counts) };
+    let config = ratelimit_config { increment: None, cluster, ..with_store("login", None, &counts) };
     let limiters = [open(&config).2, open(&config).2];
     let kinds = [0, 1, 0, 1].map(|which: usize| check(limiters[which], &key(b"ada"), 0).kind);
     assert_eq!(kinds, [0, 0, 0, 1]);
@@ -153,4 +167,38 @@ fn a_cluster_beyond_this_machine_needs_a_secret() {
     let (status, says) = join("0.0.0.0:0", &[]).expect_err("everybody could join");
     assert!(status == RATELIMIT_MALFORMED && says.contains("set a secret of at least 32 random bytes"), "{says}");
     assert_eq!(join("127.0.0.1:0", b"short").expect_err("it can be guessed").0, RATELIMIT_MALFORMED);
+}
+
+#[test]
+fn a_cluster_takes_options_by_name() {
+    let join =
+        |name, value| join_with("127.0.0.1:0", &[], &[option(name, value)], size_of::<ratelimit_cluster_config>());
+    assert_eq!(join("insecure", "yes"), Err((RATELIMIT_MALFORMED, "insecure is \"yes\"; write true or false")));
+    assert!(join("secret", "short").expect_err("it can be guessed").1.contains("32"));
+    // SAFETY: it is a cluster.
+    assert_eq!(unsafe { ratelimit_cluster_free(join("name", "shop").unwrap()) }, RATELIMIT_OK);
+}
+
+#[test]
+fn a_started_wait_counts_with_the_function_of_the_caller() {
+    let counts = Counts::default();
+    let limiter = open(&with_store("login", None, &counts)).2;
+    let (sender, answers) = std::sync::mpsc::channel();
+    start(limiter, RATELIMIT_FOREVER, move |answer| sender.send(answer).unwrap());
+    let decision = next(&answers).1.expect("a decision");
+    assert_eq!((decision.kind, decision.remaining, decision.reserved), (0, 2, 0));
+    free(limiter);
+    assert_eq!(counts.lock().unwrap().values().sum::<u64>(), 1);
+}
+
+#[test]
+fn the_function_of_a_wait_can_ask_a_server() {
+    let (_socket, address) = silent_server();
+    let (limiter, (sender, answers)) = (limiter("1/day"), std::sync::mpsc::channel());
+    let remote =
+        open(&ratelimit_config { deadline_ms: 20, ..with_store("inside", Some(address), &Counts::default()) }).2;
+    start(limiter, 0, move |_| sender.send(check(remote, &key(b"ada"), RATELIMIT_NOW)).unwrap());
+    // SAFETY: the pointer is to a decision.
+    assert!(unsafe { ratelimit_is_degraded(&next(&answers)) });
+    [limiter, remote].into_iter().for_each(free);
 }

@@ -1,0 +1,42 @@
+//! The threads that run the caller's functions. They do nothing else, so a function can block or call the library.
+
+use ratelimit_any::PerProcess;
+use std::cell::OnceCell;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+
+/// Passes on the answers of started waits.
+pub(crate) static ANSWERS: Callbacks = Callbacks { name: "ratelimit-done", sender: PerProcess::new() };
+/// Passes on warnings. A slow log must not delay answers.
+pub(crate) static WARNINGS: Callbacks = Callbacks { name: "ratelimit-warn", sender: PerProcess::new() };
+
+type Callback = Box<dyn FnOnce() + Send>;
+
+thread_local! {
+    /// What this thread has to run, if it is one of these.
+    static QUEUE: OnceCell<Receiver<Callback>> = const { OnceCell::new() };
+}
+
+/// A thread that runs functions in order. It starts at its first use in each process.
+pub(crate) struct Callbacks {
+    name: &'static str,
+    sender: PerProcess<Sender<Callback>>,
+}
+
+impl Callbacks {
+    pub(crate) fn send(&self, callback: impl FnOnce() + Send + 'static) {
+        let sender = self.sender.get(|| {
+            let (sender, receiver) = channel();
+            let run = || QUEUE.with(|queue| queue.get_or_init(|| receiver).iter().for_each(|callback| callback()));
+            thread::Builder::new().name(self.name.into()).spawn(run).expect("a thread can be started");
+            sender
+        });
+        sender.send(Box::new(callback)).expect("the thread does not end");
+    }
+}
+
+/// Runs the functions that wait for this thread. A function calls it if it cannot return before later ones have run.
+pub(crate) fn run_pending() {
+    let _ =
+        QUEUE.try_with(|queue| queue.get().into_iter().flat_map(Receiver::try_iter).for_each(|callback| callback()));
+}
