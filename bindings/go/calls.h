@@ -74,8 +74,19 @@ typedef struct {
 /* Returns a config with default values. */
 static inline ratelimit_config go_config(void) { return (ratelimit_config)RATELIMIT_CONFIG_INIT; }
 
-/* Makes a limiter. The last two are handles of Go functions; there may be no clock. */
-static inline go_made go_new(ratelimit_config config, uintptr_t warning, uintptr_t clock) {
+/* Lets the Go function of a handle receive the warnings that belong to no limiter. */
+static inline void go_on_warning(uintptr_t warning) { (void)ratelimit_on_warning(go_warn, (void *)warning); }
+
+/* Makes a limiter. The names and values of its options follow each other in `bytes`. The last two arguments are handles
+ * of Go functions; there may be no clock. */
+static inline go_made go_new(ratelimit_config config, const char *bytes, const size_t *lengths, uintptr_t warning,
+                             uintptr_t clock) {
+  ratelimit_option *options = go_allocate(config.option_count * sizeof *options);
+  for (size_t i = 0; i < config.option_count; i++, lengths += 2) {
+    options[i] = (ratelimit_option){bytes, lengths[0], bytes + lengths[0], lengths[1]};
+    bytes += lengths[0] + lengths[1];
+  }
+  config.options = options;
   config.warning = go_warn;
   config.warning_context = (void *)warning;
   if (clock != 0) {
@@ -84,6 +95,7 @@ static inline go_made go_new(ratelimit_config config, uintptr_t warning, uintptr
   }
   ratelimit_limiter *limiter = NULL;
   go_error *error = go_failed(ratelimit_new(&config, &limiter));
+  free(options);
   return (go_made){error, (go_limiter)limiter};
 }
 
@@ -117,6 +129,8 @@ static inline bool go_is_timed_out(ratelimit_decision decision) { return ratelim
 
 static inline bool go_is_degraded(ratelimit_decision decision) { return ratelimit_is_degraded(&decision); }
 
+static inline int32_t go_decided_by(ratelimit_decision decision) { return ratelimit_decided_by(&decision); }
+
 static inline go_decided go_check(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
                                   uint64_t cost, uint64_t now_ms) {
   ratelimit_key key = {bytes, length, kind};
@@ -134,19 +148,25 @@ static inline go_decided go_peek(go_limiter limiter, const char *bytes, size_t l
 }
 
 /* Passes the answer of a wait to the Go channel whose handle is the context. The decision is NULL after an error. */
-void ratelimitGoDone(uintptr_t handle, int32_t status, ratelimit_decision *decision);
+void ratelimitGoDone(uintptr_t handle, go_error *error, ratelimit_decision *decision);
 
 static inline void go_done(void *context, int32_t status, const ratelimit_decision *decision) {
-  ratelimitGoDone((uintptr_t)context, status, (ratelimit_decision *)(uintptr_t)decision);
+  ratelimitGoDone((uintptr_t)context, go_failed((ratelimit_status)status), (ratelimit_decision *)(uintptr_t)decision);
 }
 
-/* Starts a wait and returns its ticket. */
-static inline go_counted go_consume_start(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
-                                          uint64_t cost, uint64_t timeout_ms, uintptr_t handle) {
+typedef struct {
+  go_error *error;
+  ratelimit_decision decision;
+  uint64_t ticket;
+} go_started;
+
+/* Returns the answer if it is known at once, or else the ticket of a wait. */
+static inline go_started go_consume(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t cost,
+                                    uint64_t timeout_ms, uintptr_t handle) {
   ratelimit_key key = {bytes, length, kind};
-  go_counted result = {0};
-  result.error = go_failed(
-      ratelimit_consume_start(POINTER(limiter), &key, cost, timeout_ms, go_done, (void *)handle, &result.number));
+  go_started result = {0};
+  result.error = go_failed(ratelimit_consume_or_start(POINTER(limiter), &key, cost, timeout_ms, go_done, (void *)handle,
+                                                      &result.decision, &result.ticket));
   return result;
 }
 
@@ -236,6 +256,14 @@ static inline go_stats go_get_stats(go_limiter limiter) {
   go_stats result = {0};
   result.error = go_failed(ratelimit_stats(POINTER(limiter), &result.stats));
   return result;
+}
+
+static inline go_error *go_degraded_stats(go_limiter limiter, uint64_t *busy, uint64_t *failed) {
+  return go_failed(ratelimit_degraded_stats(POINTER(limiter), busy, failed));
+}
+
+static inline go_error *go_ready(go_limiter limiter, uint64_t timeout_ms) {
+  return go_failed(ratelimit_ready(POINTER(limiter), timeout_ms));
 }
 
 static inline go_counted go_save(go_limiter limiter, void *buffer, size_t capacity) {

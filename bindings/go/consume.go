@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"runtime/cgo"
 	"time"
@@ -18,44 +19,90 @@ func (l *Limiter) Consume(ctx context.Context, key string, cost uint64) (Decisio
 	return l.Key(key).Consume(ctx, cost)
 }
 
+// Wait waits for one permit like [Limiter.Consume], and returns nil only if it was taken. If the permit cannot be had
+// before the context's deadline, it returns at once, with an error that wraps [context.DeadlineExceeded].
+func (l *Limiter) Wait(ctx context.Context, key string) error { return l.Key(key).Wait(ctx) }
+
+// CheckContext does the same as [Limiter.CheckCost], but holds no thread while it waits for a server or a cluster. If
+// the context ends first, it returns the context's error and takes nothing.
+func (l *Limiter) CheckContext(ctx context.Context, key string, cost uint64) (Decision, error) {
+	return l.Key(key).CheckContext(ctx, cost)
+}
+
+// Consume does the same as [Limiter.Consume].
+func (k Key) Consume(ctx context.Context, cost uint64) (Decision, error) {
+	return k.consume(ctx, cost, timeoutOf(ctx))
+}
+
+// Wait does the same as [Limiter.Wait].
+func (k Key) Wait(ctx context.Context) error {
+	decision, err := k.Consume(ctx, 1)
+	switch {
+	case err != nil || decision.Allowed():
+		return err
+	case decision.TimedOut():
+		return fmt.Errorf("no permit is free in time: %w", context.DeadlineExceeded)
+	}
+	return &Error{ErrOutOfRange, "limit", -1, "limit is 0, must be at least 1 to wait for a permit"}
+}
+
+// CheckContext does the same as [Limiter.CheckContext].
+func (k Key) CheckContext(ctx context.Context, cost uint64) (Decision, error) {
+	if !k.limiter.mayBeRemote && ctx.Err() == nil {
+		return k.CheckCost(cost)
+	}
+	// A wait of 0 ms is a check.
+	return k.consume(ctx, cost, 0)
+}
+
+// timeoutOf returns the milliseconds until the context's deadline. It is never 0, which would pass the queue.
+func timeoutOf(ctx context.Context) C.uint64_t {
+	deadline, hasDeadline := ctx.Deadline()
+	if !hasDeadline {
+		return C.RATELIMIT_FOREVER
+	}
+	if left := time.Until(deadline).Milliseconds(); left > 0 {
+		return C.uint64_t(left)
+	}
+	return 1
+}
+
 // answer is how a wait has ended.
 type answer struct {
 	decision Decision
 	err      error
 }
 
-// Consume does the same as [Limiter.Consume].
-func (k Key) Consume(ctx context.Context, cost uint64) (Decision, error) {
+func answerOf(decision *C.ratelimit_decision, failed *C.go_error) (Decision, error) {
+	if failed != nil {
+		return undecided, take(failed)
+	}
+	return *decisionOf(decision), nil
+}
+
+func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Decision, error) {
 	h := k.limiter.open.Load()
 	if h == nil {
-		return Decision{}, newError(ErrClosed)
+		return undecided, newError(ErrClosed)
 	}
 	defer runtime.KeepAlive(h)
 	if err := ctx.Err(); err != nil {
-		return Decision{}, err
-	}
-	timeout := C.uint64_t(C.RATELIMIT_FOREVER)
-	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
-		timeout = 0
-		if left := time.Until(deadline); left > 0 {
-			timeout = C.uint64_t(left / time.Millisecond)
-		}
+		return undecided, err
 	}
 	answers := make(chan answer, 1)
 	receiver := cgo.NewHandle(answers)
-	started := C.go_consume_start(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), timeout,
+	defer receiver.Delete()
+	started := C.go_consume(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), timeout,
 		C.uintptr_t(receiver))
-	if started.error != nil {
-		receiver.Delete()
-		return Decision{}, take(started.error)
+	if started.ticket == 0 {
+		return answerOf(&started.decision, started.error)
 	}
 	select {
 	case got := <-answers:
 		return got.decision, got.err
 	case <-ctx.Done():
-		if C.go_consume_cancel(started.number) {
-			receiver.Delete()
-			return Decision{}, ctx.Err()
+		if C.go_consume_cancel(started.ticket) {
+			return undecided, ctx.Err()
 		}
 		// The answer came first.
 		got := <-answers
@@ -64,13 +111,7 @@ func (k Key) Consume(ctx context.Context, cost uint64) (Decision, error) {
 }
 
 //export ratelimitGoDone
-func ratelimitGoDone(receiver C.uintptr_t, status C.int32_t, decision *C.ratelimit_decision) {
-	handle := cgo.Handle(receiver)
-	answers := handle.Value().(chan answer)
-	handle.Delete()
-	if decision == nil {
-		answers <- answer{err: newError(Code(status))}
-	} else {
-		answers <- answer{decision: *decisionOf(decision)}
-	}
+func ratelimitGoDone(receiver C.uintptr_t, failed *C.go_error, decided *C.ratelimit_decision) {
+	decision, err := answerOf(decided, failed)
+	cgo.Handle(receiver).Value().(chan answer) <- answer{decision, err}
 }

@@ -26,7 +26,7 @@ func TestConsumeWaitsForPermits(t *testing.T) {
 }
 
 func TestConsumeReturnsAtOnceIfTheDeadlineIsTooEarly(t *testing.T) {
-	limiter := MustNew("1/day")
+	limiter := MustNew("sliding 1/day")
 	soon, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
 	first, err := limiter.Parts("ada", "a").Consume(soon, 1)
@@ -40,12 +40,13 @@ func TestConsumeReturnsAtOnceIfTheDeadlineIsTooEarly(t *testing.T) {
 }
 
 func TestAWaitEndsWithItsContextOrLimiter(t *testing.T) {
-	limiter := MustNew("1/day")
+	limiter := MustNew("sliding 1/day")
 	limiter.Check("ada")
 	ctx, cancel := context.WithCancel(context.Background())
 	results := make(chan error)
 	consume := func(ctx context.Context) {
-		_, err := limiter.Consume(ctx, "ada", 1)
+		decision, err := limiter.Consume(ctx, "ada", 1)
+		expect(t, decision.Allowed(), false)
 		results <- err
 	}
 	// Usually the waits have begun after this time. The results are the same if not.
@@ -63,4 +64,32 @@ func TestAWaitEndsWithItsContextOrLimiter(t *testing.T) {
 	if err := <-results; !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestWaitReturnsNilOnlyWithAPermit(t *testing.T) {
+	limiter := MustNew("sliding 1/day", MaxWaiters(0))
+	soon, cancel := context.WithTimeout(context.Background(), time.Hour)
+	expect(t, limiter.Wait(soon, "ada"), nil)
+	expectError(t, limiter.Wait(soon, "ada"), context.DeadlineExceeded, "no permit")
+	expectError(t, limiter.Wait(context.Background(), "ada"), ErrTooManyWaiters, "wait")
+	expectError(t, MustNew("0/day").Wait(soon, "ada"), ErrOutOfRange, "limit is 0")
+	cancel()
+	expect(t, limiter.Wait(soon, "eve"), context.Canceled)
+	expect(t, limiter.Remaining("eve"), uint32(1))
+}
+
+func TestNoDecisionBesideAnErrorIsAllowed(t *testing.T) {
+	limiter := MustNew("5/day")
+	refused := func(decision Decision, err error) {
+		t.Helper()
+		expect(t, err != nil && !decision.Allowed(), true)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	refused(limiter.Consume(ctx, "ada", 0))
+	refused(limiter.CheckCost("ada", 0))
+	refused(limiter.Peek("ada", 0))
+	cancel()
+	refused(limiter.CheckContext(ctx, "ada", 1))
+	limiter.Close()
+	refused(limiter.CheckCost("ada", 1))
 }

@@ -62,6 +62,25 @@ type Decision struct {
 	atMS         uint64
 }
 
+// undecided is returned beside an error. The zero value would allow the request.
+var undecided = Decision{Kind: Denied}
+
+// Decider is who made a decision.
+type Decider int32
+
+// Who can make a decision.
+const (
+	// DecidedByStore is the place that keeps the counts: memory, a folder, a server or a cluster.
+	DecidedByStore Decider = C.RATELIMIT_DECIDED_BY_STORE
+	// DecidedByLocal is a limiter in this process, because the store was busy or had failed.
+	DecidedByLocal Decider = C.RATELIMIT_DECIDED_BY_LOCAL
+	// DecidedByNobody means that nothing counted the request: [OnStoreError] allowed or denied it.
+	DecidedByNobody Decider = C.RATELIMIT_DECIDED_BY_NOBODY
+)
+
+// DecidedBy returns who made the decision. A refund goes there.
+func (d Decision) DecidedBy() Decider { return Decider(C.go_decided_by(*d.c())) }
+
 // Allowed returns whether the request may pass.
 func (d Decision) Allowed() bool { return d.Kind == Allowed }
 
@@ -75,7 +94,8 @@ func (d Decision) ResetAfter() time.Duration { return duration(d.resetAfterMS) }
 // At returns the time of the decision.
 func (d Decision) At() time.Time { return time.UnixMilli(int64(d.atMS)) }
 
-// Degraded returns whether the file of a shared limit could not be used, so that [OnStoreError] decided.
+// Degraded returns whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a
+// process.
 func (d Decision) Degraded() bool {
 	return bool(C.go_is_degraded(*d.c()))
 }

@@ -33,6 +33,7 @@ const (
 	ErrFile                 Code = C.RATELIMIT_FILE_ERROR
 	ErrForeignFile          Code = C.RATELIMIT_FOREIGN_FILE
 	ErrFileInUse            Code = C.RATELIMIT_FILE_IN_USE
+	ErrNotReady             Code = C.RATELIMIT_NOT_READY
 
 	errBufferTooSmall Code = C.RATELIMIT_BUFFER_TOO_SMALL
 )

@@ -41,12 +41,12 @@ func (k Key) Check() Decision {
 func (k Key) CheckCost(cost uint64) (Decision, error) {
 	h := k.limiter.open.Load()
 	if h == nil {
-		return Decision{}, newError(ErrClosed)
+		return undecided, newError(ErrClosed)
 	}
 	made := C.go_check(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
 	runtime.KeepAlive(h)
 	if made.error != nil {
-		return Decision{}, take(made.error)
+		return undecided, take(made.error)
 	}
 	return *decisionOf(&made.decision), nil
 }
@@ -58,12 +58,12 @@ func (k Key) Allow() bool { return k.Check().Allowed() }
 func (k Key) Peek(cost uint64) (Decision, error) {
 	h := k.limiter.open.Load()
 	if h == nil {
-		return Decision{}, newError(ErrClosed)
+		return undecided, newError(ErrClosed)
 	}
 	made := C.go_peek(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
 	runtime.KeepAlive(h)
 	if made.error != nil {
-		return Decision{}, take(made.error)
+		return undecided, take(made.error)
 	}
 	return *decisionOf(&made.decision), nil
 }

@@ -28,6 +28,8 @@ type Limiter struct {
 	open     atomic.Pointer[handle]
 	clock    func() uint64
 	policies []Policy
+	// mayBeRemote is false if the counts are known to be on this machine.
+	mayBeRemote bool
 }
 
 // handle owns a limiter of the library. It is freed by the garbage collector, so never during a call.
@@ -64,7 +66,7 @@ func MustNew(limits string, options ...Option) *Limiter {
 
 // NewFromPolicies makes a limiter from one to four policies. A request passes only if all of them allow it.
 func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
-	set := settings{config: C.go_config(), onWarning: logWarning}
+	set := settings{config: C.go_config(), onWarning: warn}
 	for _, option := range options {
 		if err := option(&set); err != nil {
 			return nil, err
@@ -82,7 +84,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 		clock = cgo.NewHandle(set.clock)
 		functions = append(functions, clock)
 	}
-	made := C.go_new(set.config, C.uintptr_t(warning), C.uintptr_t(clock))
+	made := C.go_new(set.config, set.named.start(), first(set.named.lengths), C.uintptr_t(warning), C.uintptr_t(clock))
 	owner := &handle{made.limiter, functions}
 	if made.error != nil {
 		// To free NULL does nothing.
@@ -91,15 +93,9 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	}
 	runtime.SetFinalizer(owner, (*handle).free)
 	limiter := &Limiter{clock: set.clock, policies: append([]Policy(nil), policies...)}
+	limiter.mayBeRemote = set.config.store != nil || set.config.option_count > 0
 	limiter.open.Store(owner)
 	return limiter, nil
-}
-
-//export ratelimitGoWarning
-func ratelimitGoWarning(warning C.uintptr_t, message *C.char) {
-	if function, _ := cgo.Handle(warning).Value().(func(string)); function != nil {
-		function(C.GoString(message))
-	}
 }
 
 //export ratelimitGoClock

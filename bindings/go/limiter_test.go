@@ -3,9 +3,7 @@ package ratelimit
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -213,7 +211,7 @@ func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
 	folder := t.TempDir()
 	limiters := make([]*Limiter, 2)
 	for i := range limiters {
-		limiters[i] = MustNew("3/day", Shared(folder, "login"), OnStoreError(DenyOnError), Deadline(time.Second))
+		limiters[i] = MustNew("3/day", Shared(folder, "login"), OnStoreError(DenyOnError))
 	}
 	var allowed int
 	for i := 0; i < 6; i++ {
@@ -263,60 +261,5 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 	expect(t, limiter.Refund("ada", decision), uint32(1))
 	if len(warnings) != 1 || !strings.Contains(warnings[0], "this process counts alone") {
 		t.Errorf("got %q", warnings)
-	}
-}
-
-// startServer starts a Redis server on a free port and returns its address.
-func startServer(t *testing.T) string {
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip("NOT RUN: needs redis-server")
-	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	free.Close()
-	_, port, _ := net.SplitHostPort(address)
-	server := exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		server.Process.Kill()
-		server.Wait()
-	})
-	for i := 0; i < 1000; i++ {
-		if connection, err := net.Dial("tcp", address); err == nil {
-			connection.Close()
-			return "redis://" + address
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("the server does not start")
-	return ""
-}
-
-func TestLimitersWithTheSameServerShareOneLimit(t *testing.T) {
-	address := startServer(t)
-	limiters := make([]*Limiter, 2)
-	for i := range limiters {
-		limiters[i] = MustNew("3/day", SharedByServer(address, "login"), Deadline(10*time.Second))
-	}
-	var allowed int
-	for i := 0; i < 6; i++ {
-		if limiters[i%2].Allow("ada") {
-			allowed++
-		}
-	}
-	expect(t, allowed, 3)
-	if _, err := New("3/day", SharedByServer("", "login")); !errors.Is(err, ErrMalformed) {
-		t.Errorf("got %v", err)
-	}
-	if _, err := New("3/day", SharedByServer(address, "login"), Shared(t.TempDir(), "login")); err == nil {
-		t.Error("a folder and a server are allowed")
 	}
 }

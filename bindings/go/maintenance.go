@@ -26,7 +26,7 @@ func (l *Limiter) Stats() Stats {
 	return Stats{uint64(s.allowed), uint64(s.denied), uint64(s.saturated), uint64(s.exceeds_limit)}
 }
 
-// Len returns how many keys the limiter stores. With [SharedByServer] that is not known, and Len panics.
+// Len returns how many keys the limiter stores. With a server or a cluster that is not known, and Len panics.
 func (l *Limiter) Len() int {
 	return int(must(l.count(func(limiter C.go_limiter) C.go_counted { return C.go_len(limiter) })))
 }

@@ -4,7 +4,7 @@ package ratelimit
 import "C"
 
 import (
-	"log"
+	"strconv"
 	"time"
 )
 
@@ -13,9 +13,23 @@ type Option func(*settings) error
 
 type settings struct {
 	config    C.ratelimit_config
+	named     texts // the name and the value of each Set
 	clock     func() uint64
 	onWarning func(message string)
 }
+
+// Set sets any option by the name that it has in every language, such as Set("deadline_ms", "200"). It is for options
+// from a configuration file.
+func Set(name, value string) Option {
+	return func(s *settings) error {
+		s.named.add(name, value)
+		s.config.option_count++
+		return nil
+	}
+}
+
+// MaxWaiters sets how many calls may wait for permits. More get [ErrTooManyWaiters]. The default is 10,000.
+func MaxWaiters(count uint64) Option { return Set("max_waiters", strconv.FormatUint(count, 10)) }
 
 // MaxIdentities sets how many keys the limiter may store. When it is full, new keys are refused ([Saturated]), and
 // existing keys keep their state. The default is 100,000.
@@ -50,10 +64,16 @@ func Shared(folder, name string) Option {
 	}
 }
 
-// SharedByServer makes one exact limit for all processes on any machine that use the same server, name and policies.
-// The address is that of a Redis or Valkey server, such as "redis://host:6379/0". Each call asks the server, and blocks
-// until it answers.
-func SharedByServer(address, name string) Option {
+// SharedByServer is another name of [Store].
+func SharedByServer(address, name string) Option { return Store(address, name) }
+
+// Store makes one limit for all limiters that use the same store, name and policies. The address chooses the store:
+//
+//	memory://                 this process
+//	file:///run/app/limits    the processes of this machine
+//	redis://host:6379/0       all machines that reach a Redis or Valkey server
+//	cluster://a:7946,b:7946   processes that connect to each other; options follow after "?"
+func Store(address, name string) Option {
 	return func(s *settings) error {
 		s.config.store, s.config.store_length = given(address)
 		s.config.name, s.config.name_length = given(name)
@@ -87,7 +107,7 @@ func OnStoreError(answer StoreErrorAnswer) Option {
 }
 
 // Deadline sets how long a call of a shared limiter may wait for the server or for another process. The default is
-// 50 ms.
+// one second.
 func Deadline(wait time.Duration) Option {
 	return func(s *settings) error {
 		ms, err := milliseconds("deadline_ms", wait)
@@ -96,13 +116,21 @@ func Deadline(wait time.Duration) Option {
 	}
 }
 
-// OnWarning sets the function that receives warnings, such as a file that cannot be used. The default writes them to
-// the standard logger. The function can be called on any goroutine that uses the limiter, and must not panic.
+// RefusalMemory sets how long a key that a server or a cluster has denied is denied without asking again. The default
+// is one second.
+func RefusalMemory(duration time.Duration) Option {
+	return func(s *settings) error {
+		ms, err := milliseconds("refusal_memory_ms", duration)
+		s.config.refusal_memory_ms = C.uint64_t(ms)
+		return err
+	}
+}
+
+// OnWarning sets the function that receives the limiter's warnings, such as a store that cannot be used. The default is
+// the function of [SetWarningHandler]. It can be called on any goroutine, and must not panic.
 func OnWarning(function func(message string)) Option {
 	return func(s *settings) error {
 		s.onWarning = function
 		return nil
 	}
 }
-
-func logWarning(message string) { log.Print("ratelimit: ", message) }

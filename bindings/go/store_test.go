@@ -1,0 +1,142 @@
+package ratelimit
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"runtime/pprof"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func expectError(t *testing.T, err, kind error, text string) {
+	t.Helper()
+	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want %v with %q", err, kind, text)
+	}
+}
+
+func freeAddress(t *testing.T) string {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := free.Addr().String()
+	free.Close()
+	return address
+}
+
+// startServer starts a Redis server on a free port and returns its address and its process.
+func startServer(t *testing.T) (string, *os.Process) {
+	if _, err := exec.LookPath("redis-server"); err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal(err)
+		}
+		t.Skip("NOT RUN: needs redis-server")
+	}
+	address := freeAddress(t)
+	_, port, _ := net.SplitHostPort(address)
+	server := exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		server.Process.Kill()
+		server.Wait()
+	})
+	for i := 0; i < 1000; i++ {
+		if connection, err := net.Dial("tcp", address); err == nil {
+			connection.Close()
+			return "redis://" + address, server.Process
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	t.Fatal("the server does not start")
+	return "", nil
+}
+
+func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
+	address, _ := startServer(t)
+	for _, store := range []string{"memory://", "file://" + t.TempDir(), address, "cluster://?listen=" + freeAddress(t)} {
+		first := MustNew("sliding 2/day", Store(store, address), RefusalMemory(0))
+		second := MustNew("sliding 2/day", Set("store", store), Set("name", address))
+		expect(t, first.Ready(context.Background()), nil)
+		taken, err := second.CheckContext(context.Background(), "ada", 2)
+		expect(t, err, nil)
+		expect(t, taken.DecidedBy(), DecidedByStore)
+		expect(t, first.Allow("ada"), false)
+		expect(t, second.Refund("ada", taken), uint32(2))
+		expect(t, first.Allow("ada"), true)
+	}
+	_, err := New("3/day", Set("deadline_ms", "soon"))
+	expectError(t, err, ErrMalformed, "deadline_ms is soon")
+	if _, err := New("3/day", SharedByServer("", "login")); !errors.Is(err, ErrMalformed) {
+		t.Errorf("got %v", err)
+	}
+	if _, err := New("3/day", SharedByServer(address, "login"), Shared(t.TempDir(), "login")); err == nil {
+		t.Error("a folder and a server are allowed")
+	}
+}
+
+func TestChecksWithAContextHoldNoThreadWhileTheServerIsPaused(t *testing.T) {
+	address, server := startServer(t)
+	limiter := MustNew("1000/day", Store(address, "paused"), OnWarning(nil))
+	expect(t, limiter.Ready(context.Background()), nil)
+	expect(t, server.Signal(syscall.SIGSTOP), nil)
+	var status syscall.WaitStatus
+	syscall.Wait4(server.Pid, &status, syscall.WUNTRACED, nil)
+
+	threads := pprof.Lookup("threadcreate")
+	before, degraded := threads.Count(), make(chan bool)
+	for i := 0; i < 500; i++ {
+		go func() {
+			decision, err := limiter.CheckContext(context.Background(), "ada", 1)
+			degraded <- err == nil && decision.Degraded()
+		}()
+	}
+	for i := 0; i < 500; i++ {
+		expect(t, <-degraded, true)
+	}
+	made := threads.Count() - before
+	t.Log(made, "new threads")
+	expect(t, made < 250, true)
+	stats := limiter.DegradedStats()
+	expect(t, stats.Busy+stats.Failed, uint64(500))
+}
+
+func TestAFailedStoreIsNotReadyAndARefundGoesToWhoDecided(t *testing.T) {
+	limiter := MustNew("sliding 1/day", Store("unix://"+t.TempDir()+"/missing", "login"), OnStoreError(LocalOnError))
+	decision := limiter.Check("ada")
+	expect(t, decision.DecidedBy(), DecidedByLocal)
+	expect(t, limiter.Refund("ada", decision), uint32(1))
+	expect(t, limiter.DegradedStats(), DegradedStats{Failed: 1})
+
+	soon, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	defer cancel()
+	expectError(t, limiter.Ready(soon), ErrNotReady, "No such file")
+	cancelled, cancel := context.WithCancel(context.Background())
+	cancel()
+	expect(t, limiter.Ready(cancelled), context.Canceled)
+}
+
+func TestAClusterWarnsAndCanBeLeft(t *testing.T) {
+	first := freeAddress(t)
+	warned, stop := context.WithTimeout(context.Background(), time.Minute)
+	defer stop()
+	SetWarningHandler(func(message string) {
+		if strings.Contains(message, "no connection with "+first) {
+			stop()
+		}
+	})
+	defer SetWarningHandler(nil)
+	limiter := MustNew("5/day", Store("cluster://?name=one&listen="+first, "login"))
+	MustNew("5/day", Store("cluster://"+first+"?name=two&listen=127.0.0.1:0", "login"))
+	<-warned.Done()
+	expect(t, warned.Err(), context.Canceled)
+	expect(t, LeaveClusters(time.Minute), true)
+	expect(t, limiter.Check("ada").DecidedBy(), DecidedByNobody)
+}

@@ -1,0 +1,34 @@
+package ratelimit
+
+// #include "calls.h"
+import "C"
+
+import (
+	"log"
+	"runtime/cgo"
+	"sync/atomic"
+)
+
+var warningHandler atomic.Pointer[func(string)]
+
+func init() { C.go_on_warning(C.uintptr_t(cgo.NewHandle(warn))) }
+
+// SetWarningHandler sets the function that receives the warnings of clusters and connections, and of limiters without
+// [OnWarning]. By default, and with nil, they go to the standard logger. The function can be called on any goroutine,
+// and must not panic.
+func SetWarningHandler(function func(message string)) { warningHandler.Store(&function) }
+
+func warn(message string) {
+	if function := warningHandler.Load(); function != nil && *function != nil {
+		(*function)(message)
+	} else {
+		log.Print("ratelimit: ", message)
+	}
+}
+
+//export ratelimitGoWarning
+func ratelimitGoWarning(warning C.uintptr_t, message *C.char) {
+	if function, _ := cgo.Handle(warning).Value().(func(string)); function != nil {
+		function(C.GoString(message))
+	}
+}
