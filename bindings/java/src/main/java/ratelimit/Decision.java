@@ -46,6 +46,21 @@ public record Decision(
         EXCEEDS_LIMIT
     }
 
+    /** Who can make a decision. */
+    public enum Decider {
+        /** The place that keeps the counts: memory, a folder, a server or a cluster. */
+        STORE,
+        /** A limiter in this process, because the store was busy or had failed. */
+        LOCAL,
+        /** Nothing counted the request: {@link OnStoreError} allowed or denied it. */
+        NOBODY
+    }
+
+    /** Returns who made the decision. A refund goes there. */
+    public Decider decidedBy() {
+        return Decider.values()[Library.ratelimit_decided_by(write(Scratch.begin()))];
+    }
+
     /** Returns whether the request may pass. */
     public boolean isAllowed() {
         return kind == Kind.ALLOWED;
@@ -66,7 +81,7 @@ public record Decision(
         return Instant.ofEpochMilli(atMs);
     }
 
-    /** Returns whether the file of a shared limit could not be used, so that {@link OnStoreError} decided. */
+    /** Returns whether the decision may not be exact: the store was busy or had failed, or a cluster lost a process. */
     public boolean isDegraded() {
         return Library.ratelimit_is_degraded(write(Scratch.begin())) != 0;
     }

@@ -1,6 +1,7 @@
 package ratelimit;
 
 import com.sun.jna.Callback;
+import com.sun.jna.CallbackThreadInitializer;
 import com.sun.jna.Native;
 import com.sun.jna.NativeLibrary;
 import com.sun.jna.Pointer;
@@ -18,6 +19,7 @@ final class Library {
     static final long NO_OFFSET = -1;
     static final int BUFFER_TOO_SMALL = 104;
     static final int CLOSED = 12;
+    static final int TOO_MANY_WAITERS = 13;
 
     private Library() {}
 
@@ -45,7 +47,13 @@ final class Library {
         }
     }
 
-    /** Receives the warnings of a limiter. */
+    /** Returns a function for threads of the library. Without this, each call of it would make a Java thread. */
+    static <T extends Callback> T attached(T function, String threadName) {
+        Native.setCallbackThreadInitializer(function, new CallbackThreadInitializer(true, false, threadName));
+        return function;
+    }
+
+    /** Receives warnings. */
     interface Warning extends Callback {
         void call(Pointer context, int warning, Pointer message);
     }
@@ -75,8 +83,8 @@ final class Library {
 
     static native int ratelimit_refund(long limiter, long key, long decision, long nowMs, long refunded);
 
-    static native int ratelimit_consume_start(
-            long limiter, long key, long cost, long timeoutMs, Done done, long context, long ticket);
+    static native int ratelimit_consume_or_start(
+            long limiter, long key, long cost, long timeoutMs, Done done, long context, long decision, long ticket);
 
     static native int ratelimit_consume_cancel(long ticket, long cancelled);
 
@@ -89,6 +97,14 @@ final class Library {
     static native int ratelimit_len(long limiter, long length);
 
     static native int ratelimit_stats(long limiter, long stats);
+
+    static native int ratelimit_degraded_stats(long limiter, long busy, long failed);
+
+    static native int ratelimit_ready(long limiter, long timeoutMs);
+
+    static native int ratelimit_on_warning(Warning function, long context);
+
+    static native int ratelimit_cluster_leave_all(long deadlineMs, long inOrder);
 
     static native int ratelimit_clear(long limiter);
 
@@ -105,6 +121,8 @@ final class Library {
     static native int ratelimit_key_join(long parts, long count, long buffer, long capacity, long length);
 
     static native byte ratelimit_is_degraded(long decision);
+
+    static native int ratelimit_decided_by(long decision);
 
     static native byte ratelimit_is_timed_out(long decision);
 

@@ -176,7 +176,7 @@ public final class Limiter implements AutoCloseable {
      * Waits until the permits are taken. Calls for the same key get their permits in the order in which they came.
      *
      * <p>If they cannot be had within the timeout, it returns at once, with a decision that is not allowed:
-     * {@link Decision#isTimedOut} returns true.
+     * {@link Decision#isTimedOut} returns true. The timeout is rounded up to milliseconds.
      *
      * @throws InterruptedException if the thread is interrupted; then nothing is taken
      */
@@ -186,12 +186,13 @@ public final class Limiter implements AutoCloseable {
 
     /** Does the same as {@link #consume(String, long, Duration)}. */
     public Decision consume(Key key, long cost, Duration timeout) throws InterruptedException {
-        return Wait.start(open(), key, cost, timeout).await();
+        return Wait.block(open(), key, cost, timeout);
     }
 
     /**
-     * Waits like {@link #consume(String, long, Duration)}, but blocks no thread. To end the wait, cancel the result.
-     * What follows it runs on a thread of the library, so use functions such as {@code thenApplyAsync} for long work.
+     * Waits like {@link #consume(String, long, Duration)}, but blocks no thread. To end the wait, cancel the result
+     * or complete it, as {@code orTimeout} does; then nothing is taken. What follows the result may use the limiter. It
+     * runs on one thread for all waits, so use functions such as {@code thenApplyAsync} for long work.
      */
     public CompletableFuture<Decision> consumeAsync(Key key, long cost, Duration timeout) {
         return Wait.start(open(), key, cost, timeout);
@@ -224,7 +225,7 @@ public final class Limiter implements AutoCloseable {
         return scratch.getLong(0);
     }
 
-    /** Returns how many keys the limiter stores. This is not known with {@link LimiterBuilder#sharedByServer}. */
+    /** Returns how many keys the limiter stores. This is not known with a server or a cluster. */
     public long size() {
         Open used = open();
         Scratch scratch = Scratch.begin();
@@ -242,6 +243,39 @@ public final class Limiter implements AutoCloseable {
         Reference.reachabilityFence(used);
         RateLimitException.check(status);
         return new Stats(scratch.getLong(0), scratch.getLong(8), scratch.getLong(16), scratch.getLong(24));
+    }
+
+    /** Returns how many decisions the limiter has made without its store. */
+    public DegradedStats degradedStats() {
+        Open used = open();
+        Scratch scratch = Scratch.begin();
+        long busy = scratch.result(16);
+        int status = Library.ratelimit_degraded_stats(used.address, busy, busy + 8);
+        Reference.reachabilityFence(used);
+        RateLimitException.check(status);
+        return new DegradedStats(scratch.getLong(0), scratch.getLong(8));
+    }
+
+    /**
+     * Waits until a write to the store has worked. Use it at start and in health checks.
+     *
+     * @throws RateLimitException after the timeout, with the store and the cause in its message
+     */
+    public void ready(Duration timeout) {
+        Open used = open();
+        int status = Library.ratelimit_ready(used.address, Wait.milliseconds(timeout));
+        Reference.reachabilityFence(used);
+        RateLimitException.check(status);
+    }
+
+    /**
+     * Gives the counts of this process to the others, in every cluster that {@link LimiterBuilder#store} has joined.
+     * Call it before the program ends. Returns whether that worked within the timeout.
+     */
+    public static boolean leaveClusters(Duration timeout) {
+        Scratch scratch = Scratch.begin();
+        RateLimitException.check(Library.ratelimit_cluster_leave_all(Wait.milliseconds(timeout), scratch.result(1)));
+        return scratch.getByte(0) != 0;
     }
 
     /** Forgets all keys. */

@@ -6,6 +6,7 @@ import com.sun.jna.Pointer;
 import java.nio.file.Path;
 import java.time.Clock;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
@@ -13,8 +14,8 @@ import java.util.stream.LongStream;
 /** The options of a limiter. Start with {@link Limiter#builder(String)}. */
 public final class LimiterBuilder {
     private static final long DEFAULT_MAX_IDENTITIES = 100_000;
-    private static final int CONFIG_SIZE = 152;
-    private static final long REFUSAL_MEMORY_MS = 1000;
+    private static final int CONFIG_SIZE = 176;
+    private static final long DEFAULT_REFUSAL_MEMORY_MS = 1000;
 
     final List<Policy> policies;
     private long maxIdentities = DEFAULT_MAX_IDENTITIES;
@@ -24,8 +25,9 @@ public final class LimiterBuilder {
     private String name;
     private OnStoreError onStoreError = OnStoreError.ALLOW;
     private long deadlineMs;
-    private Consumer<String> onWarning =
-            message -> System.getLogger("ratelimit").log(System.Logger.Level.WARNING, message);
+    private Consumer<String> onWarning = Warnings::log;
+    /** The name and the value of each {@link #option}. */
+    private final List<byte[]> options = new ArrayList<>();
 
     LimiterBuilder(List<Policy> policies) {
         this.policies = policies;
@@ -37,6 +39,20 @@ public final class LimiterBuilder {
      */
     public LimiterBuilder maxIdentities(long count) {
         maxIdentities = count;
+        return this;
+    }
+
+    /** Sets how many calls may wait for permits. More get a {@link RateLimitException}. The default is 10,000. */
+    public LimiterBuilder maxWaiters(long count) {
+        return option("max_waiters", Long.toString(count));
+    }
+
+    /**
+     * Sets any option by the name that it has in every language, such as {@code option("deadline_ms", "200")}. It is
+     * for options from a configuration file.
+     */
+    public LimiterBuilder option(String name, String value) {
+        options.addAll(List.of(Scratch.utf8(name), Scratch.utf8(value)));
         return this;
     }
 
@@ -56,13 +72,19 @@ public final class LimiterBuilder {
         return this;
     }
 
-    /**
-     * Makes one exact limit for all processes on any machine that use the same server, name and policies. Each call
-     * asks the server, and blocks until it answers.
-     *
-     * @param address a Redis or Valkey server, such as {@code "redis://host:6379/0"}
-     */
+    /** Is another name of {@link #store}. */
     public LimiterBuilder sharedByServer(String address, String name) {
+        return store(address, name);
+    }
+
+    /**
+     * Makes one limit for all limiters that use the same store, name and policies. Calls block until the store answers.
+     *
+     * @param address {@code memory://} for this process, {@code file:///run/app/limits} for this machine,
+     *     {@code redis://host:6379/0} for a Redis or Valkey server, or {@code cluster://a:7946,b:7946} for processes
+     *     that connect to each other; the options of a cluster follow after {@code ?}
+     */
+    public LimiterBuilder store(String address, String name) {
         server = address;
         this.name = name;
         return this;
@@ -74,10 +96,16 @@ public final class LimiterBuilder {
         return this;
     }
 
-    /** Sets how long a call of a shared limiter may wait for the server or another process: 50 ms. */
+    /** Sets how long a call of a shared limiter may wait for the server or another process: one second. */
     public LimiterBuilder deadline(Duration wait) {
         deadlineMs = Policy.milliseconds("deadline_ms", wait);
-        return this;
+        // The field of the config has no sign. As text, a negative number gets its error.
+        return deadlineMs < 0 ? option("deadline_ms", Long.toString(deadlineMs)) : this;
+    }
+
+    /** Sets how long a key that a server or a cluster has denied is denied without asking again: one second. */
+    public LimiterBuilder refusalMemory(Duration duration) {
+        return option("refusal_memory_ms", Long.toString(Policy.milliseconds("refusal_memory_ms", duration)));
     }
 
     /** Sets the function that receives warnings. The default writes them to the system logger "ratelimit". */
@@ -97,30 +125,34 @@ public final class LimiterBuilder {
 
     /** Returns what the library can call: the function for warnings, and the clock if there is one. */
     List<Callback> functions() {
-        Consumer<String> function = onWarning;
-        Library.Warning warning = (context, kind, message) ->
-                Scratch.nested(() -> function.accept(message.getString(0, "UTF-8")));
+        Library.Warning warning = Warnings.to(onWarning);
         if (clock == null) {
             return List.of(warning);
         }
         Clock own = clock;
         Library.Clock time = context -> Math.max(0, own.millis());
-        return List.of(warning, time);
+        return List.of(warning, Library.attached(time, "ratelimit-waits"));
     }
 
     long make(List<Callback> functions) {
+        if (server != null || !options.isEmpty()) {
+            Warnings.logBackground();
+        }
         Scratch scratch = Scratch.begin();
         long list = Policy.write(scratch, policies);
         long[] path = put(scratch, folder);
         long[] named = put(scratch, name);
         long[] store = put(scratch, server);
+        // A ratelimit_option has the layout of two parts.
+        long pairs = scratch.putParts(options);
         long config = scratch.reserve(CONFIG_SIZE);
         scratch.putLong(CONFIG_SIZE).putLong(list).putLong(policies.size()).putLong(maxIdentities);
         scratch.putLong(functions.size() > 1 ? address(functions.get(1)) : 0).putLong(0);
         scratch.putLong(address(functions.get(0))).putLong(0);
         scratch.putLong(path[0]).putLong(path[1]).putLong(named[0]).putLong(named[1]);
         scratch.putInt(onStoreError.ordinal()).putLong(deadlineMs);
-        scratch.putLong(store[0]).putLong(store[1]).putLong(0).putLong(0).putLong(REFUSAL_MEMORY_MS);
+        scratch.putLong(store[0]).putLong(store[1]).putLong(0).putLong(0).putLong(DEFAULT_REFUSAL_MEMORY_MS);
+        scratch.putLong(0).putLong(pairs).putLong(options.size() / 2);
         int status = Library.ratelimit_new(config, scratch.result(8));
         long[] numbers = LongStream.concat(
                         LongStream.of(maxIdentities, deadlineMs),

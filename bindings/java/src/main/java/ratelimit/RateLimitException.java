@@ -1,7 +1,7 @@
 package ratelimit;
 
 /**
- * A wrong argument, or a file that cannot be used. A refused request is not an exception: see {@link Decision}.
+ * A wrong argument, or a store that cannot be used. A refused request is not an exception: see {@link Decision}.
  *
  * <p>The message names the field, its value and what is allowed.
  */
@@ -41,7 +41,8 @@ public final class RateLimitException extends IllegalArgumentException {
         }
     }
 
-    private static RateLimitException last(int status, long... numbers) {
+    /** Returns this thread's last error. */
+    static RateLimitException last(int status, long... numbers) {
         String message = Library.ratelimit_last_error_message();
         for (long number : numbers) {
             // C has no negative numbers, and names the unsigned one with the same bits.
@@ -51,11 +52,6 @@ public final class RateLimitException extends IllegalArgumentException {
         }
         String field = Library.ratelimit_last_error_field();
         return new RateLimitException(status, field, Library.ratelimit_last_error_offset(), message);
-    }
-
-    /** Returns an error that came without a message of its own. */
-    static RateLimitException of(int status) {
-        return new RateLimitException(status, "", Library.NO_OFFSET, Library.ratelimit_status_text(status));
     }
 
     static RateLimitException notWholeMilliseconds(String field, String nanoseconds) {

@@ -165,7 +165,7 @@ class LimiterTest {
     @Test
     void limitersWithTheSameFolderShareOneLimit(@TempDir Path folder) {
         LimiterBuilder builder = Limiter.builder("3/day").shared(folder, "login");
-        builder.onStoreError(OnStoreError.DENY).deadline(Duration.ofSeconds(1));
+        builder.onStoreError(OnStoreError.DENY);
         Limiter first = builder.build();
         Limiter second = builder.build();
         List<Boolean> allowed = new ArrayList<>();
@@ -229,7 +229,7 @@ class LimiterTest {
                 .start();
         try {
             await(port);
-            LimiterBuilder builder = Limiter.builder("3/day").deadline(Duration.ofSeconds(10));
+            LimiterBuilder builder = Limiter.builder("3/day");
             builder.sharedByServer("redis://127.0.0.1:" + port, "login");
             Limiter first = builder.build();
             Limiter second = builder.build();
@@ -239,6 +239,7 @@ class LimiterTest {
                 allowed.add(second.allow("ada"));
             }
             assertEquals(List.of(true, true, true, false, false, false), allowed);
+            assertEquals(2, ConsumeTest.afterAWait(() -> first.check("eve")).remaining());
             assertThrows(RateLimitException.class, () -> builder.shared(folder, "login").build());
         } finally {
             server.destroy();

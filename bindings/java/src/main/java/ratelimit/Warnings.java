@@ -1,0 +1,37 @@
+package ratelimit;
+
+import java.lang.ref.Reference;
+import java.util.function.Consumer;
+
+/** Passes the warnings of the library to Java. */
+final class Warnings {
+    private static Library.Warning background;
+
+    private Warnings() {}
+
+    static void log(String message) {
+        System.getLogger("ratelimit").log(System.Logger.Level.WARNING, message);
+    }
+
+    /** Returns what the library calls to pass a warning to a function. */
+    static Library.Warning to(Consumer<String> function) {
+        Library.Warning warning =
+                (context, kind, message) -> Scratch.nested(() -> function.accept(message.getString(0, "UTF-8")));
+        return Library.attached(warning, "ratelimit-warnings");
+    }
+
+    /** Begins to log the warnings of clusters and connections, which belong to no limiter. */
+    static synchronized void logBackground() {
+        if (background != null) {
+            return;
+        }
+        background = to(Warnings::log);
+        try {
+            // A cluster can outlive a web application. The hook keeps the function from being unloaded with it.
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> Reference.reachabilityFence(background)));
+            Library.ratelimit_on_warning(background, 0);
+        } catch (IllegalStateException shuttingDown) {
+            // The library writes its last warnings to the standard error stream.
+        }
+    }
+}

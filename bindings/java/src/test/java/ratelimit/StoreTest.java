@@ -1,0 +1,88 @@
+package ratelimit;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.logging.Logger;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class StoreTest {
+    private static final Duration LONG = Duration.ofMinutes(1);
+
+    private static LimiterBuilder daily() {
+        return Limiter.builder("sliding 1/day");
+    }
+
+    @Test
+    void limitersWithTheSameAddressShareOneLimit(@TempDir Path folder) {
+        for (String store : List.of("memory://", folder.toUri().toString(), "cluster://?listen=127.0.0.1:0")) {
+            Limiter first = daily().store(store, "login").refusalMemory(Duration.ZERO).build();
+            Limiter second = daily().option("store", store).option("name", "login").build();
+            first.ready(LONG);
+            Decision taken = second.check("ada");
+            assertEquals(Decision.Decider.STORE, taken.decidedBy());
+            assertFalse(first.allow("ada"), store);
+            assertEquals(1, second.refund("ada", taken));
+            assertTrue(first.allow("ada"), store);
+        }
+    }
+
+    @Test
+    void anOptionWorksOrIsNamed() {
+        Limiter limiter = daily().maxWaiters(0).build();
+        limiter.check("ada");
+        Duration days = Duration.ofDays(2);
+        assertEquals(13, assertThrows(RateLimitException.class, () -> limiter.consume("ada", 1, days)).code());
+        for (LimiterBuilder wrong : List.of(daily().maxWaiters(-1), daily().deadline(Duration.ofMillis(-1)))) {
+            String message = assertThrows(RateLimitException.class, wrong::build).getMessage();
+            assertTrue(message.matches("(max_waiters|deadline_ms) is -1, must be .*"), message);
+        }
+    }
+
+    @Test
+    void aFailedStoreIsNotReadyAndARefundGoesToWhoDecided(@TempDir Path folder) {
+        String store = "unix://" + folder.resolve("missing");
+        Limiter limiter = daily().store(store, "login").onStoreError(OnStoreError.LOCAL).build();
+        String message = assertThrows(RateLimitException.class, () -> limiter.ready(Duration.ZERO)).getMessage();
+        assertTrue(message.contains("No such file"), message);
+        Decision decision = limiter.check("ada");
+        assertEquals(Decision.Decider.LOCAL, decision.decidedBy());
+        assertEquals(1, limiter.refund("ada", decision));
+        assertEquals(new DegradedStats(0, 1), limiter.degradedStats());
+    }
+
+    @Test
+    void aClusterWarnsAndCanBeLeft() throws Exception {
+        String first;
+        try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            first = "127.0.0.1:" + free.getLocalPort();
+        }
+        CountDownLatch warned = new CountDownLatch(1);
+        Logger logger = Logger.getLogger("ratelimit");
+        logger.setFilter(entry -> {
+            if (entry.getMessage().contains("no connection with " + first)) {
+                warned.countDown();
+            }
+            return false;
+        });
+        try {
+            Limiter limiter = daily().store("cluster://?name=one&listen=" + first, "login").build();
+            daily().store("cluster://" + first + "?name=two&listen=127.0.0.1:0", "login").build();
+            assertTrue(warned.await(1, TimeUnit.MINUTES));
+            assertTrue(Limiter.leaveClusters(LONG));
+            assertEquals(Decision.Decider.NOBODY, limiter.check("ada").decidedBy());
+        } finally {
+            logger.setFilter(null);
+        }
+    }
+}
