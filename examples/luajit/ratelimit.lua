@@ -168,8 +168,9 @@ end
 
 -- Makes a limiter from text such as "5/second; 1000/day", or from a list of policies such as
 -- {algorithm = "token_bucket", limit = 10, window_ms = 1000, refill = 1}. The options are fields of ratelimit_config.
--- With `path`, a folder, and `name` all processes of this machine share the limit. Functions of the header that have no
--- method are called as ratelimit.C.ratelimit_clear(limiter.c).
+-- With `path`, a folder, and `name` all processes of this machine share the limit. `store`, an address such as
+-- "redis://host:6379", can replace `path`. Functions of the header that have no method are called as
+-- ratelimit.C.ratelimit_clear(limiter.c).
 function M.new(policies, options)
   options = options or {}
   local limiter = setmetatable({}, Limiter)
@@ -197,6 +198,8 @@ function M.new(policies, options)
     name_length = #(options.name or ""),
     on_store_error = word(store_errors, "on_store_error", options.on_store_error or "allow"),
     deadline_ms = number(options.deadline_ms or 0),
+    store = options.store,
+    store_length = #(options.store or ""),
   })
   local made = ffi.new("ratelimit_limiter *[1]")
   expect(C.ratelimit_new(config, made))

@@ -54,7 +54,7 @@ final class Decision
         $this->retryAfterMs = $c->retry_after_ms === C::GREATEST ? null : $c->retry_after_ms;
     }
 
-    /** Returns whether the file of a shared limit could not be used. */
+    /** Returns whether the decision may not be exact, because the store was busy or had failed. */
     public function isDegraded(): bool
     {
         return C::ffi()->ratelimit_is_degraded(FFI::addr($this->c));
@@ -75,7 +75,8 @@ final class Limiter
      * ['algorithm' => 'token_bucket', 'limit' => 10, 'window_ms' => 1000, 'refill' => 1].
      *
      * With $path, a folder, and $name all processes of this machine share the limit. Without them it ends with the
-     * request. The other options are fields of ratelimit_config.
+     * request. $store, an address such as "redis://host:6379", can replace $path.
+     * The other options are fields of ratelimit_config.
      */
     public function __construct(
         string|array $policies,
@@ -84,6 +85,7 @@ final class Limiter
         int $maxIdentities = DEFAULT_MAX_IDENTITIES,
         string $onStoreError = 'allow',
         int $deadlineMs = 0,
+        ?string $store = null,
     ) {
         if (is_string($policies)) {
             $list = C::array('ratelimit_policy', array_fill(0, strlen($policies) + 1, []), $this->kept);
@@ -106,6 +108,8 @@ final class Limiter
             'name_length' => strlen($name ?? ''),
             'on_store_error' => C::word('ratelimit_on_store_error', 'on_store_error', $onStoreError),
             'deadline_ms' => $deadlineMs,
+            'store' => C::copy($store, $kept),
+            'store_length' => strlen($store ?? ''),
         ]], $kept);
         $before = self::openFiles($path);
         $this->c = C::get('ratelimit_limiter *', 'ratelimit_new', $config);

@@ -163,7 +163,7 @@ module RateLimit
     # Returns :allowed, :denied, :saturated (the table is full) or :exceeds_limit (waiting never helps).
     def kind = C::KINDS.key(self[:kind])
     def allowed? = self[:kind] == C::KINDS[:allowed]
-    # Returns whether the file of a shared limit could not be used.
+    # Returns whether the decision may not be exact, because the store was busy or had failed.
     def degraded? = C.ratelimit_is_degraded(self)
     # Returns the milliseconds after which the same request can pass; nil if it never can.
     def retry_after_ms = self[:retry_after_ms] == C::GREATEST ? nil : self[:retry_after_ms]
@@ -178,13 +178,15 @@ module RateLimit
 
     # Makes a limiter from text such as "5/second; 1000/day", or from a list of policies such as
     # {algorithm: :token_bucket, limit: 10, window_ms: 1000, refill: 1}. With `path`, a folder, and `name` all processes
-    # of this machine share the limit. The other options are fields of ratelimit_config.
-    def initialize(policies, path: nil, name: nil, on_store_error: :allow, max_identities: DEFAULT_MAX_IDENTITIES,
-                   **options)
+    # of this machine share the limit. `store`, an address such as "redis://host:6379", can replace `path`. The other
+    # options are fields of ratelimit_config.
+    def initialize(policies, path: nil, store: nil, name: nil, on_store_error: :allow,
+                   max_identities: DEFAULT_MAX_IDENTITIES, **options)
       @policies = policies.is_a?(String) ? parse(policies) : read([policies].flatten.compact)
       config = C::Config.new.set(
         size: C::Config.size, policies: @policies, policy_count: policy_count, max_identities: max_identities,
         path: C.copy(path), path_length: path.to_s.bytesize, name: C.copy(name), name_length: name.to_s.bytesize,
+        store: store.is_a?(String) ? C.copy(store) : store, store_length: store.to_s.bytesize,
         on_store_error: C.word(:on_store_error, on_store_error), **options
       )
       @c = FFI::AutoPointer.new(C.get(:pointer, :ratelimit_new, config), C.method(:ratelimit_free))

@@ -6,8 +6,7 @@ local ratelimit = require("ratelimit")
 
 -- Other processes run this file with a folder, and print how many requests passed.
 if arg[1] then
-  -- On a busy machine they can wait longer than by default.
-  local limiter, allowed = ratelimit.new("3000/day", { path = arg[1], name = "test", deadline_ms = 60000 }), 0
+  local limiter, allowed = ratelimit.new("3000/day", { path = arg[1], name = "test" }), 0
   for _ = 1, 1000 do
     allowed = allowed + (limiter:check("ada", 1, 0).allowed and 1 or 0)
   end
@@ -74,5 +73,13 @@ limiters[2] = nil
 collectgarbage()
 collectgarbage()
 expect(0, open_files(), "open files after collection")
+
+-- A refund goes to who decided, also after other calls.
+options = { store = "unix://" .. folder .. "/missing", name = "test", on_store_error = "local" }
+local alone = ratelimit.new("sliding 1/day", options)
+local decision = alone:check("ada")
+limiter:check("ada")
+expect(true, decision.degraded, "a decision without the store")
+expect(1, alone:refund("ada", decision), "its refund")
 os.execute(("rm -r '%s'"):format(folder))
 print("limiter: ok")

@@ -38,11 +38,11 @@ $header = file_get_contents(getenv('RATELIMIT_PREFIX') . '/include/ratelimit.h')
 preg_match('/RATELIMIT_DEFAULT_MAX_IDENTITIES (\d+)/', $header, $default);
 expect((int) $default[1], RateLimit\DEFAULT_MAX_IDENTITIES, 'max_identities');
 
-// Processes that share a limit get exactly its permits. On a busy machine they can wait longer than by default.
+// Processes that share a limit get exactly its permits.
 $folder = sys_get_temp_dir() . '/ratelimit-' . getmypid();
 $program = <<<'PHP'
     require $argv[1];
-    $limiter = new RateLimit\Limiter('3000/day', path: $argv[2], name: 'test', deadlineMs: 60000);
+    $limiter = new RateLimit\Limiter('3000/day', path: $argv[2], name: 'test');
     for ($i = $allowed = 0; $i < 1000; $i++) {
         $allowed += (int) $limiter->check('ada', nowMs: 0)->allowed;
     }
@@ -62,6 +62,11 @@ for ($i = 0; $i < 10; $i++) {
 }
 unset($shared);
 expect(1, $files(), 'open files');
+
+// A refund goes to who decided.
+$alone = new Limiter('sliding 1/day', store: "unix://$folder/missing", name: 'test', onStoreError: 'local');
+$decision = $alone->check('ada');
+expect([true, 1], [$decision->isDegraded(), $alone->refund('ada', $decision)], 'a refund without the store');
 array_map('unlink', glob("$folder/*"));
 rmdir($folder);
 echo "limiter: ok\n";

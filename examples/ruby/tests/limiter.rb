@@ -54,4 +54,11 @@ Dir.mktmpdir do |folder|
   GC.start
   expect true, files.call < 20, "that collected limiters are freed"
 end
+
+# A refund goes to who decided.
+Dir.mktmpdir do |folder|
+  alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/missing", name: "a", on_store_error: :local)
+  decision = alone.check("ada")
+  expect [true, 1], [decision.degraded?, alone.refund("ada", decision)], "a refund without the store"
+end
 puts "limiter: ok"
