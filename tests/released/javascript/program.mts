@@ -117,6 +117,14 @@ async function shares(): Promise<void> {
   holds(limiter.policies.length === 1 && limiter.toString() === "fixed 5/minute", "settings");
 }
 
+function saves(): void {
+  const limiter = new Limiter("sliding 1/day");
+  const { atMs } = limiter.check("ada");
+  const saved: Uint8Array = limiter.save();
+  holds(limiter.restore(saved).keys === 1 && limiter.restoreAt(saved, atMs).keys === 1, "restore");
+  ({ path: "limits", name: "login", deadlineMs: 50, onStoreError: "local" }) satisfies Options;
+}
+
 function errors(): void {
   try {
     new Limiter("5/0s");
@@ -133,6 +141,7 @@ onWarning(({ code, message }: Warning) => holds(code !== "" && message !== "", "
 policies();
 decisions();
 errors();
+saves();
 await waits();
 await shares();
 console.log("the released program runs");

@@ -218,6 +218,14 @@ def waiting() -> None:
         limiter.close()
 
 
+def saving() -> None:
+    """A limiter is saved and restored."""
+    limiter, later = Limiter("sliding 1/day"), Limiter("sliding 1/day")
+    limiter.check("ada")
+    later.restore(assert_type(limiter.save(), bytes))
+    assert not later.allow("ada")
+
+
 def sharing() -> None:
     """Limiters with a store, each method in both forms."""
     cluster = Cluster.join([], listen="127.0.0.1:0", secret=None, name="released", insecure=False, max_identities=10)
@@ -249,6 +257,6 @@ def sharing() -> None:
 
 
 if __name__ == "__main__":
-    for part in (policies, decisions, errors, guards, older, metrics, waiting, sharing):
+    for part in (policies, decisions, errors, guards, older, metrics, waiting, saving, sharing):
         part()
     print(f"the released program runs with {__version__}")

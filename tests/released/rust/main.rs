@@ -7,6 +7,7 @@
 #![allow(deprecated, unused_must_use, reason = "users get a warning, and their program still compiles")]
 
 mod core_crate;
+mod host;
 mod http;
 mod saved;
 mod store_crates;

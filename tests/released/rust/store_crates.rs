@@ -31,6 +31,9 @@ async fn join() -> Result<bool, OpenError> {
     let config: ClusterConfig = ClusterConfig::new(["127.0.0.1:7946"]).listen("127.0.0.1:7946").secret([7; 32]);
     let cluster: Cluster = Cluster::join(config.name("shop").insecure(false))?;
     let _: &dyn Store = &cluster;
+    let _: std::net::SocketAddr = cluster.address();
+    let other: ClusterConfig = ClusterConfig::new([String::new()]).announce("127.0.0.1:7946").max_identities(10_u64);
+    let _: ClusterConfig = other.certificates("cert", "key", "ca").runtime(tokio::runtime::Handle::current());
     Ok(cluster.leave(Duration::from_secs(1)).await)
 }
 
