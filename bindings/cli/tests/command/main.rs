@@ -9,8 +9,8 @@ mod files;
 mod formats;
 mod keys;
 mod plot;
-mod real_log;
 mod report;
+mod sample_log;
 mod warnings;
 
 use serde_json::Value;

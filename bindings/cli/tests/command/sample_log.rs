@@ -2,20 +2,18 @@ use crate::{replay, root};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
 
-/// Ten thousand real requests. They are not part of the project.
-const LOG: &str = "../shared/data/access.log";
-const LINES: u64 = 10_000;
+const LOG: &str = "tests/data/sample.log";
+const LINES: u64 = 1_007;
 
-/// Returns the address of each line, and its time in seconds since the start of May 2015.
+/// Returns the address of each line, and its time in seconds since the start of March 2024.
 fn lines(text: &str) -> Vec<(&str, u64)> {
     text.lines()
         .map(|line| {
             let (address, rest) = line.split_once(' ').unwrap();
             let time = &rest[rest.find('[').unwrap() + 1..];
             let number = |at: usize| time[at..at + 2].parse::<u64>().unwrap();
-            assert_eq!(&time[2..12], "/May/2015:");
+            assert_eq!(&time[2..12], "/Mar/2024:");
             (address, ((number(0) * 24 + number(12)) * 60 + number(15)) * 60 + number(18))
         })
         .collect()
@@ -49,19 +47,15 @@ fn fixed_window(lines: &[(&str, u64)], limit: u64, window_s: u64) -> (u64, HashM
 }
 
 #[test]
-fn ten_thousand_real_requests_are_decided_as_by_plain_counting() {
+fn the_requests_of_a_day_are_decided_as_by_plain_counting() {
     let log = root(LOG);
-    if !Path::new(&log).exists() {
-        println!("not run: {LOG} is not there");
-        return;
-    }
     let text = fs::read_to_string(&log).unwrap();
     let lines = lines(&text);
     assert_eq!(lines.len() as u64, LINES);
     for (limit, count, window_s) in
-        [("100/minute", 100, 60), ("20/minute", 20, 60), ("50/hour", 50, 3600), ("3/10s", 3, 10)]
+        [("5/minute", 5, 60), ("20/minute", 20, 60), ("50/hour", 50, 3600), ("3/10s", 3, 10)]
     {
-        let report = replay(&["--limit", limit, "--key", "ip", &log]);
+        let report = replay(&["--limit", limit, "--key", "field:host", &log]);
         let (allowed, refused) = fixed_window(&lines, count, window_s);
         let ours = &report["limits"][0];
         assert_eq!([&report["requests"], &report["bad_lines"]], [&json!(LINES), &json!(0)]);
@@ -75,20 +69,16 @@ fn ten_thousand_real_requests_are_decided_as_by_plain_counting() {
 }
 
 #[test]
-fn every_limit_decides_on_every_real_request() {
+fn every_limit_decides_on_every_request() {
     let log = root(LOG);
-    if !Path::new(&log).exists() {
-        println!("not run: {LOG} is not there");
-        return;
-    }
-    let limits = ["sliding 30/minute", "bucket 10 + 1/s", "5/s; 1000/day"];
+    let limits = ["sliding 30/minute", "bucket 10 + 1/minute", "5/s; 1000/day"];
     let mut args: Vec<&str> = limits.iter().flat_map(|limit| ["--limit", limit]).collect();
-    args.extend(["--max-identities", "40", &log]);
+    args.extend(["--max-identities", "2", &log]);
     let report = replay(&args);
     for limit in report["limits"].as_array().unwrap() {
         let count = |kind: &str| limit.get(kind).and_then(Value::as_u64).unwrap();
         let decided = count("allowed") + count("denied") + count("saturated") + count("exceeds_limit");
         assert_eq!(decided, LINES, "{limit}");
-        assert!(count("saturated") > 0 && count("peak_tracked") == 40, "{limit}");
+        assert!(count("saturated") > 0 && count("peak_tracked") == 2, "{limit}");
     }
 }
