@@ -52,12 +52,16 @@ jobs:
 
   package:
     runs-on: ubuntu-24.04
+    env:
+      RELEASE: "yes"
+      TESTS: test-javascript test-javascript-stores test-javascript-folder test-javascript-pages test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
-      - run: make test-node
-      - run: node node/test/stage.mjs package
+      - run: make tools FOR="$TESTS"
+      - run: xargs python3 scripts/run.py <<<"$TESTS"
+      - run: node node/test/stage.mjs package && cp target/wasm/command.wasm package/dist
       - uses: actions/upload-artifact@v7
         with: { name: package, path: package }
 

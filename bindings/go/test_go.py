@@ -11,6 +11,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 PREFIX = TARGET / "go" / "prefix"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 FENCE = re.compile(r"^```go\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -51,19 +52,10 @@ def programs(page: str) -> list[str]:
     return [*whole, "\n".join(["package main", "import (", *(f'"{path}"' for path in used), ")", body])]
 
 
-def setUpModule() -> None:
-    if shutil.which("go") and shutil.which("pkg-config"):
-        return
-    if os.environ.get("CI"):
-        raise AssertionError("go or pkg-config is not installed")
-    raise unittest.SkipTest("NOT RUN: needs go and pkg-config")
-
-
 class GoModule(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        run(os.environ.get("CARGO", "cargo"), "build", "--quiet", "--locked", "--package", "ratelimit-c", cwd=ROOT)
-        run(ROOT / "bindings/c/install/install.sh", TARGET / "debug", VERSION, PREFIX, DESTDIR="")
+        run(ROOT / "bindings/c/install/install.sh", BUILT, VERSION, PREFIX, DESTDIR="")
 
     def project(self, program: str) -> Path:
         """Makes a project in an empty folder outside the checkout."""
@@ -112,6 +104,11 @@ class GoModule(unittest.TestCase):
         run("go", "mod", "edit", "-replace", f"ratelimit={URL}.git/bindings/go@main", cwd=folder, **more)
         run("go", "mod", "tidy", cwd=folder, **more)
         self.assertEqual(run("go", "run", "main.go", cwd=folder, **more), "ok, 4 left\n")
+
+    def test_the_released_program_runs(self) -> None:
+        folder = self.project((ROOT / "tests/released/go/main.go").read_text())
+        run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
+        self.assertEqual(run("go", "run", ".", cwd=folder), "ok\n")
 
     def test_the_examples_of_the_page_compile(self) -> None:
         for program in programs((ROOT / "docs/go.md").read_text()):

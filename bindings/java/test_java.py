@@ -12,6 +12,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 LOCAL = TARGET / "java" / "repository"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 JAR = LOCAL / f"ratelimit/ratelimit/{VERSION}/ratelimit-{VERSION}.jar"
@@ -81,21 +82,28 @@ def programs(page: str) -> dict[str, str]:
     return {**whole, "Examples": f"{imports}\nclass Examples {{ {method} }}\n"}
 
 
-def setUpModule() -> None:
-    if shutil.which("javac") and shutil.which("mvn"):
-        return
-    if os.environ.get("CI"):
-        raise AssertionError("javac or mvn is not installed")
-    raise unittest.SkipTest("NOT RUN: needs javac and mvn")
+def members(listing: str) -> set[tuple[str, str]]:
+    """Returns each class in the output of javap with each of its members."""
+    classes = re.findall(r"^(public .*?) \{\n(.*?)^\}", listing, re.MULTILINE | re.DOTALL)
+    return {(head, line.strip()) for head, body in classes for line in body.splitlines()}
 
 
 class JavaLibrary(unittest.TestCase):
-    def test_the_tests_pass_and_a_program_uses_the_installed_jar(self) -> None:
-        run(os.environ.get("CARGO", "cargo"), "build", "--quiet", "--locked", "--package", "ratelimit-c", cwd=ROOT)
+    @classmethod
+    def setUpClass(cls) -> None:
+        """Runs the library's own tests, and installs the jar."""
         (TARGET / "java").mkdir(parents=True, exist_ok=True)
-        output = maven(f"-Dlibrary.folder={TARGET}/debug", "install")
+        output = maven(f"-Dlibrary.folder={BUILT}", "install")
         print(re.findall(r"Tests run: .*", output)[-1])
 
+    def test_every_released_member_has_its_signature(self) -> None:
+        released = (ROOT / "tests/released/java/signatures.txt").read_text()
+        names = re.findall(r"^public .*?(?:class|interface) (\S+)", released, re.MULTILINE)
+        self.assertGreater(len(members(released)), 150)
+        today = run("javap", "-public", "-constants", "-cp", JAR, *names)
+        self.assertEqual(members(released) - members(today), set())
+
+    def test_a_program_uses_the_installed_jar(self) -> None:
         folder = Path(tempfile.mkdtemp(prefix="ratelimit-java-"))
         self.addCleanup(shutil.rmtree, folder)
         sources = folder / "src/main/java"
@@ -118,7 +126,7 @@ class JavaLibrary(unittest.TestCase):
         command = ["java", "-cp", f"{classes}:{bare}"]
         with self.assertRaisesRegex(AssertionError, "UnsatisfiedLinkError"):
             run(*command, "First", cwd=folder)
-        path = f"-Djna.library.path={TARGET}/debug"
+        path = f"-Djna.library.path={BUILT}"
         self.assertEqual(run(*command, path, "First", cwd=folder), "ok, 4 left\n")
 
 

@@ -1,7 +1,7 @@
 // A Cloudflare worker with one exact limit for all of its isolates: 5 requests a minute for each client.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 //
 // Each client has a Durable Object, which Cloudflare runs in one place only. It stores the state of its limiter, so a

@@ -1,7 +1,7 @@
 // An Express service with three limits.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 import express from "express";
 import { byHeader, rateLimit } from "ratelimit-rs/express";

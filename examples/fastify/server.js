@@ -1,7 +1,7 @@
 // A Fastify service with three limits.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 import Fastify from "fastify";
 import { rateLimit } from "ratelimit-rs/fastify";

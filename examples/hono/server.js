@@ -1,7 +1,7 @@
 // A Hono service on Node.js with three limits.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";

@@ -2,7 +2,7 @@
 // refuses nothing.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 import { Limiter } from "ratelimit-rs";
 import { startApi } from "./api.js";

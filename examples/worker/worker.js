@@ -1,7 +1,7 @@
 // A Cloudflare worker with two limits.
 //
 // Run `make npm` in the project. Then start it here:
-//     npm install --omit=optional ../../target/npm/*.tgz
+//     npm install ../../target/npm/*.tgz
 //     npm start
 //
 // Memory belongs to one isolate of the worker, and Cloudflare runs many of them. So this protects each isolate; it is no

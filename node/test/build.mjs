@@ -1,21 +1,15 @@
-// Builds the package: types with tsc, code with esbuild, the WebAssembly module and the addon with cargo. Then installs it
-// for the tests.
-//
-//   node build.mjs [--no-native] [--no-rust]
-//
-// With --no-rust it uses the WebAssembly module and the addon of the last build.
+// Builds `node/dist`: types with tsc, code with esbuild. Needs the WebAssembly module of `make build-wasm`.
 import { build } from "esbuild";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { cpSync, existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { here, manifest, platformName, stageAddon, stagePackage } from "./stage.mjs";
+import { empty, target } from "./stage.mjs";
 
 const test = dirname(fileURLToPath(import.meta.url));
 const node = dirname(test);
 const root = dirname(node);
 const dist = join(node, "dist");
-const target = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
 
 const run = (command, args, cwd = root) => execFileSync(command, args, { cwd, stdio: "inherit" });
 
@@ -93,27 +87,9 @@ function types() {
   }
 }
 
-/** Installs the package and the addon for this platform, for the tests. */
-function install(native) {
-  const modules = join(test, "node_modules");
-  stagePackage(join(modules, manifest.name));
-  const library = { linux: "libratelimit_node.so", darwin: "libratelimit_node.dylib", win32: "ratelimit_node.dll" };
-  const addon = join(modules, platformName(here));
-  if (native) stageAddon(addon, here, join(target, "release", library[process.platform]));
-  else rmSync(addon, { recursive: true, force: true });
-}
-
-const native = !process.argv.includes("--no-native");
-if (process.argv.includes("--no-rust")) {
-  readdirSync(dist).filter((name) => !name.endsWith(".wasm")).forEach((name) => rmSync(join(dist, name), { recursive: true }));
-} else {
-  rmSync(dist, { recursive: true, force: true });
-  mkdirSync(dist);
-  if (native) run("cargo", ["build", "--locked", "--release", "--package", "ratelimit-node"]);
-  run(join(root, "bindings/wasm/build.sh"), [dist]);
-}
+empty(dist);
+cpSync(join(target, "wasm/ratelimit.wasm"), join(dist, "ratelimit.wasm"));
 types();
 await code();
 for (const format of ["esm", "cjs"]) await middlewares(format);
 await command();
-install(native);

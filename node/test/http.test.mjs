@@ -25,7 +25,7 @@ const cases = files.flatMap((file) => JSON.parse(readFileSync(join(folder, file)
 const wasm = readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm"));
 const engines = {
   wasm: () => rust.instantiate(new WebAssembly.Module(wasm)),
-  native: () => rust.nativeEngine(createRequire(import.meta.url)(platformName(here))),
+  native: () => rust.nativeEngine(createRequire(import.meta.resolve("ratelimit-rs"))(platformName(here))),
 };
 
 const bytes = ({ text, hex }) => (text === undefined ? Buffer.from(hex, "hex") : text);

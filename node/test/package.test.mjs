@@ -41,6 +41,21 @@ test("import and require, by name and by default, give the same classes", async 
   }
 });
 
+test("the archive of make npm leaves optional dependencies alone, and npm ci installs it again", async () => {
+  const other = await project({ "index.js": "" }, [], { name: "other", version: "1.0.0" });
+  await other.npm("pack");
+  const optionalDependencies = { other: `file:${join(other.folder, "other-1.0.0.tgz")}` };
+  const { node, npm } = await project({ "main.mjs": `import "other"; ${IMPORT}` }, undefined, { optionalDependencies });
+  assert.deepEqual({ ...(await node("main.mjs")) }, { stdout: SAID, stderr: "" });
+  await npm("ci");
+  assert.deepEqual({ ...(await node("main.mjs")) }, { stdout: SAID, stderr: "" });
+});
+
+test("the published package finds the addon in a package beside it", async () => {
+  const { node } = await project({ "main.mjs": IMPORT }, [archives.package, archives.addon]);
+  assert.deepEqual({ ...(await node("main.mjs")) }, { stdout: SAID, stderr: "" });
+});
+
 test("without the addon it gives the same results and reports that once, to the program's own function if there is one", async () => {
   const { node } = await project({
     "import.mjs": `${IMPORT} new Limiter("1/s");`,

@@ -84,7 +84,7 @@ test("lines of logs are read as ratelimit replay reads them", async () => {
   }
 });
 
-if (browser === undefined) console.error("not here, so what needs it will not run: chromium");
+if (browser === undefined) console.error("NOT RUN: the playground in a browser, which needs chromium");
 else {
   before(async () => {
     await buildPage(folder);

@@ -163,4 +163,4 @@ async function inChromium(context) {
 }
 
 if (browser) test("Chromium gives the results of the vectors", inChromium);
-else console.error("not here, so what needs it will not run: chromium");
+else console.error("NOT RUN: the vectors in a browser, which needs chromium");

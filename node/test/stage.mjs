@@ -1,6 +1,7 @@
-// Writes the packages as they are released: the main one, and one with the addon for each platform.
+// Writes the packages as they are released: the main one, and one with the addon for each platform. Or both as
+// one package, which needs no registry.
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const node = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -31,9 +32,19 @@ export const here = PLATFORMS.find(
     (libc === undefined || (libc === "glibc") === ("glibcVersionRuntime" in process.report.getReport().header)),
 );
 
+export const target = resolve(node, "..", process.env.CARGO_TARGET_DIR ?? "target");
+export const packed = join(target, "npm-tests");
+
+/** What `pack.mjs` writes for the tests: the archive of `make npm`, and the two that are published. */
+export const archives = {
+  whole: join(packed, "whole", `${manifest.name}-${manifest.version}.tgz`),
+  package: join(packed, `${manifest.name}-${manifest.version}.tgz`),
+  addon: join(packed, `${platformName(here)}-${manifest.version}.tgz`),
+};
+
 /** Writes the main package to a folder. */
 export function stagePackage(folder) {
-  start(folder);
+  empty(folder);
   const { files } = manifest;
   for (const file of files.filter((file) => existsSync(join(node, file)))) {
     cpSync(join(node, file), join(folder, file), { recursive: true, dereference: true });
@@ -44,7 +55,7 @@ export function stagePackage(folder) {
 
 /** Writes the package of an addon to a folder. */
 export function stageAddon(folder, platform, library) {
-  start(folder);
+  empty(folder);
   const { os, cpu, libc } = platform;
   cpSync(library, join(folder, "ratelimit.node"));
   cpSync(join(node, "LICENSE-THIRD-PARTY"), join(folder, "LICENSE-THIRD-PARTY"), { dereference: true });
@@ -56,7 +67,19 @@ export function stageAddon(folder, platform, library) {
   write(folder, { name, version, description, license, engines, ...where, main: files[0], files });
 }
 
-function start(folder) {
+/** Writes the main package with this platform's addon inside. Other platforms install it too, and use WebAssembly. */
+export function stageWhole(folder, library) {
+  stagePackage(folder);
+  const name = platformName(here);
+  const addon = join(folder, "node_modules", name);
+  stageAddon(addon, here, library);
+  const { os, cpu, libc, ...anywhere } = JSON.parse(readFileSync(join(addon, "package.json"), "utf8"));
+  write(addon, anywhere);
+  write(folder, { ...manifest, dependencies: { [name]: manifest.version }, bundleDependencies: [name] });
+}
+
+/** Makes an empty folder. */
+export function empty(folder) {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
 }

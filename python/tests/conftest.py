@@ -1,11 +1,13 @@
 """Starts servers for the tests, on free ports."""
 
 import os
+import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -13,6 +15,27 @@ from typing import NamedTuple
 import pytest
 
 PATIENCE_S = 60
+
+
+def pytest_configure() -> None:
+    # A shell starts background jobs with SIGINT ignored, and tests of Ctrl-C would wait for ever.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if "postgres" in getattr(item, "fixturenames", ()):
+        item.add_marker("postgres")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """Lists the tests of limits in a folder as not run on systems that have none."""
+    try:
+        yield
+    except Exception as error:
+        if sys.platform != "linux" and "folder need Linux" in f"{error} {getattr(error, 'stderr', '')}":
+            pytest.skip("NOT RUN: a limit in a folder needs Linux")
+        raise
 
 
 class Redis(NamedTuple):
@@ -39,6 +62,8 @@ def free_port() -> int:
 
 @pytest.fixture(scope="session")
 def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Redis]:
+    if not shutil.which("redis-server"):
+        pytest.skip("NOT RUN: tests that need redis-server")
     port, folder = free_port(), tmp_path_factory.mktemp("redis")
     command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(folder)]
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL)
@@ -58,7 +83,8 @@ def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Redis]:
 def postgres(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """Runs PostgreSQL, which refuses to run as root. Returns its address."""
     port, folder = free_port(), tmp_path_factory.mktemp("postgres")
-    [*_, programs] = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(path.parent.name))
+    of_debian = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[-3]))
+    programs = Path(shutil.which("initdb") or of_debian[-1]).parent
     other_user = []
     if os.geteuid() == 0:
         other_user = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]

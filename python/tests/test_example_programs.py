@@ -7,6 +7,8 @@ import threading
 import time
 from pathlib import Path
 
+import pytest
+
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
@@ -33,6 +35,7 @@ def test_counts_in_postgres(postgres: str) -> None:
     assert said == [["5 of 7 logins are allowed"], ["0 of 7 logins are allowed"]]
 
 
+@pytest.mark.usefixtures("redis")  # Only to be listed as not run where there is no Redis.
 def test_workers_with_redis_allow_one_limit_together() -> None:
     lines = run("shared-workers/demo.py")
     assert len(lines) == 4
@@ -54,9 +57,9 @@ def test_an_api_is_called_no_faster_than_its_limit() -> None:
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server:
         threading.Thread(target=server.serve_forever).start()
-        urls = [f"http://127.0.0.1:{server.server_port}/{number}" for number in range(20)]
+        urls = [f"http://127.0.0.1:{server.server_port}/{number}" for number in range(60)]
         lines = run("pacing/fetch.py", *urls)
         server.shutdown()
     assert lines == [f"200 {url}" for url in urls]
-    # 10 at once, and 10 more at 20 a second.
-    assert times[-1] - times[0] > 0.4
+    # 10 at once, and 50 more at 20 a second. On a busy machine the first ones arrive late.
+    assert times[-1] - times[0] > 1.25

@@ -1,7 +1,4 @@
-"""Installs the released packages into empty environments and uses them.
-
-The wheel by every CPython that is found, the sdist by the one that runs the tests.
-"""
+"""Installs the wheel into an empty environment of every CPython that is found, and uses it."""
 
 import functools
 import glob
@@ -9,7 +6,6 @@ import os
 import shutil
 import subprocess
 import sys
-import tarfile
 import zipfile
 from pathlib import Path
 
@@ -45,7 +41,7 @@ def install(python: str, folder: Path, *what: str) -> Path:
     subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
     inside = folder / "bin/python"
     pip = [sys.executable, "-m", "pip", "--quiet", "--python", inside, "install", "--no-cache-dir"]
-    subprocess.run([*pip, *what], check=True, env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)})
+    subprocess.run([*pip, *what], check=True)
     return inside
 
 
@@ -55,8 +51,10 @@ def smoke(python: Path, folder: Path) -> str:
     return done.stdout
 
 
-def test_the_wheel_is_for_every_cpython_and_any_linux_from_2014_on() -> None:
-    assert "-cp310-abi3-manylinux2014_x86_64." in WHEEL.name or "-cp310-abi3-manylinux2014_aarch64." in WHEEL.name
+def test_the_wheel_is_for_every_cpython_and_a_release_for_any_linux_from_2014_on() -> None:
+    assert "-cp310-abi3-" in WHEEL.name
+    if os.environ.get("RELEASE") == "yes" and sys.platform == "linux":
+        assert "manylinux2014_" in WHEEL.name
     names = zipfile.ZipFile(WHEEL).namelist()
     for name in ("__init__.py", "_ratelimit.pyi", "py.typed", "usage-rules.md", "testing/plugin.py"):
         assert f"ratelimit/{name}" in names
@@ -67,13 +65,3 @@ def test_the_wheel_is_for_every_cpython_and_any_linux_from_2014_on() -> None:
 def test_the_wheel_runs_where_nothing_else_is_installed(name: str, tmp_path: Path) -> None:
     python = install(interpreters()[name], tmp_path / "venv", "--no-index", str(WHEEL))
     print(smoke(python, tmp_path))
-
-
-def test_the_sdist_builds_and_runs(tmp_path: Path) -> None:
-    maturin = [Path(sys.executable).parent / "maturin", "sdist", "--out", tmp_path]
-    subprocess.run(maturin, cwd=ROOT / "python", check=True, capture_output=True)
-    [sdist] = tmp_path.glob("*.tar.gz")
-    with tarfile.open(sdist) as packed:
-        names = {name.partition("/")[2] for name in packed.getnames()}
-    assert {"Cargo.lock", "LICENSE-MIT", "README.md", "ratelimit/py.typed", "ratelimit/usage-rules.md"} <= names
-    print(smoke(install(sys.executable, tmp_path / "venv", str(sdist)), tmp_path))

@@ -20,14 +20,14 @@ class Try:
 
 
 @functools.cache
-def of_the_sample_log(target):
+def of_the_sample_log(built):
     """Makes a run for each line of sample.digest."""
     rows = [line.split("\t") for line in (DATA / "sample.digest").read_text().splitlines() if line[0] != "#"]
-    return [replayed(pathlib.Path(target), *row) for row in rows]
+    return [replayed(pathlib.Path(built), *row) for row in rows]
 
 
-def replayed(target, digest, limit, key, cost, cap):
-    command = [target / "release" / "ratelimit", "replay", "--limit", limit, "--key", key, "--max-identities", cap]
+def replayed(built, digest, limit, key, cost, cap):
+    command = [built / "ratelimit", "replay", "--limit", limit, "--key", key, "--max-identities", cap]
     command += ["--cost", cost] if cost else []
     with tempfile.TemporaryDirectory() as folder:
         lines = pathlib.Path(folder, "decisions.ndjson")

@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Builds the C and C++ programs in this folder with an installed library, and runs them.
 
-Each program prints `NAME: N passed, N failed`. It is built with each compiler and with the shared and the static
-library. It runs directly, under valgrind, and with the address and undefined behaviour sanitizers. Missing tools (see
-tools.py) are printed; in CI they are a failure.
+Each program prints `NAME: N passed, N failed`. It is linked with the shared and with the static library.
 
-    run.py [PROGRAM...]    such as vectors.c; all of them without a name
+    run.py [PROGRAM...]             such as vectors.c; all of them without a name. With the system's compilers
+    run.py --memory [PROGRAM...]    with clang, under valgrind, and with the address and undefined behaviour sanitizers
 """
 
 import hashlib
@@ -19,12 +18,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import calls
-import tools
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
-OUT = TARGET / "c"
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
+CHECKS_MEMORY = "--memory" in sys.argv
+LIMIT_S = int(os.environ.get("TEST_LIMIT_S", "300"))
+OUT = TARGET / ("c-memory" if CHECKS_MEMORY else "c")
 PREFIX = OUT / "prefix"
 
 WARNINGS = "-Wall -Wextra -Werror -pedantic -Wconversion -Wshadow"
@@ -34,12 +35,14 @@ FLAGS = {
 }
 # The header must compile with each of these.
 STANDARDS = {".c": ["c99", "c11", "c17", "c2x"], ".cpp": ["c++11", "c++14", "c++17", "c++20"]}
-COMPILERS = {".c": ["gcc", "clang"], ".cpp": ["g++", "clang++"]}
+COMPILERS = {".c": "cc", ".cpp": "c++"}
+CLANG = {".c": "clang", ".cpp": "clang++"}
+SANITIZE = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all"]
 LIBRARY = {
     "shared": [f"-L{PREFIX}/lib", "-lratelimit", f"-Wl,-rpath,{PREFIX}/lib"],
     "static": [f"{PREFIX}/lib/libratelimit.a"],
 }
-SYSTEM = ["-lpthread", "-ldl", "-lm"]
+SYSTEM = ["-lpthread", "-ldl", "-lm", "-Wl,--gc-sections"]
 # Reachable memory is not a leak: the library keeps freed limiters to detect their use.
 LEAKS = "definite,indirect,possible"
 VALGRIND = ["valgrind", "--quiet", "--error-exitcode=9", "--leak-check=full"]
@@ -66,7 +69,7 @@ class Build:
 
     def make(self):
         """Compiles the program and links it with each library."""
-        sanitize = tools.SANITIZE if self.sanitized else []
+        sanitize = SANITIZE if self.sanitized else []
         flags = [*FLAGS[pathlib.Path(self.source).suffix], "-O1", "-g", "-pthread", *sanitize]
         include = [f"-I{PREFIX}/include", f"-I{HERE.parent}"]
         ask([self.compiler, *flags, *include, "-c", HERE / self.source, "-o", self.path(".o")])
@@ -90,7 +93,7 @@ class Run:
     def tries(self):
         """Returns the program's arguments and inputs, with the digest of the expected output if there is one."""
         if self.build.source == "digest.c":
-            return calls.of_the_sample_log(TARGET)
+            return calls.of_the_sample_log(BUILT)
         return [calls.Try(["few"] if self.under_valgrind else [])]
 
     def go(self):
@@ -99,7 +102,7 @@ class Run:
         passed = 0
         for attempt in self.tries():
             command = [*(VALGRIND if self.under_valgrind else []), program, *attempt.arguments]
-            done = subprocess.run(command, input=attempt.input, capture_output=True)
+            done = subprocess.run(command, input=attempt.input, capture_output=True, timeout=LIMIT_S)
             output = (done.stderr + done.stdout[-1000:]).decode(errors="replace")
             counts = COUNT.search(output)
             if done.returncode != 0 or counts is None or int(counts[3]) != 0 or int(counts[2]) == 0:
@@ -123,53 +126,50 @@ def ask(command):
 def compile_header():
     """Compiles the header alone with each standard."""
     for suffix, language in ((".c", "c"), (".cpp", "c++")):
-        for compiler in filter(tools.has, COMPILERS[suffix]):
-            for standard in STANDARDS[suffix]:
-                flags = [*FLAGS[suffix], f"-std={standard}", f"-I{PREFIX}/include", "-fsyntax-only", "-x", language]
-                ask([compiler, *flags, "-include", "ratelimit.h", os.devnull])
-            print(f"ratelimit.h  {compiler:8} {' '.join(STANDARDS[suffix])}", flush=True)
+        compiler = (CLANG if CHECKS_MEMORY else COMPILERS)[suffix]
+        for standard in STANDARDS[suffix]:
+            flags = [*FLAGS[suffix], f"-std={standard}", f"-I{PREFIX}/include", "-fsyntax-only", "-x", language]
+            ask([compiler, *flags, "-include", "ratelimit.h", os.devnull])
+        print(f"ratelimit.h  {compiler:8} {' '.join(STANDARDS[suffix])}", flush=True)
 
 
 def plan(sources):
     """Returns all runs of these sources."""
     for source in sources:
-        for compiler in filter(tools.has, COMPILERS[pathlib.Path(source).suffix]):
-            gnu = compiler in ("gcc", "g++")
-            builds = [Build(source, compiler)]
-            if gnu or tools.has("clang's sanitizers"):
-                builds.append(Build(source, compiler, sanitized=True))
+        suffix = pathlib.Path(source).suffix
+        usual, clang = COMPILERS[suffix], CLANG[suffix]
+        yield from (Run(Build(source, usual), library, under_valgrind=CHECKS_MEMORY) for library in LIBRARY)
+        if CHECKS_MEMORY:
+            builds = [Build(source, clang), Build(source, usual, sanitized=True), Build(source, clang, sanitized=True)]
             yield from (Run(build, library) for build in builds for library in build.libraries)
-            if gnu and tools.has("valgrind"):
-                yield from (Run(builds[0], library, under_valgrind=True) for library in LIBRARY)
 
 
 def finish(job, name):
     """Waits for a job and prints its result. Returns whether it succeeded."""
     try:
         passed = job.result()
-    except Broken as broken:
+    except (Broken, subprocess.TimeoutExpired) as broken:
         print(f"{name} FAILED\n{broken}", flush=True)
         return False
     if passed is not None:
-        print(f"{name} {passed} passed", flush=True)
+        print(f"{name} {passed} checks", flush=True)
     return True
 
 
 def main():
-    sources = sys.argv[1:] or sorted(path.name for path in HERE.glob("*.c*"))
+    named = [name for name in sys.argv[1:] if name != "--memory"]
+    sources = named or sorted(path.name for path in HERE.glob("*.c*"))
     OUT.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["make", "--no-print-directory", "-C", ROOT, "install", f"PREFIX={PREFIX}", "DESTDIR="], check=True)
+    ask(["make", "-C", ROOT, "install", f"RATELIMIT_BUILT={BUILT}", f"PREFIX={PREFIX}", "DESTDIR="])
     compile_header()
     runs = list(plan(sources))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         builds = {build: pool.submit(build.make) for build in dict.fromkeys(run.build for run in runs)}
         broken = {build for build, job in builds.items() if not finish(job, f"{build.source:12} {build.compiler:8}")}
         jobs = [(pool.submit(run.go), str(run)) for run in runs if run.build not in broken]
-        failed = len(broken) + sum(not finish(job, name) for job, name in jobs)
-    absent = tools.absent()
-    print("".join(f"NOT RUN: tests that need {tool}, which is not installed\n" for tool in absent), end="")
-    print(f"C: {len(jobs)} runs, {failed} failed")
-    sys.exit(failed != 0 or not jobs or bool(absent and os.environ.get("CI")))
+        passed = sum(finish(job, name) for job, name in jobs)
+    print(f"C: {passed} passed, {len(runs) - passed} failed")
+    sys.exit(passed < len(runs) or not runs)
 
 
 if __name__ == "__main__":

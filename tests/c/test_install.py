@@ -7,10 +7,9 @@ import shutil
 import subprocess
 import unittest
 
-import tools
-
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 EMPTY = TARGET / "c" / "install"
 PREFIX = "/opt/ratelimit"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
@@ -49,6 +48,7 @@ def run(*command, **environment):
 
 
 def install(**variables):
+    variables["RATELIMIT_BUILT"] = BUILT
     return run("make", "--no-print-directory", "-C", ROOT, "install", *(f"{k}={v}" for k, v in variables.items()))
 
 
@@ -102,21 +102,10 @@ class Install(unittest.TestCase):
             if path.suffix in (".pc", ".cmake", ".h"):
                 self.assertNotIn(str(EMPTY), path.read_text())
 
-    def is_here(self, tool):
-        """Says whether a tool is here; where it is not, in words, that what needs it was not tried. CI has them all."""
-        if not tools.has(tool):
-            self.assertFalse(bool(os.environ.get("CI")), f"{tool} is not here")
-            print(f"NOT RUN: {self.id()} needs {tool}, which is not installed")
-        return tools.has(tool)
-
     def test_pkg_config_knows_the_version(self):
-        if not self.is_here("pkg-config"):
-            return
         self.assertEqual(self.pkg_config("--modversion"), [VERSION])
 
     def test_an_empty_project_finds_the_shared_library_by_pkg_config(self):
-        if not self.is_here("pkg-config"):
-            return
         folder = self.project("pkg-config-shared")
         flags = self.pkg_config("--cflags", "--libs")
         run("cc", folder / "program.c", *flags, "-o", folder / "program")
@@ -126,8 +115,6 @@ class Install(unittest.TestCase):
         self.assertEqual(said, "ok\n")
 
     def test_an_empty_project_finds_the_static_library_by_pkg_config(self):
-        if not self.is_here("pkg-config"):
-            return
         folder = self.project("pkg-config-static")
         flags = self.pkg_config("--static", "--cflags", "--libs")
         run("cc", "-static", folder / "program.c", *flags, "-o", folder / "program")
@@ -144,22 +131,16 @@ class Install(unittest.TestCase):
         return needed, run(build / "program")
 
     def test_an_empty_project_finds_the_shared_library_by_find_package(self):
-        if not self.is_here("cmake"):
-            return
         needed, said = self.cmake("cmake-shared", "ratelimit::ratelimit")
         self.assertIn(f"libratelimit.so.{ABI}", needed)
         self.assertEqual(said, "ok\n")
 
     def test_an_empty_project_finds_the_static_library_by_find_package(self):
-        if not self.is_here("cmake"):
-            return
         needed, said = self.cmake("cmake-static", "ratelimit::ratelimit_static")
         self.assertNotIn("libratelimit", needed)
         self.assertEqual(said, "ok\n")
 
     def test_find_package_refuses_a_version_that_promises_something_else(self):
-        if not self.is_here("cmake"):
-            return
         for number, version in enumerate(("0.0.1", "0.99", "99.0")):
             with self.subTest(version=version), self.assertRaisesRegex(AssertionError, "version"):
                 self.cmake(f"cmake-version-{number}", "ratelimit::ratelimit", version)

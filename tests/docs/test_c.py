@@ -12,6 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 
 FENCE = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]
@@ -53,14 +54,13 @@ def run(*command):
 class PagesOfC(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        run(os.environ.get("CARGO", "cargo"), "build", "--quiet", "--locked", "--package", "ratelimit-c")
         cls.folder = TARGET / "docs-c"
         cls.folder.mkdir(parents=True, exist_ok=True)
 
     def build(self, name, text):
         source, built = self.folder / f"{name}.c", self.folder / name
         source.write_text(text)
-        library = [f"{TARGET}/debug/libratelimit.a", "-lpthread", "-ldl", "-lm"]
+        library = [f"{BUILT}/libratelimit.a", "-lpthread", "-ldl", "-lm"]
         run("cc", *FLAGS, f"-I{ROOT}/include", str(source), *library, "-o", str(built))
         return str(built)
 

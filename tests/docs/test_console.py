@@ -46,10 +46,10 @@ def difference(command, expected):
 
 
 def environment():
-    """Puts the `ratelimit` command that `make demo` builds on the path, and hides that a make is running already."""
-    built = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release"
+    """Puts the built `ratelimit` command on the path, and hides that a make is running already."""
+    built = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
     outer = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL")}
-    return {**outer, "PATH": f"{built}:{os.environ['PATH']}", "NO_COLOR": "1"}
+    return {**outer, "PATH": f"{built}:{os.environ['PATH']}", "RATELIMIT_BUILT": str(built), "NO_COLOR": "1"}
 
 
 def pages():
@@ -59,8 +59,6 @@ def pages():
 
 
 def setUpModule():
-    build = ["cargo", "build", "--quiet", "--locked", "--release", "--package", "ratelimit-cli"]
-    subprocess.run(build, cwd=ROOT, check=True)
     # Pages write what they make to target, which is not there if Cargo was told to build elsewhere.
     (ROOT / "target").mkdir(exist_ok=True)
 

@@ -6,14 +6,13 @@ import unittest
 from pathlib import Path
 
 from test_console import ROOT, environment
-from test_console import setUpModule as setUpModule  # Builds the command once for all calls.
 
 NAMES = ["a log", "$HOME", "a$b", "$$x", "$(error expanded)", "`exit 3`", "it's", '"; exit 3; "', "\\", "#x"]
 
 
 def demo(*arguments, **variables):
     return subprocess.run(
-        ["make", "--assume-old=tools", "CARGO=true", "demo", *arguments],
+        ["make", "demo", *arguments],
         cwd=ROOT,
         env={**environment(), **variables},
         stdin=subprocess.DEVNULL,

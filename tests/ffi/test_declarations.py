@@ -2,14 +2,13 @@
 
 import os
 import re
-import subprocess
 import unittest
 from pathlib import Path
 
 import cffi
 
 ROOT = Path(__file__).resolve().parents[2]
-TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 DECLARATIONS = (ROOT / "include/ratelimit.ffi.h").read_text()
 NOW = NEVER = 2**64 - 1
 
@@ -28,11 +27,9 @@ def listed():
 class Declarations(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        build = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--locked", "--package", "ratelimit-c"]
-        subprocess.run(build, cwd=ROOT, check=True)
         cls.ffi = cffi.FFI()
         cls.ffi.cdef(DECLARATIONS)
-        cls.c = cls.ffi.dlopen(str(TARGET / "debug/libratelimit.so"))
+        cls.c = cls.ffi.dlopen(str(BUILT / "libratelimit.so"))
 
     def limiter(self, text):
         made = self.ffi.new("ratelimit_limiter **")

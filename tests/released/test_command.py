@@ -9,7 +9,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 FIXTURES = HERE / "command"
 LOG = "tests/data/sample.log"
 
@@ -50,13 +50,8 @@ def missing(released: object, found: object, path: str = "") -> list[str]:
 
 
 class Released(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        build = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--locked", "--package", "ratelimit-cli"]
-        subprocess.run(build, cwd=ROOT, check=True)
-
     def ratelimit(self, *arguments: str) -> str:
-        done = subprocess.run([TARGET / "debug/ratelimit", *arguments], cwd=ROOT, capture_output=True, text=True)
+        done = subprocess.run([BUILT / "ratelimit", *arguments], cwd=ROOT, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, f"{arguments}: {done.stderr}")
         return done.stdout
 

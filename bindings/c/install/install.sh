@@ -15,7 +15,7 @@ case $prefix in
 *) echo "PREFIX is \"$prefix\", must be an absolute path" >&2 && exit 2 ;;
 esac
 if [ ! -e "$built/libratelimit.so" ]; then
-  echo "$built has no libratelimit.so: only systems with ELF libraries are known here" >&2
+  echo "$built has no libratelimit.so: run \"make library\" first, on a system with ELF libraries" >&2
   exit 1
 fi
 root=${DESTDIR:-}$prefix

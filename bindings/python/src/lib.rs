@@ -5,7 +5,7 @@
 //! becomes an exception.
 
 mod arrays;
-#[cfg(feature = "bench")]
+#[cfg(all(feature = "bench", not(debug_assertions)))]
 mod bench;
 mod call;
 mod clock;
@@ -34,7 +34,7 @@ use pyo3::prelude::*;
 mod _ratelimit {
     #[pymodule_export]
     use super::arrays::{DecisionArrays, address_of};
-    #[cfg(feature = "bench")]
+    #[cfg(all(feature = "bench", not(debug_assertions)))]
     #[pymodule_export]
     use super::bench::{empty, empty_bool};
     #[pymodule_export]

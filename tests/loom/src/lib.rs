@@ -1,6 +1,6 @@
 //! Runs the core's own table, locks and counters replaced by loom's, under every order in which two threads can meet
 //! there with up to three changes of thread at the worst moment; loom also lets a relaxed read see any value that it
-//! may. Built for that only: `make loom`.
+//! may. Built for that only: `make test-loom`.
 #![cfg(all(loom, test))]
 
 mod cap;

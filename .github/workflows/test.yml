@@ -1,0 +1,49 @@
+# Runs the tests for every push and pull request.
+name: test
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, macos-15]
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: "20" }
+      - uses: actions/setup-python@v7
+        with: { python-version: "3.13" }
+      - run: make tools
+      - run: make test
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with: { name: "logs-${{ matrix.runner }}", path: target/logs }
+
+  # The tests of other languages use Debian's packages. The version of Rust is fixed, because each one adds lints.
+  rest:
+    runs-on: ubuntu-24.04
+    container: { image: "rust:1.95-bookworm", options: --init --shm-size 1g }
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: "20" }
+      - run: git config --global --add safe.directory "$PWD"
+      - run: make --keep-going check test-rest
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with: { name: logs-rest, path: target/logs }

@@ -1,0 +1,192 @@
+"""Runs steps of steps.py and those that they need, several at a time. Goes on after a failure; ends with a summary.
+
+    run.py NAME...            groups or single steps, one after the other
+    run.py --tools NAME...    only installs their tools, with sudo or brew
+
+The output of each step is in target/logs. docs/testing.md lists the variables.
+"""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import steps
+import tools
+from steps import Step
+
+# How cargo and pytest, unittest, Node.js and Maven report the number of their tests.
+PASSED = re.compile(r"\b(\d+) passed|^Ran (\d+) tests? in|^\S pass (\d+)$|^Tests run: (\d+)", re.MULTILINE)
+FAILED = re.compile(r"\b(\d+) failed|^\S fail (\d+)$", re.MULTILINE)
+# A test that lacks something prints this, and the summary repeats it.
+NOT_RUN = re.compile(r"NOT RUN: (.*)")
+OTHER_SYSTEM = "needs Linux"
+
+
+@dataclass(frozen=True)
+class Result:
+    state: str
+    """ok, FAILED or not run."""
+    reason: str = ""
+    wall_s: float = 0
+    processor_s: float = 0
+    output: str = ""
+
+    def count(self, pattern: re.Pattern[str]) -> int:
+        """Returns the number of tests that the output reports. A step that reports none counts as one."""
+        return sum(int("".join(groups)) for groups in pattern.findall(self.output)) or 1
+
+    def __str__(self) -> str:
+        times = f"{self.wall_s:4.0f} s, processor {self.processor_s:4.0f} s  " if self.wall_s else ""
+        return f"{self.state:8}{times}{self.reason}".rstrip()
+
+
+class Job:
+    """A running step. It has a process group of its own, so that its servers end with it."""
+
+    def __init__(self, step: Step, log: Path) -> None:
+        self.log, self.begun, self.limit_s = log, time.monotonic(), step.limit_s
+        # Every line runs, and the step fails if one has failed. A build stops at once.
+        on_error = "set -e" if step.is_build else "trap failed=1 ERR"
+        script = f"set -o pipefail; failed=0; {on_error}\n{step.script}\nexit $failed"
+        with log.open("w") as output:
+            self.process = subprocess.Popen(
+                ["bash", "-c", script],
+                cwd=tools.ROOT,
+                env=steps.environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+
+    def kill(self) -> None:
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+
+    def result(self) -> "Result | None":
+        """Returns the result, if the step has ended or has no time left."""
+        wall_s = time.monotonic() - self.begun
+        if is_late := wall_s > self.limit_s:
+            self.kill()
+        pid, status, usage = os.wait4(self.process.pid, 0 if is_late else os.WNOHANG)
+        if pid == 0:
+            return None
+        self.process.returncode = status
+        self.kill()
+        reason = (f"no end after {self.limit_s} s, " if is_late else "") + f"see {os.path.relpath(self.log)}"
+        state = ("FAILED", reason) if status else ("ok", "")
+        return Result(*state, wall_s, usage.ru_utime + usage.ru_stime, self.log.read_text(errors="replace"))
+
+
+class Run:
+    """Runs each step at most once, and keeps the results."""
+
+    def __init__(self, known: Mapping[str, Step], logs: Path, jobs: int) -> None:
+        self.known, self.logs, self.jobs = known, logs, jobs
+        self.results: dict[str, Result] = {}
+        logs.mkdir(parents=True, exist_ok=True)
+
+    def plan(self, names: list[str]) -> list[str]:
+        """Returns these steps, each after those that it needs."""
+        chains = ([*self.plan(self.known[name].after.split()), name] for name in names)
+        return list(dict.fromkeys(name for chain in chains for name in chain))
+
+    def tools_of(self, names: list[str]) -> list[str]:
+        planned = [self.known[name] for name in self.plan(names)]
+        return [tool for step in planned if step.fits_system for tool in f"{step.needs} {step.wants}".split()]
+
+    def obstacle(self, step: Step) -> str:
+        """Returns why a step cannot run, or nothing."""
+        if not step.fits_system:
+            return OTHER_SYSTEM
+        for name in step.after.split():
+            if (before := self.results[name]).state != "ok":
+                return f"{name} has failed" if before.state == "FAILED" else before.reason
+        absent = tools.missing(step.needs.split())
+        return f"needs {', '.join(absent)}" if absent else ""
+
+    def record(self, name: str, result: Result) -> None:
+        self.results[name] = result
+        print(f"{name:24}{result}", flush=True)
+        if result.state == "FAILED":
+            print("\n".join(f"    | {line[:300]}" for line in result.output.splitlines()[-60:]), flush=True)
+
+    def run(self, names: list[str]) -> None:
+        waiting = [name for name in self.plan(names) if name not in self.results]
+        running: dict[str, Job] = {}
+        try:
+            while waiting or running:
+                for name in list(waiting):
+                    step = self.known[name]
+                    if len(running) < self.jobs and all(each in self.results for each in step.after.split()):
+                        waiting.remove(name)
+                        if reason := self.obstacle(step):
+                            self.record(name, Result("not run", reason))
+                        else:
+                            print(f"{name:24}...", flush=True)
+                            running[name] = Job(step, self.logs / f"{name}.log")
+                time.sleep(0.05)
+                for name, job in list(running.items()):
+                    if result := job.result():
+                        del running[name]
+                        self.record(name, result)
+        finally:
+            for job in running.values():
+                job.kill()
+
+    def summary(self, is_strict: bool) -> tuple[list[str], int, int]:
+        """Returns the summary's lines, and how many passed and failed. If strict, what did not run has failed."""
+        lines, passed, failed = [], 0, 0
+        for name, result in self.results.items():
+            left_out = sorted(set(NOT_RUN.findall(result.output)))
+            lines += [f"{name:24}{result}", *(f"{'':24}not run {part}" for part in left_out)]
+            if result.state == "not run":
+                left_out.append(result.reason)
+            elif result.state == "FAILED":
+                failed += result.count(FAILED)
+            elif not self.known[name].is_build:
+                passed += result.count(PASSED)
+            failed += sum(is_strict and not part.endswith(OTHER_SYSTEM) for part in left_out)
+        return lines, passed, failed
+
+
+def main(arguments: list[str]) -> int:
+    asked = {name: steps.GROUPS.get(name, [name]) for name in arguments if name != "--tools"}
+    names = [name for group in asked.values() for name in group]
+    if not names or not steps.STEPS.keys() >= set(names):
+        sys.exit(f"the names are {arguments}, must be some of: {', '.join([*steps.GROUPS, *steps.STEPS])}")
+    # A shell starts background jobs with SIGINT ignored. With a handler here, the steps get the usual behaviour.
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    run = Run(steps.STEPS, tools.TARGET / "logs", max(1, int(os.environ.get("JOBS") or min(os.cpu_count() or 2, 4))))
+    if "--tools" in arguments:
+        tools.install(run.tools_of(names), is_asked_for=True)
+        sys.exit("\n".join(f"missing: {line}" for line in tools.advice(run.tools_of(names))) or 0)
+    if os.environ.get("BUILD") == "no":
+        run.results = {name: Result("ok", "as it was") for name in run.plan(names) if run.known[name].is_build}
+    times = []
+    for name, group in asked.items():
+        begun = time.monotonic()
+        tools.install(run.tools_of(group))
+        run.run(group)
+        times.append("make {}: {:.0f} min {:.0f} s".format(name, *divmod(time.monotonic() - begun, 60)))
+    # Who asks for one step wants that one.
+    is_strict = bool(os.environ.get("CI")) or all(run.results[name].state == "not run" for name in names)
+    lines, passed, failed = run.summary(is_strict)
+    lines += [f"missing: {line}" for line in tools.advice(run.tools_of(names))]
+    again = [name for name, result in run.results.items() if result.state == "FAILED"]
+    lines += [f"to run again: make {' '.join(again)}"] if again else []
+    if passed or failed:
+        print("\nSummary", *lines, *times, f"{passed} passed, {failed} failed", sep="\n")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

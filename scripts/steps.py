@@ -1,0 +1,278 @@
+"""The steps that build, test and check the project. Each is a target of make, and run.py runs them.
+
+Only builds make the product. The tests of all languages use the files of `build-native`, in RATELIMIT_BUILT.
+"""
+
+import os
+import re
+import sys
+from dataclasses import dataclass
+
+import tools
+from tools import ROOT, TARGET
+
+# With RELEASE=yes the same tests run on optimized packages, built as for a release.
+IS_RELEASE = os.environ.get("RELEASE") == "yes"
+TEST_LIMIT_S = int(os.environ.get("TEST_LIMIT_S") or 300)
+
+
+@dataclass(frozen=True)
+class Step:
+    script: str
+    """Lines for bash, in the root of the project."""
+    after: str = ""
+    """The steps that must have succeeded."""
+    needs: str = ""
+    """The tools without which the step does not run."""
+    wants: str = ""
+    """The tools without which the step does less."""
+    linux_only: bool = False
+    is_build: bool = False
+    limit_s: int = 4 * TEST_LIMIT_S
+
+    @property
+    def fits_system(self) -> bool:
+        return sys.platform == "linux" or not self.linux_only
+
+
+def environment() -> dict[str, str]:
+    """Returns the variables of every step."""
+    # python/pyproject.toml gives these flags to the wheels that users get.
+    flags = [f"--cfg {name}" for name in re.findall(r"'--cfg', '(\w+)'", (ROOT / "python/pyproject.toml").read_text())]
+    if sys.platform == "darwin":
+        flags.append("-C link-arg=-Wl,-undefined,dynamic_lookup")
+    one_build = {"CARGO_BUILD_RUSTFLAGS": " ".join(flags), "PYO3_NO_PYTHON": "1", "PYO3_BUILD_EXTENSION_MODULE": "1"}
+    outer = {name: value for name, value in tools.environment().items() if not name.startswith(("MAKE", "MFLAGS"))}
+    return {
+        "CARGO_INCREMENTAL": "0",
+        **({} if IS_RELEASE else one_build),
+        **outer,
+        "CARGO_TARGET_DIR": str(TARGET),
+        "RATELIMIT_BUILT": str(TARGET / ("release" if IS_RELEASE else "debug")),
+        "RATELIMIT_PREFIX": str(TARGET / "prefix"),
+        "TEST_LIMIT_S": str(TEST_LIMIT_S),
+        "BIN": str(TARGET / "python/venv/bin"),
+    }
+
+
+def build(script: str, after: str = "", needs: str = "", wants: str = "") -> Step:
+    return Step(script, after, needs, wants, is_build=True, limit_s=12 * TEST_LIMIT_S)
+
+
+def over_c(script: str, needs: str, after: str = "") -> Step:
+    """Returns a test that uses the installed C library, which is for Linux."""
+    return Step(script, f"build-c {after}", needs, linux_only=True)
+
+
+def venv(name: str, requirements: str) -> str:
+    folder = f'"$CARGO_TARGET_DIR/python/{name}"'
+    return f"""if ! cmp -s {requirements} {folder}/ready; then
+        "$PYTHON" -m venv {folder}
+        {folder}/bin/python -m pip install --quiet --no-compile --requirement {requirements}
+        cp {requirements} {folder}/ready
+    fi\n"""
+
+
+def npm_ci(omit: str, *marks: str) -> str:
+    """Installs node/test/package.json, unless one of the marks says that it is. Leaves the first mark."""
+    is_ready = " || ".join(f"cmp -s package-lock.json node_modules/.{mark}" for mark in marks)
+    return f"cd node/test; {is_ready} || {{ npm ci {omit}; cp package-lock.json node_modules/.{marks[0]}; }}"
+
+
+def unittest(folder: str, pattern: str = "test*.py", python: str = "$PYTHON") -> str:
+    return f"\"{python}\" -m unittest discover --start-directory {folder} --pattern '{pattern}'\n"
+
+
+def pytest(arguments: str) -> str:
+    return (
+        f'cd python; "$BIN/pytest" -p no:cacheprovider -q -rfEs --durations 8 --timeout $TEST_LIMIT_S {arguments} $ARGS'
+    )
+
+
+def node_test(names: set[str]) -> str:
+    files = " ".join(f"{name}.test.mjs" for name in sorted(names))
+    options = "--test-concurrency=1 --test-reporter=spec --test-timeout=${TEST_LIMIT_S}000"
+    return f"cd node/test; node --test {options} ${{ARGS:-{files}}}"
+
+
+def scripting(language: str, command: str, ending: str) -> Step:
+    lines = [f"{command} examples/{language}/tests/{name}.{ending}" for name in ("vectors", "limiter")]
+    return over_c("\n".join([*lines, f'"$PYTHON" examples/tests/servers.py {language}']), language)
+
+
+ALL = "--locked --workspace --all-features"
+NO_STD = "--locked --package ratelimit-core --no-default-features"
+RUST = '"$PYTHON" scripts/rust_tests.py'
+XTASK = '"$RATELIMIT_BUILT/xtask"'
+RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
+PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
+WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
+INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
+
+# Rust's test programs that start Redis, and words in the names of tests that need other servers.
+WITH_REDIS = "ratelimit-redis/redis ratelimit-testkit/stores"
+OTHER_SERVERS = ["valkey", "behind_a_proxy"]
+LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
+
+WEB_TABLE = '"$PYTHON" tests/web/run.py'
+FRAMEWORKS = "axum starlette flask django-wsgi django-asgi drf express fastify hono"
+
+# A new file in node/test runs without being named here.
+JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
+JS_RUNTIMES = {name for name, text in JS.items() if re.search('"miniflare"|"playwright-core"', text)} | {"web-next"}
+JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - {"pages"}
+JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
+
+BUILDS = {
+    "build-native": build(
+        f"""cargo build {ALL} --lib --bins --tests --examples --message-format json-render-diagnostics \
+            >"$CARGO_TARGET_DIR/built.json" """,
+        needs="cargo cc",
+    ),
+    "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", linux_only=True, is_build=True),
+    "build-venv": build(
+        venv("venv", "python/requirements.txt") + venv("older", "python/tests/older/requirements.txt"), needs="venv"
+    ),
+    "build-wheel": build(f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}', "build-native build-venv"),
+    "build-wasm": build(
+        'bindings/wasm/build.sh module "$CARGO_TARGET_DIR/wasm"', needs="cargo cc wasm", wants="wasm-opt"
+    ),
+    "build-wasi": build('bindings/wasm/build.sh command "$CARGO_TARGET_DIR/wasm"', needs="cargo cc wasi"),
+    "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
+    "build-npm": build(
+        "node node/test/build.mjs; node node/test/pack.mjs", "build-native build-wasm build-node-modules"
+    ),
+    # The package for users needs nothing of the tests.
+    "build-bundler": build(npm_ci("--omit=dev", "for-builds", "for-tests"), needs="node"),
+    "build-javascript": build("node node/test/build.mjs", "build-wasm build-bundler"),
+}
+
+if IS_RELEASE:
+    BUILDS["build-native"] = build(
+        "make library; cargo build --locked --release --package ratelimit-node --package ratelimit-cli",
+        needs="cargo cc",
+    )
+    # For every CPython, and for every Linux since 2014.
+    BUILDS["build-wheel"] = build(
+        f"""rm -rf {WHEELS}; cd python; export PATH="$BIN:$PATH"
+        pip install --quiet ziglang==0.17.1
+        CARGO_PROFILE_RELEASE_LTO=fat maturin build --locked --release --out {WHEELS} \
+            {"--zig --compatibility manylinux2014" if sys.platform == "linux" else ""}
+        {INSTALL_WHEEL}""",
+        "build-venv",
+    )
+
+# In each group the longest steps come first.
+TEST = {
+    "test-rust": Step(f"{RUST} --except {WITH_REDIS} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"),
+    "test-javascript": Step(node_test(JS.keys() - JS_RUNTIMES - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"),
+    "test-python": Step(pytest("--ignore tests/web -m 'not postgres'"), "build-wheel", wants="redis-server openssl"),
+    "test-python-web": Step(pytest("tests/web"), "build-wheel", wants="redis-server"),
+    "test-redis": Step(
+        f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS)} $ARGS", "build-native", "redis-server openssl"
+    ),
+    "test-rust-docs": Step(f"cargo test {ALL} --doc --no-fail-fast", "build-native"),
+    "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server openssl"),
+    "test-javascript-folder": Step(node_test(JS_FOLDER), "build-npm", linux_only=True),
+    "test-javascript-pages": Step(node_test({"pages"}), "build-npm", "redis-server", linux_only=True),
+    "test-web": Step(unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"),
+    "test-python-types": Step(
+        """cd python/tests
+        "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
+        cd ../../tests/released/python
+        "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py
+        for program in *.py; do "$BIN/python" $program; done""",
+        "build-wheel",
+    ),
+    "test-c": over_c(
+        '"$PYTHON" tests/c/run.py $ARGS\n'
+        + unittest("tests/released", "test_c.py")
+        + unittest("tests/docs", "test_c.py")
+        + unittest("tests/ffi", python="$BIN/python"),
+        "cc",
+        "build-venv",
+    ),
+    "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake"),
+    "test-command": Step(
+        unittest("tests/released", "test_command.py")
+        + unittest("tests/docs", "test_console.py")
+        + unittest("tests/docs", "test_demo.py"),
+        "build-native",
+    ),
+    "test-model": Step(unittest("tests/reference")),
+    "test-scripts": Step(unittest("scripts")),
+}
+
+REST = {
+    "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm", wants="chromium"),
+    "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
+    "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
+    "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-native"),
+    "test-wasi": Step(f"export COMMAND_BUILD=wasm; {node_test({'command'})}", "build-npm build-wasi"),
+    "test-loom": Step(
+        'RUSTFLAGS="--cfg loom" cargo test --locked --profile loom --package ratelimit-loom --lib', needs="cargo cc"
+    ),
+    # The tests' own dependencies bring std. The witness proves that core does not, so it gets a build without them.
+    "test-no-std": Step(
+        f"""cargo test {NO_STD} --features serde --tests --no-fail-fast
+        cargo build {NO_STD} --features serde --lib
+        rustc --edition 2024 --crate-type lib --emit metadata --out-dir "$CARGO_TARGET_DIR/no-std" \
+            -L "dependency=$RATELIMIT_BUILT/deps" --extern "ratelimit_core=$RATELIMIT_BUILT/libratelimit_core.rlib" \
+            core/tests/no_std/witness.rs""",
+        needs="cargo cc",
+    ),
+    "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server"),
+    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server"),
+    "test-web-languages": over_c(f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} go tomcat', "go pkg-config javac maven"),
+    "test-ruby": scripting("ruby", "ruby -w", "rb"),
+    "test-php": scripting("php", "php -d ffi.enable=1", "php"),
+    "test-luajit": scripting("luajit", "luajit", "lua"),
+    "test-languages-page": over_c('"$PYTHON" examples/tests/pages.py', "ruby php luajit"),
+    "test-valkey": Step(f"{RUST} {WITH_REDIS} -- valkey", "build-native", "redis-server valkey-server openssl"),
+    "test-redis-proxy": Step(f"{RUST} {WITH_REDIS} -- behind_a_proxy", "build-native", "redis-server nutcracker"),
+    "test-postgres": Step(pytest("-m postgres"), "build-wheel", "postgresql"),
+}
+
+CHECK = {
+    "check-rust": Step(
+        f"""cargo fmt --all --check
+        cargo clippy {ALL} --all-targets --keep-going -- --deny warnings
+        cargo clippy --locked --package ratelimit-core -- --deny warnings --deny clippy::float_arithmetic
+        cargo clippy {NO_STD} -- --deny warnings
+        cargo clippy {NO_STD} --features serde -- --deny warnings
+        cargo clippy --locked --package ratelimit-tower --no-default-features -- --deny warnings
+        RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going""",
+        needs="cargo cc rustfmt clippy",
+    ),
+    "check-python": Step(
+        f""""$BIN/ruff" check --quiet scripts tests/released tests/docs tests/web
+        "$BIN/ruff" format --check --quiet scripts tests
+        "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
+        cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
+        "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
+        "build-venv",
+    ),
+    "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
+    "check-project": Step(f"{XTASK} tidy; {XTASK} surface; {XTASK} header --check", "build-native"),
+}
+
+PACKAGES = {
+    "check-crates": Step("scripts/check_crates.sh", needs="cargo cc"),
+    "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc"),
+    "check-npm": Step('.github/publish-npm.sh "$CARGO_TARGET_DIR/npm-tests" --dry-run', "build-npm"),
+}
+
+FORMAT = build(
+    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts tests
+    cd python; {RUFF} check --fix {PYTHON_SOURCES}; {RUFF} format {PYTHON_SOURCES}""",
+    "build-venv",
+    "cargo rustfmt",
+)
+
+STEPS = {**BUILDS, **TEST, **REST, **CHECK, **PACKAGES, "format": FORMAT}
+GROUPS = {
+    "test": list(TEST),
+    "test-rest": list(REST),
+    "check": list(CHECK),
+    "release-check": [*PACKAGES, "test-c", "test-c-install", "test-command", "test-python", "test-javascript"],
+}

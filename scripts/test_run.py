@@ -1,0 +1,64 @@
+"""The runner hides no failure, and lets nothing hang."""
+
+import contextlib
+import io
+import os
+import re
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import steps
+import tools
+from run import Run
+from steps import Step
+
+ABSENT = {"absent-a": tools.Tool("a", "a"), "absent-b": tools.Tool("b", "b")}
+
+
+def run(**known: Step) -> Run:
+    with tempfile.TemporaryDirectory() as logs, contextlib.redirect_stdout(io.StringIO()):
+        done = Run(known, Path(logs), jobs=2)
+        done.run(list(known))
+    return done
+
+
+@mock.patch.dict(tools.TOOLS, ABSENT)
+class Runner(unittest.TestCase):
+    def test_a_failure_stops_only_what_needs_it(self) -> None:
+        done = run(a=steps.build("false; echo on"), b=Step("true", "a"), c=Step("echo 3 passed"))
+        self.assertEqual([done.results[name].state for name in "abc"], ["FAILED", "not run", "ok"])
+        self.assertEqual(done.results["a"].output, "")
+        self.assertEqual(done.summary(is_strict=False)[1:], (3, 1))
+
+    def test_a_line_that_fails_fails_its_step_and_the_others_run(self) -> None:
+        for line in ("false", "false | cat", "for each in false true; do $each; done"):
+            result = run(a=Step(f"{line}\necho on")).results["a"]
+            self.assertEqual((result.state, result.output), ("FAILED", "on\n"), line)
+
+    def test_a_step_without_an_end_is_ended(self) -> None:
+        self.assertIn("no end after 0 s", run(a=Step("sleep 600", limit_s=0)).results["a"].reason)
+
+    def test_what_did_not_run_is_listed_and_fails_in_ci(self) -> None:
+        done = run(a=Step("false", needs="absent-a"), b=Step("echo 'NOT RUN: a part'"))
+        lines, _, failed = done.summary(is_strict=False)
+        self.assertRegex("\n".join(lines), r"(?s)not run needs absent-a.*not run a part")
+        self.assertEqual((failed, done.summary(is_strict=True)[2]), (0, 2))
+
+    def test_a_user_gets_one_command_and_nothing_is_installed(self) -> None:
+        with (
+            mock.patch.object(os, "geteuid", return_value=1000),
+            mock.patch("shutil.which", return_value="found"),
+            mock.patch.object(tools, "attempt") as attempt,
+        ):
+            tools.install(list(ABSENT))
+            [line] = tools.advice(ABSENT)
+        attempt.assert_not_called()
+        self.assertRegex(line, r"^(sudo apt-get|brew) install .*a b$")
+
+    def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
+        listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
+        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, "test-all", "test-rest"})
+        for step in steps.STEPS.values():
+            self.assertLessEqual(set(f"{step.needs} {step.wants}".split()), set(tools.TOOLS))

@@ -1,0 +1,163 @@
+"""Knows the programs of the system that builds and tests need: how to find each, and how to install it."""
+
+import functools
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+UNPACKED = TARGET / "tools"
+
+
+@dataclass(frozen=True)
+class Tool:
+    """A tool and its packages."""
+
+    apt: str = ""
+    brew: str = ""
+    probe: str = ""
+    """A command that succeeds if the tool is there. Without one, the tool's name is looked for on the PATH."""
+    rustup: str = ""
+    """Arguments with which rustup installs it. This needs no root, and is tried first."""
+    advice: str = ""
+
+
+def with_libraries(probe: str, apt: str, brew: str = "") -> Tool:
+    """Describes a tool whose libraries, on Debian and Ubuntu, are packages of the system."""
+    documented = " ".join(f"/usr/share/doc/{package}" for package in apt.split())
+    return Tool(apt, brew, f"{probe} && {{ ! command -v dpkg || ls -d {documented}; }}")
+
+
+# Maven's plugins and the libraries of pom.xml. So the tests need no other registry.
+JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java junit5 libtomcat10-embed-java
+    libtomcat10-java libsurefire-java libmaven-compiler-plugin-java libmaven-resources-plugin-java
+    libmaven-jar-plugin-java libmaven-install-plugin-java"""
+DEBIAN_RUST = "rustc-web cargo-web rust-web-src lld-19"
+NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(a * 1000 + +b < 20019 ? 1 : 0)'"
+SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
+
+TOOLS = {
+    "cargo": Tool(advice="Rust from https://rustup.rs"),
+    "cc": Tool("build-essential", probe="command -v cc && command -v c++", advice="a compiler for C and C++"),
+    "chromium": Tool("chromium", probe="ls /usr/bin | grep -E '^(chromium|google-chrome)'"),
+    "clang": Tool("clang libclang-rt-dev", probe=SANITIZES),
+    "clippy": Tool(probe="cargo clippy --version", rustup="component add clippy"),
+    "cmake": Tool("cmake", "cmake"),
+    "go": Tool("golang-go", "go"),
+    "javac": Tool("default-jdk-headless", "openjdk"),
+    # OpenResty's LuaJIT is the one that nginx's module needs.
+    "luajit": with_libraries("luajit -v && nginx -v", "luajit2 lua-cjson nginx libnginx-mod-http-lua"),
+    "maven": with_libraries("command -v mvn", JAVA, "maven"),
+    "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
+    "nutcracker": Tool("nutcracker", "nutcracker"),
+    "openssl": Tool("openssl", "openssl"),
+    "php": Tool("php-cli", "php"),
+    "pkg-config": Tool("pkg-config", "pkgconf"),
+    "postgresql": Tool("postgresql", "postgresql", "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"),
+    "redis-server": Tool("redis-server", "redis"),
+    "ruby": Tool("ruby ruby-ffi ruby-rack puma", probe="command -v puma && ruby -rffi -rrack -e 1"),
+    "rustfmt": Tool(probe="cargo fmt --version", rustup="component add rustfmt"),
+    "valgrind": Tool("valgrind"),
+    "valkey-server": Tool("valkey-server", "valkey"),
+    "venv": Tool("python3-venv", probe='"$PYTHON" -c "import ensurepip"'),
+    "wasi": Tool("", "", "bindings/wasm/build.sh command", "target add wasm32-wasip1"),
+    "wasm": Tool(DEBIAN_RUST, "", "bindings/wasm/build.sh module", "target add wasm32-unknown-unknown"),
+    "wasm-opt": Tool("binaryen", "binaryen"),
+}
+
+
+def environment() -> dict[str, str]:
+    """Returns the variables with which the tools are found. Debian keeps some servers off a user's PATH."""
+    return {**os.environ, "PATH": f"{os.environ['PATH']}:/usr/sbin:{UNPACKED}/usr/bin", "PYTHON": sys.executable}
+
+
+def shell(command: str, timeout_s: int = 120) -> "subprocess.CompletedProcess[str]":
+    """Runs a command without showing its output."""
+    try:
+        return subprocess.run(
+            command, shell=True, cwd=ROOT, env=environment(), capture_output=True, text=True, timeout=timeout_s
+        )
+    except subprocess.TimeoutExpired:
+        return subprocess.CompletedProcess(command, 1, "", f"no end after {timeout_s} s")
+
+
+@functools.cache
+def has(name: str) -> bool:
+    return shell(TOOLS[name].probe or f"command -v {name}").returncode == 0
+
+
+def missing(names: Iterable[str]) -> list[str]:
+    return sorted({name for name in names if not has(name)})
+
+
+def packages(name: str) -> str:
+    return TOOLS[name].apt if shutil.which("apt-get") else TOOLS[name].brew if sys.platform == "darwin" else ""
+
+
+def command_for(names: Iterable[str]) -> str:
+    """Returns the one command that installs these tools."""
+    listed = " ".join(dict.fromkeys(package for name in names for package in packages(name).split()))
+    if sys.platform == "darwin":
+        return f"brew install {listed}"
+    return f"{as_root()}apt-get install --yes --no-install-recommends {listed}"
+
+
+def as_root() -> str:
+    return "" if os.geteuid() == 0 else "sudo "
+
+
+def advice(names: Iterable[str]) -> list[str]:
+    """Returns the lines that tell how to install those tools that are missing."""
+    absent = missing(names)
+    packaged = [name for name in absent if packages(name) and not TOOLS[name].rustup and not is_backport(name)]
+    others = {name: TOOLS[name] for name in absent if name not in packaged}
+    lines = [f"rustup {tool.rustup}" if tool.rustup else tool.advice or name for name, tool in others.items()]
+    return [command_for(packaged), *lines] if packaged else lines
+
+
+def attempt(command: str, timeout_s: int = 900) -> bool:
+    """Runs a command that installs something, and shows why it fails."""
+    done = shell(f"export DEBIAN_FRONTEND=noninteractive RUST_BACKTRACE=0; {command}", timeout_s)
+    has.cache_clear()
+    if done.returncode != 0:
+        print(done.stderr.strip()[-500:], flush=True)
+    return done.returncode == 0
+
+
+def is_backport(name: str) -> bool:
+    return name == "valkey-server" and shell("grep -x VERSION_CODENAME=bookworm /etc/os-release").returncode == 0
+
+
+# Debian 12 has Valkey only as a backport. It is unpacked, so that the system's list of sources stays as it is.
+UNPACK_VALKEY = f"""set -e; mkdir -p "{UNPACKED}/lists/partial"; cd "{UNPACKED}"
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Codename: bookworm' | head -n 1)
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm-backports main" >sources.list
+for words in update "download valkey-server/bookworm-backports valkey-tools/bookworm-backports"; do
+  apt-get -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists" \
+    -o "Dir::Cache=$PWD" $words
+done
+for package in valkey-*.deb; do dpkg -x "$package" .; done"""
+
+
+def install(names: list[str], is_asked_for: bool = False) -> None:
+    """Installs what is missing. Packages of the system only for root on Debian and Ubuntu, or if the user asks."""
+    for name in missing(names):
+        if TOOLS[name].rustup and shutil.which("rustup"):
+            print(f"rustup {TOOLS[name].rustup}", flush=True)
+            attempt(f"rustup {TOOLS[name].rustup}", timeout_s=120)
+    packaged = [name for name in missing(names) if packages(name) and not is_backport(name)]
+    if packaged and (is_asked_for or (os.geteuid() == 0 and shutil.which("apt-get"))):
+        print(command_for(packaged), flush=True)
+        if shutil.which("apt-get"):
+            attempt(f"{as_root()}apt-get update")
+        # One package that this system lacks must not keep the others away.
+        if not attempt(command_for(packaged)):
+            for name in packaged:
+                attempt(command_for([name]))
+    if any(map(is_backport, missing(names))):
+        attempt(UNPACK_VALKEY)

@@ -1,0 +1,61 @@
+CORE := --package ratelimit-core
+MSRV := $(shell sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+HOST = $(shell rustc -vV | sed -n 's/^host: //p')
+MUTANTS := 27.1.0
+BREAK = $(CARGO) mutants $(CORE) --jobs 2
+FUZZ := 0.13.2
+SECONDS_EACH ?= 60
+
+##@ Longer runs
+
+mutants: ## List small changes of core that no test finds. An hour, or a part with ARGS='--shard 1/8'
+	@$(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
+	@mkdir -p $(TARGET)
+	@# The fastest tests find most changes. The others run for the rest. Status 3: some changes never end.
+	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 60 \
+		$(addprefix --cargo-arg=--test=,vectors facts properties allocation) $(ARGS) || [ $$? = 3 ]
+	$(BREAK) --config tests/mutants.toml --output $(TARGET) --timeout 20 \
+		$(addprefix --cargo-arg=--test=,vectors facts) $(ARGS) || true
+	$(BREAK) --config tests/mutants.toml --output $(TARGET) --iterate --timeout 60 --cargo-arg=--lib \
+		$(addprefix --cargo-arg=--test=,vectors facts contract properties allocation serde faults) $(ARGS) \
+		|| [ $$? = 3 ]
+
+fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
+	rustup toolchain install nightly --profile minimal --no-self-update
+	@$(CARGO) fuzz --version 2>/dev/null | grep -q ' $(FUZZ)$$' || $(CARGO) install --locked cargo-fuzz@$(FUZZ)
+	for crate in core bindings/c; do \
+		(cd $$crate && for target in $$($(CARGO) fuzz list); do \
+			$(CARGO) +nightly fuzz run $$target -- -max_total_time=$(SECONDS_EACH) || exit 1; \
+		done) || exit 1; \
+	done
+
+miri: ## Run tests of core and the C functions in an interpreter that finds undefined behaviour
+	rustup toolchain install nightly --profile minimal --component miri,rust-src --no-self-update
+	MIRIFLAGS=-Zmiri-disable-isolation $(CARGO) +nightly miri test --locked --target-dir $(TARGET)/miri $(CORE) --test contract
+	MIRIFLAGS=-Zmiri-disable-isolation $(CARGO) +nightly miri test --locked --target-dir $(TARGET)/miri \
+		--package ratelimit-c --test border
+
+tsan: ## Run the tests with threads under ThreadSanitizer
+	rustup toolchain install nightly --profile minimal --component rust-src --no-self-update
+	RUSTFLAGS=-Zsanitizer=thread $(CARGO) +nightly test --locked -Zbuild-std --target $(HOST) --target-dir $(TARGET)/tsan \
+		$(CORE) --test threads
+
+msrv: ## Build with the oldest supported Rust
+	@if rustup toolchain install $(MSRV) --profile minimal --no-self-update; then \
+		set -x; \
+		$(CARGO) +$(MSRV) check --locked --target-dir $(TARGET)/msrv $(CORE) --package ratelimit-cli --package ratelimit-c \
+			--package ratelimit-node --package ratelimit-tower && \
+		$(CARGO) +$(MSRV) check --locked --target-dir $(TARGET)/msrv $(CORE) --no-default-features --features serde; \
+	else echo "msrv: NOT CHECKED, rustup could not get Rust $(MSRV) here" >&2; exit 1; fi
+
+host-kills: ## Kill 1,000 processes that share a limit, and check that nothing is lost
+	$(CARGO) test --locked --release --package ratelimit-host --test host -- --ignored --nocapture a_thousand
+
+simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
+simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
+	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation
+
+soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
+	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
+
+.PHONY: soak mutants fuzz miri tsan msrv host-kills simulate-cluster
