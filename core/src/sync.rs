@@ -115,8 +115,8 @@ mod sleep {
         }
     }
 
-    /// Returns a waker that ends the current thread's [`park`], also if it is called before.
-    pub(crate) fn thread_waker() -> Waker {
+    /// Returns a waker that ends the current thread's `park`, also if it is called before.
+    pub fn thread_waker() -> Waker {
         Arc::new(Unpark(thread::current())).into()
     }
 
@@ -216,7 +216,9 @@ pub(crate) use model::Lock;
 #[cfg(not(feature = "std"))]
 pub(crate) use one_thread::Lock;
 #[cfg(feature = "std")]
-pub(crate) use sleep::{park, thread_waker};
+pub(crate) use sleep::park;
+#[cfg(feature = "std")]
+pub use sleep::thread_waker;
 #[cfg(feature = "std")]
 pub(crate) use std::sync::OnceLock as Once;
 #[cfg(all(feature = "std", not(loom)))]

@@ -45,7 +45,7 @@ async def main(address: str) -> None:
         async def increment(key: str, window: int, expires_at_ms: int) -> int:
             return int(await pool.fetchval(INCREMENT, key, window, expires_at_ms))
 
-        logins = ratelimit.shared("5/minute", name="login", store=increment, deadline_ms=500)
+        logins = ratelimit.shared("5/minute", name="login", store=increment)
         decisions = await asyncio.gather(*(logins.acheck("ada") for _ in range(7)))
         print(sum(map(bool, decisions)), "of", len(decisions), "logins are allowed")
         # Call this now and then, for example once a minute.

@@ -15,8 +15,7 @@ from ratelimit.web import RateLimitMiddleware
 LIMIT = 100
 
 app = FastAPI()
-# The deadline is long so that the demo is exact on a slow machine too.
-site = shared(f"sliding {LIMIT}/hour", name="site", store=os.environ["STORE"], deadline_ms=10_000)
+site = shared(f"sliding {LIMIT}/hour", name="site", store=os.environ["STORE"])
 app.add_middleware(RateLimitMiddleware, limit=site)
 
 

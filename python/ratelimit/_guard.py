@@ -8,12 +8,10 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
-from . import _ratelimit
 from ._ratelimit import Decision
 
 if TYPE_CHECKING:
-    from ._limiter import Key, Limiter
-    from ._shared import SharedLimiter
+    from ._handle import Handle, Key
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -74,7 +72,7 @@ class Guard:
     again, and then takes permits again. The permits stay taken, however the block ends.
     """
 
-    def __init__(self, limiter: "Limiter | SharedLimiter", key: "Key", cost: int, **timeout: float | None) -> None:
+    def __init__(self, limiter: "Handle", key: "Key", cost: int, **timeout: float | None) -> None:
         self._limiter = limiter
         self._key = key
         self._cost = cost
@@ -94,7 +92,7 @@ class Guard:
     async def __aenter__(self) -> Decision:
         if self._timeout:
             return require(await self._limiter.aconsume(self._key, self._cost, **self._timeout), self._key)
-        return require(await ask(self._limiter, self._key, self._cost), self._key)
+        return require(await self._limiter.acheck(self._key, self._cost), self._key)
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, at: TracebackType | None
@@ -109,15 +107,8 @@ def require(decision: Decision, key: "Key") -> Decision:
     return decision
 
 
-async def ask(limiter: "Limiter | SharedLimiter", key: "Key", cost: int) -> Decision:
-    """Checks in an event loop, which goes on while a shared limiter waits for its store."""
-    if isinstance(limiter, _ratelimit.SharedLimiter):
-        return await limiter.acheck(key, cost)
-    return limiter.check(key, cost)
-
-
 def decorate(
-    limiter: "Limiter | SharedLimiter",
+    limiter: "Handle",
     function: Callable[P, R],
     key: "Key | Callable[..., Key] | None",
     cost: int | Callable[..., int],
@@ -136,7 +127,7 @@ def decorate(
         @functools.wraps(function)
         async def limited_coroutine(*args: P.args, **options: P.kwargs) -> Any:
             asked, permits = read(args, options)
-            require(await ask(limiter, asked, permits), asked)
+            require(await limiter.acheck(asked, permits), asked)
             return await function(*args, **options)
 
         return cast(Callable[P, R], limited_coroutine)

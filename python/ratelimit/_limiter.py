@@ -2,36 +2,25 @@
 
 import logging
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
 
 from . import _ratelimit
-from ._guard import Guard, decorate
-from ._ratelimit import DEFAULT_MAX_IDENTITIES, Decision, ManualClock, Policy
-from ._sleep import finish, finish_in_loop, is_answer
+from ._handle import Handle
+from ._handle import Key as Key
+from ._handle import Part as Part
+from ._handle import Stats as Stats
+from ._ratelimit import DEFAULT_MAX_IDENTITIES, ManualClock, Policy
 
 logger = logging.getLogger("ratelimit")
 
 P = ParamSpec("P")
 R = TypeVar("R")
 
-Part: TypeAlias = str | bytes | bytearray | memoryview
-Key: TypeAlias = Part | tuple[Part, ...]
-"""What is limited: text (counted as its UTF-8), bytes, or a tuple of these, a separate kind of key."""
-
 Kind: TypeAlias = Literal["allowed", "denied", "saturated", "exceeds_limit"]
 """The kind of answer that a decision is."""
 
 KINDS: tuple[Kind, ...] = ("allowed", "denied", "saturated", "exceeds_limit")
 """The four answers, in the order of their numbers."""
-
-
-class Stats(NamedTuple):
-    """The number of decisions of each kind since the limiter was made. `peek` is not counted."""
-
-    allowed: int
-    denied: int
-    saturated: int
-    exceeds_limit: int
 
 
 class Restored(NamedTuple):
@@ -43,16 +32,15 @@ class Restored(NamedTuple):
     """The policies that start again, because no saved policy is equal to them."""
 
 
-class Limiter(_ratelimit.Limiter):
+class Limiter(_ratelimit.Limiter, Handle):
     """Decides whether a key may take permits now. It holds at most `max_identities` keys.
 
     `policies` is text (`"100/minute"`, `"5/second; 1000/day"`, `"sliding 30/10s"`, `"bucket 10 + 1/s"`), a Policy or a
     list of up to four Policies, which must all allow a call. Make a limiter once and use it in all threads. It is true
     also without keys. A wrong text or number raises ValueError, another type TypeError.
 
-    With `path`, a folder, all processes of this machine that use the same `name` and policies share one exact limit. If
-    the folder cannot be used within `deadline_ms`, `on_store_error` decides: `"allow"`, `"deny"`, or `"local"` to count
-    in this process. It needs Linux.
+    With `path`, a folder, all processes of this machine that use the same `name` and policies share one exact limit.
+    `deadline_ms` and `on_store_error` are those of `shared`. It needs Linux.
 
     >>> from ratelimit import Limiter
     >>> limiter = Limiter("2/minute", max_identities=50_000)
@@ -67,17 +55,6 @@ class Limiter(_ratelimit.Limiter):
     """
 
     __slots__ = ()
-
-    def stats(self) -> Stats:
-        """Returns the number of decisions of each kind since the limiter was made.
-
-        >>> limiter = Limiter("1/day")
-        >>> limiter.allow("ada"), limiter.allow("ada")
-        (True, False)
-        >>> limiter.stats()
-        Stats(allowed=1, denied=1, saturated=0, exceeds_limit=0)
-        """
-        return Stats(*self._counts())
 
     def restore(self, data: bytes) -> Restored:
         """Replaces all keys with those that `save` returned, also by an earlier process or version.
@@ -104,49 +81,6 @@ class Limiter(_ratelimit.Limiter):
             )
         return Restored(keys, changed_policies)
 
-    def consume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Waits until the permits are taken, at most `timeout` seconds; with None for ever.
-
-        The calls that wait for a key get their permits in the order in which they came. A call whose wait is known to
-        be longer than its timeout fails at once: its decision is false, and `timed_out` is set. It has taken nothing.
-
-        >>> limiter = Limiter("bucket 1 + 100/second")
-        >>> [limiter.consume("api.example.com", timeout=5).allowed for _ in range(3)]
-        [True, True, True]
-        """
-        return finish(self._consume(key, cost, timeout))
-
-    async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Does the same as `consume`, while the event loop goes on. It works with asyncio and trio.
-
-        A task that is cancelled takes nothing.
-
-        >>> import asyncio
-        >>> asyncio.run(Limiter("1/hour").aconsume("ada", timeout=5)).remaining
-        0
-        """
-        call = self._consume(key, cost, timeout)
-        return call if is_answer(call) else await finish_in_loop(call)
-
-    def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
-        """Guards a block like `guard`, but waits for the permits as `consume` does. The block itself may take longer.
-
-        >>> with Limiter("1/minute").slot("api.example.com", timeout=5) as decision:
-        ...     decision.remaining
-        0
-        """
-        return Guard(self, key, cost, timeout=timeout)
-
-    def guard(self, key: Key, cost: int = 1) -> Guard:
-        """Guards a block with `with` or `async with`: takes `cost` permits at its start, or raises RateLimited.
-
-        >>> limiter = Limiter("10/minute")
-        >>> with limiter.guard("ada", cost=3) as decision:
-        ...     decision.remaining
-        7
-        """
-        return Guard(self, key, cost)
-
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> NoReturn:
@@ -155,38 +89,6 @@ class Limiter(_ratelimit.Limiter):
             if name in ("acquire", "wait", "try_acquire", "hit"):
                 message += "; write check(key) or allow(key), and to wait consume(key, timeout=seconds)"
             raise AttributeError(message, name=name, obj=self)
-
-    def limit(
-        self, *wrong: NoReturn, key: Key | Callable[..., Key] | None = None, cost: int | Callable[..., int] = 1
-    ) -> Callable[[Callable[P, R]], Callable[P, R]]:
-        """Decorates a function, plain or async: each call takes permits first, or raises RateLimited.
-
-        `key` and `cost` are values, or functions of the call's arguments. Without a key all calls of the function share
-        one limit. On a web handler that means all clients: use `ratelimit.web` there.
-
-        >>> limiter = Limiter("2/hour")
-        >>> @limiter.limit(key=lambda user: user)
-        ... def greet(user: str) -> str:
-        ...     return f"hello {user}"
-        >>> greet("ada"), limiter.remaining("ada")
-        ('hello ada', 1)
-        """
-
-        if wrong:
-            given: Any = wrong[0]
-            rule = (
-                "write @limiter.limit() with its parentheses"
-                if callable(given)
-                else (
-                    'this limiter has its limit already. Write @limiter.limit(key=...) or @ratelimit.limit("5/minute")'
-                )
-            )
-            raise TypeError(rule)
-
-        def decorator(function: Callable[P, R]) -> Callable[P, R]:
-            return decorate(self, function, key, cost)
-
-        return decorator
 
 
 def limit(

@@ -11,6 +11,7 @@ from typing_extensions import Self, disjoint_base
 from ._limiter import Key, Kind
 
 __all__ = [
+    "DEFAULT_DEADLINE_MS",
     "DEFAULT_MAX_IDENTITIES",
     "DEFAULT_MAX_WAITERS",
     "NEVER",
@@ -22,9 +23,10 @@ __all__ = [
     "Limiter",
     "ManualClock",
     "Policy",
-    "SharedLimiter",
     "_Call",
     "_Clients",
+    "_Handle",
+    "_Notifier",
     "_Statuses",
     "_Terms",
     "__version__",
@@ -41,6 +43,7 @@ __all__ = [
 
 _T = TypeVar("_T")
 
+DEFAULT_DEADLINE_MS: int
 DEFAULT_MAX_IDENTITIES: int
 DEFAULT_MAX_WAITERS: int
 NEVER: int
@@ -54,7 +57,7 @@ class _Array(Protocol):
     def __array_interface__(self) -> dict[str, Any]: ...
 
 @disjoint_base
-class Limiter:
+class Limiter(_Handle):
     """The limiter in Rust. `ratelimit.Limiter` is the public class."""
 
     def __new__(
@@ -67,13 +70,13 @@ class Limiter:
         clock: ManualClock | None = None,
         name: str | None = None,
         path: str | PathLike[str] | None = None,
-        deadline_ms: int = 50,
+        deadline_ms: int = 1000,
         on_store_error: Literal["allow", "deny", "local"] = "allow",
     ) -> Self: ...
     def check(self, key: Key, cost: int = 1) -> Decision:
         """Decides now, and takes `cost` permits if the answer is yes.
 
-        `key` is a str (counted as its UTF-8), bytes, a bytearray, a memoryview or a tuple of these. `cost` is an
+        `key` is a str (counted as its UTF-8), an int (as its digits), bytes or a tuple of these. `cost` is an
         integer from 1 to 2**32 - 1. A wrong value raises ValueError, a wrong type TypeError, and no count changes then.
         A refusal is not an error: it is a decision that is false.
 
@@ -168,10 +171,6 @@ class Limiter:
         """Does the same as `sweep` at your own time `now_ms`. Later calls use no earlier time."""
     def clear(self) -> None:
         """Forgets all keys and times. The counts of `stats` stay."""
-    def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]:
-        """Begins a call that waits. Returns its decision if that is known at once, else a `_Call`."""
-    def close(self) -> None:
-        """Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on."""
     def save(self) -> bytes:
         """Returns the keys and what they have used as bytes, for `restore`.
 
@@ -187,53 +186,38 @@ class Limiter:
         """
     def _restore(self, data: bytes, now_ms: int | None = None) -> tuple[int, int]:
         """Restores saved bytes; returns how many keys there are now, and how many policies start again."""
-    def _counts(self) -> tuple[int, int, int, int]:
-        """The number of decisions since the limiter was made: allowed, denied, saturated, exceeds_limit."""
-    @property
-    def policies(self) -> tuple[Policy, ...]:
-        """The policies, in the order of a decision's `policy`."""
     @property
     def max_identities(self) -> int:
         """How many keys the limiter may hold. When it is full, a new key gets the answer `"saturated"`."""
-    @property
-    def _is_shared(self) -> bool:
-        """Whether all processes of this machine share the limiter."""
     def __len__(self) -> int: ...
     def __bool__(self) -> Literal[True]: ...
 
 @disjoint_base
-class SharedLimiter:
-    """The shared limiter in Rust. `ratelimit.SharedLimiter` is the public class.
+class _Handle:
+    """A limiter in any store. Its methods return the answer if it is known at once, else a `_Call`."""
 
-    Its methods begin a call. They return the answer if it is known at once, else a `_Call`.
-    """
-
-    def __new__(
-        cls,
-        policies: str | Policy | Iterable[Policy],
-        name: str,
-        store: object,
-        deadline_ms: int,
-        on_store_error: str,
-        refusal_memory_ms: int,
-        max_identities: int,
-        max_waiters: int,
-    ) -> Self: ...
+    def __new__(cls, policies: str | Policy | Iterable[Policy], options: dict[str, Any]) -> Self: ...
     def _check(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _check_many(self, keys: Iterable[Key], cost: int) -> Decisions | _Call[Decisions]: ...
     def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]: ...
     def close(self) -> None:
-        """Ends all calls of this process that wait: they raise RuntimeError, and so does each later one."""
+        """Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on."""
     def _peek(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _remaining(self, key: Key) -> int | _Call[int]: ...
     def _refund(self, key: Key, decision: Decision) -> int | _Call[int]: ...
     def _reset(self, key: Key) -> bool | _Call[bool]: ...
     def _clear(self) -> _Call[None] | None: ...
-    def _counts(self) -> tuple[int, int, int, int]:
-        """The number of decisions of this process: allowed, denied, saturated, exceeds_limit."""
+    def _ready(self, timeout: float | None) -> _Call[None] | None: ...
+    def _counts(self) -> list[int]:
+        """The number of decisions: allowed, denied, saturated, exceeds_limit, and of these busy and failed."""
+    def _size(self) -> tuple[int, int] | None:
+        """How many keys the store holds and may hold. None for a store behind a network."""
+    def __getnewargs_ex__(self) -> tuple[tuple[tuple[Policy, ...]], dict[str, Any]]: ...
     @property
-    def name(self) -> str:
-        """The name. Processes that use the same one, with the same policies and store, share the limit."""
+    def _name(self) -> str: ...
+    @property
+    def _is_shared(self) -> bool:
+        """Whether other processes can share the counts."""
     @property
     def policies(self) -> tuple[Policy, ...]:
         """The policies, in the order of a decision's `policy`."""
@@ -262,16 +246,31 @@ class Cluster:
 class _Call(Generic[_T]):
     """A call that has no answer yet. Its thread or task polls it, and sleeps until it is woken."""
 
-    def poll(self, sleeper: object) -> _T | float | tuple[str, int, int]:
-        """Moves the call on. Returns its answer, or a float: the seconds to sleep at most, if `sleeper.wake()` is not
-        called before. Or a tuple: what the store's function has to count, for `count` or `fail`.
+    def poll(self) -> _T | float | tuple[float, str, int, int]:
+        """Moves the call on. Returns its answer, or a float: the seconds to sleep at most. Or a tuple: the seconds that
+        the store's function has, and its arguments.
         """
+    def sleep(self, seconds: float) -> None:
+        """Lets the thread that polls the call sleep until it is woken, at most for so long."""
+    def notify(self, notifier: _Notifier, number: int) -> None:
+        """Has the call wake a notifier with this number, instead of its thread."""
     def count(self, count: int) -> None:
         """Passes on the new count that the store's function returned."""
     def fail(self, reason: str) -> None:
         """Passes on why the store's function failed."""
     def leave(self) -> None:
         """Ends the call. Without an answer it has taken nothing."""
+
+@final
+class _Notifier:
+    """A socket that can be read when calls were woken. One event loop watches it."""
+
+    def __new__(cls) -> Self: ...
+    def fileno(self) -> int: ...
+    def take(self) -> list[int]:
+        """Returns the numbers of the calls that were woken since the last time, in their order."""
+    def is_inherited(self) -> bool:
+        """Returns whether it belongs to the parent of this process."""
 
 @final
 class Policy:
@@ -361,6 +360,7 @@ class Decision:
         at_ms: int,
         degraded: bool = False,
         timed_out: bool = False,
+        decided_by: Literal["store", "local", "nobody"] = "store",
     ) -> Self: ...
     @property
     def kind(self) -> Kind:
@@ -411,10 +411,13 @@ class Decision:
         """
     @property
     def degraded(self) -> bool:
-        """Whether a shared limiter could not use its folder or store, so that `on_store_error` decided."""
+        """Whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a process."""
     @property
     def timed_out(self) -> bool:
         """Whether a call that waits gave up, because its timeout was too short."""
+    @property
+    def decided_by(self) -> Literal["store", "local", "nobody"]:
+        """Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`."""
     def __bool__(self) -> bool: ...
     def __eq__(self, other: object, /) -> bool: ...
     def __hash__(self) -> int: ...

@@ -1,47 +1,46 @@
 """The limiter that many processes share through a store."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, Literal, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
-from . import _ratelimit
 from ._cluster import Cluster
-from ._guard import Guard, decorate
-from ._limiter import Key, Stats
-from ._ratelimit import DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, Decision, Decisions, Policy
-from ._sleep import finish, finish_in_loop
+from ._handle import Handle, Key
+from ._ratelimit import DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, Decision, Decisions, Policy
+from ._sleep import finish
 from ._store import Function
 
-P = ParamSpec("P")
-R = TypeVar("R")
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+POSITIONAL = ("name", "store", "deadline_ms", "on_store_error", "refusal_memory_ms", "max_identities", "max_waiters")
 
 Increment: TypeAlias = Callable[[str, int, int], Any]
 """A store of your own: adds 1 to the count of a key in a window, and returns the new count. It may be async."""
 
 
-class SharedLimiter(_ratelimit.SharedLimiter):
+class SharedLimiter(Handle):
     """A limiter that many processes share. `shared` makes it.
 
     A method blocks its thread while the store answers. The same method with an `a` before its name is awaited instead,
-    in asyncio or trio. `stats` and `close` concern this process, all other methods concern all processes.
+    in asyncio or trio. `stats` and `close` concern this object, all other methods concern all processes.
     """
 
-    _function: Function | None = None
-    _is_shared = True
+    def __new__(cls, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> "Self":
+        options.update(zip(POSITIONAL, values, strict=False))
+        limiter = super().__new__(cls, policies, options)
+        if callable(options["store"]):
+            limiter._function = Function(options["store"])
+        return limiter
+
+    @property
+    def name(self) -> str:
+        """The name. Processes that use the same one, with the same policies and store, share the limit."""
+        return self._name
 
     @property
     def only_counts(self) -> bool:
         """Whether the store is a function. Then `check` works, but not `peek`, `refund` and the others."""
         return self._function is not None
-
-    def check(self, key: Key, cost: int = 1) -> Decision:
-        """Decides now, and takes `cost` permits if the answer is yes."""
-        if self._function is not None:
-            self._function.need_plain("check", "acheck(key)")
-        return finish(self._check(key, cost), self._function)
-
-    async def acheck(self, key: Key, cost: int = 1) -> Decision:
-        """Does the same as `check`, while the event loop goes on."""
-        return await finish_in_loop(self._check(key, cost), self._function)
 
     def allow(self, key: Key, cost: int = 1) -> bool:
         """Does the same as `check`, but returns only whether it was allowed."""
@@ -53,84 +52,28 @@ class SharedLimiter(_ratelimit.SharedLimiter):
             self._function.need_plain("check_many", "acheck_many(keys)")
         return finish(self._check_many(keys, cost), self._function)
 
-    async def acheck_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
-        """Does the same as `check_many`, while the event loop goes on."""
-        return await finish_in_loop(self._check_many(keys, cost), self._function)
-
-    def consume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Waits until the permits are taken, as `Limiter.consume` does.
-
-        The calls of a process get their permits in the order in which they came. Processes have no order among them.
-        """
-        if self._function is not None:
-            self._function.need_plain("consume", "aconsume(key, timeout=5)")
-        return finish(self._consume(key, cost, timeout), self._function)
-
-    async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Does the same as `consume`, while the event loop goes on."""
-        return await finish_in_loop(self._consume(key, cost, timeout), self._function)
-
     def peek(self, key: Key, cost: int = 1) -> Decision:
         """Returns the decision that `check` would return, and takes nothing."""
         return finish(self._peek(key, cost))
-
-    async def apeek(self, key: Key, cost: int = 1) -> Decision:
-        """Does the same as `peek`, while the event loop goes on."""
-        return await finish_in_loop(self._peek(key, cost))
 
     def remaining(self, key: Key) -> int:
         """Returns the largest cost that `check` would allow now."""
         return finish(self._remaining(key))
 
-    async def aremaining(self, key: Key) -> int:
-        """Does the same as `remaining`, while the event loop goes on."""
-        return await finish_in_loop(self._remaining(key))
-
     def refund(self, key: Key, decision: Decision) -> int:
         """Gives back what an allowed decision took, unless time has given it back already. Returns the permits."""
         return finish(self._refund(key, decision))
-
-    async def arefund(self, key: Key, decision: Decision) -> int:
-        """Does the same as `refund`, while the event loop goes on."""
-        return await finish_in_loop(self._refund(key, decision))
 
     def reset(self, key: Key) -> bool:
         """Forgets a key and what it has used. Returns whether the store held the key."""
         return finish(self._reset(key))
 
-    async def areset(self, key: Key) -> bool:
-        """Does the same as `reset`, while the event loop goes on."""
-        return await finish_in_loop(self._reset(key))
-
     def clear(self) -> None:
         """Forgets all keys of this limit. The counts of `stats` stay."""
         finish(self._clear())
 
-    async def aclear(self) -> None:
-        """Does the same as `clear`, while the event loop goes on."""
-        await finish_in_loop(self._clear())
-
-    def stats(self) -> Stats:
-        """Returns the number of decisions of each kind that this process has got."""
-        return Stats(*self._counts())
-
-    def guard(self, key: Key, cost: int = 1) -> Guard:
-        """Guards a block with `with` or `async with`: takes `cost` permits at its start, or raises RateLimited."""
-        return Guard(self, key, cost)
-
-    def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
-        """Guards a block like `guard`, but waits for the permits as `consume` does."""
-        return Guard(self, key, cost, timeout=timeout)
-
-    def limit(
-        self, *, key: Key | Callable[..., Key] | None = None, cost: int | Callable[..., int] = 1
-    ) -> Callable[[Callable[P, R]], Callable[P, R]]:
-        """Decorates a function, plain or async, as `Limiter.limit` does."""
-
-        def decorator(function: Callable[P, R]) -> Callable[P, R]:
-            return decorate(self, function, key, cost)
-
-        return decorator
+    def __repr__(self) -> str:
+        return f"SharedLimiter('{'; '.join(map(str, self.policies))}', name={self.name!r})"
 
 
 def shared(
@@ -139,7 +82,7 @@ def shared(
     *,
     name: str,
     store: str | Cluster | Increment,
-    deadline_ms: int = 50,
+    deadline_ms: int = DEFAULT_DEADLINE_MS,
     on_store_error: Literal["allow", "deny", "local"] = "allow",
     refusal_memory_ms: int = 1000,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
@@ -147,13 +90,17 @@ def shared(
 ) -> SharedLimiter:
     """Makes a limiter for all processes that use the same `name`, `policies` and `store`, also on other machines.
 
-    `store` is the address of a Redis or Valkey server, such as `"redis://localhost:6379"`, a `Cluster`, or a function
-    of yours for any database: `increment(key, window, expires_at_ms)` adds 1 to the count of `key` in the window with
-    that number, and returns the new count. It may be async. It serves one fixed window, and calls that take one permit.
+    `store` is an address: `"memory://"`, `"file:///run/app/limits"`, `"redis://cache:6379"` or
+    `"cluster://a:7946,b:7946"`. With an address it is cheap to make the same limiter again, such as for each request.
 
-    If the store does not answer within `deadline_ms`, `on_store_error` decides: `"allow"`, `"deny"`, or `"local"` to
-    count in this process, for at most `max_identities` keys. A refused key is refused without asking the store again,
-    for at most `refusal_memory_ms`. At most `max_waiters` calls of this process wait at the same time.
+    `store` can also be a `Cluster`, or a function of yours for any database: `increment(key, window, expires_at_ms)`
+    adds 1 to the count of `key` in the window with that number, and returns the new count. It may be async. It serves
+    one fixed window, and calls that take one permit.
+
+    A call waits at most `deadline_ms` for the store. While the store is busy, this process counts alone, for at most
+    `max_identities` keys. While it has failed, `on_store_error` decides: `"allow"`, `"deny"`, or `"local"` to count
+    alone. A refused key is refused without asking the store again, for at most `refusal_memory_ms`. At most
+    `max_waiters` calls of this process wait at the same time.
 
     >>> counts = {}
     >>> def increment(key: str, window: int, expires_at_ms: int) -> int:
@@ -163,9 +110,6 @@ def shared(
     >>> limiter.allow("ada"), limiter.allow("ada")
     (True, False)
     """
-    limiter = SharedLimiter(
+    return SharedLimiter(
         policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters
     )
-    if callable(store):
-        limiter._function = Function(store, deadline_ms / 1000)
-    return limiter

@@ -1,14 +1,13 @@
-"""Waits in a thread for calls that have no answer yet. `_tasks` does the same in an event loop.
+"""Waits in a thread for calls that have no answer yet. `_tasks` does the same in an event loop."""
 
-The module in Rust knows when a call can go on. It then calls `wake` of the object that the call was polled with.
-"""
-
+import select
 import sys
+import threading
 from contextlib import suppress
-from queue import Empty, SimpleQueue
+from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, TypeGuard, TypeVar, cast
 
-from ._ratelimit import _Call
+from ._ratelimit import _Call, _Notifier
 
 if TYPE_CHECKING:
     from ._store import Function
@@ -17,43 +16,41 @@ T = TypeVar("T")
 
 LONGEST_S = 86_400.0
 """A longer sleep is interrupted once a day, because timers have limits."""
-THREAD_S = 0.1 if sys.platform == "win32" else LONGEST_S
-"""The same for a thread. On Windows, Ctrl-C waits until the sleep ends."""
-
-
-class Sleeper:
-    """The current thread. It sleeps until another one wakes it, or the time is over."""
-
-    def __init__(self) -> None:
-        # Unlike an event, it can be used in a finalizer that interrupts this thread.
-        self._wakes: SimpleQueue[None] = SimpleQueue()
-
-    def wake(self) -> None:
-        """Ends the sleep, or the next one if the thread does not sleep."""
-        self._wakes.put(None)
-
-    def sleep(self, seconds: float) -> None:
-        """Sleeps. Signals are handled meanwhile."""
-        with suppress(Empty):
-            self._wakes.get(timeout=min(seconds, THREAD_S))
+SIGNALS_S = 0.05
+"""How often the main thread looks for signals, such as Ctrl-C."""
 
 
 def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
     """Blocks until a call has an answer, and returns it. An exception, as by Ctrl-C, ends the call."""
     if type(call) is not _Call:
         return call
-    sleeper = Sleeper()
     try:
+        sleep = call.sleep
+        longest = SIGNALS_S if threading.get_ident() == threading.main_thread().ident else LONGEST_S
+        # gevent and eventlet replace this function.
+        if not isinstance(select.select, BuiltinFunctionType):
+            from ._green import Sleeper
+
+            sleep, longest = Sleeper(call).sleep, LONGEST_S
         while True:
-            step = call.poll(sleeper)
+            step = call.poll()
             if type(step) is float:
-                sleeper.sleep(step)
+                sleep(min(step, longest))
             elif type(step) is tuple and store is not None:
-                store.count(call, step)
+                store.count(call, step[1:])
             else:
                 return cast(T, step)
     finally:
         call.leave()
+
+
+def wait_for(notifier: _Notifier, seconds: float) -> None:
+    """Blocks until a notifier can be read, at most for so long. Unlike `select`, it works with any number of files."""
+    import socket
+
+    with socket.socket(fileno=socket.dup(notifier.fileno())) as reader, suppress(TimeoutError, BlockingIOError):
+        reader.settimeout(seconds)
+        reader.recv(1, socket.MSG_PEEK)
 
 
 def is_answer(call: "T | _Call[T]") -> TypeGuard[T]:

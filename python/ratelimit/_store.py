@@ -1,6 +1,7 @@
 """A store that is a function of the user's own."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any
 
@@ -10,9 +11,8 @@ from ._ratelimit import _Call
 class Function:
     """Calls the function of a store for the module in Rust, and passes on the new count, or why there is none."""
 
-    def __init__(self, function: Callable[..., Any], deadline_s: float) -> None:
+    def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
-        self.deadline_s = deadline_s
         self.is_async = is_async(function)
 
     def need_plain(self, method: str, other: str) -> None:
@@ -29,24 +29,22 @@ class Function:
         else:
             give(call, count)
 
-    async def count_async(self, call: "_Call[Any]", hit: tuple[Any, ...]) -> None:
+    async def count_async(self, call: "_Call[Any]", seconds: float, hit: tuple[Any, ...]) -> None:
         """Calls the function while the event loop goes on: a plain one runs in a thread."""
         from ._tasks import current
 
-        try:
-            count = await current().limit_time(self.deadline_s, self._run(*hit))
-        except TimeoutError:
-            call.fail(f"no answer after {self.deadline_s * 1000:.0f} ms")
-        except Exception as error:
-            call.fail(describe(error))
-        else:
-            give(call, count)
+        # The call itself finds out what a missing answer means.
+        with suppress(TimeoutError):
+            await current().limit_time(seconds, self._run(call, hit))
 
-    async def _run(self, *hit: Any) -> Any:
+    async def _run(self, call: "_Call[Any]", hit: tuple[Any, ...]) -> None:
         from ._tasks import current
 
-        count = self.function(*hit) if self.is_async else await current().run_in_thread(self.function, *hit)
-        return await count if isawaitable(count) else count
+        try:
+            count = self.function(*hit) if self.is_async else await current().run_in_thread(self.function, *hit)
+            give(call, await count if isawaitable(count) else count)
+        except Exception as error:
+            call.fail(describe(error))
 
 
 def is_async(function: object) -> bool:

@@ -9,10 +9,11 @@ import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from contextvars import Context
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from ._ratelimit import _Call
-from ._sleep import LONGEST_S
+from ._ratelimit import _Call, _Notifier
+from ._sleep import LONGEST_S, wait_for
 
 if TYPE_CHECKING:
     from ._store import Function
@@ -24,13 +25,12 @@ FEW = 64
 
 
 class Alarms(ABC):
-    """The tasks of one event loop that sleep. One timer wakes them all.
-
-    Only the event loop keeps the timer, and with it the tasks. So they end when the event loop is closed.
-    """
+    """The tasks of one event loop that sleep. One timer and one notifier wake them all."""
 
     def __init__(self, loop: Any) -> None:
         self.loop = loop
+        self.notifier = _Notifier()
+        self.sleepers: dict[int, Sleeper] = {}
         # Lists of time, number and sleeper; without the sleeper if it has been woken.
         self._alarms: list[list[Any]] = []
         self._numbers = itertools.count()
@@ -50,7 +50,7 @@ class Alarms(ABC):
 
     @abstractmethod
     def set_event(self, event: Any) -> None:
-        """Ends the waiting for an event. Any thread may call it."""
+        """Ends the waiting for an event."""
 
     @abstractmethod
     async def wait(self, event: Any) -> None:
@@ -64,9 +64,15 @@ class Alarms(ABC):
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         """Runs a function in a thread. If the task is cancelled, nobody waits for it."""
 
-    async def pause(self) -> None:
-        """Lets other tasks run, if each call of this kind does so in this library."""
-        return
+    def wake(self, numbers: list[int]) -> None:
+        """Wakes the tasks that the notifier names."""
+        for number in numbers:
+            if sleeper := self.sleepers.get(number):
+                sleeper.wake()
+
+    def close(self) -> None:
+        """Frees the notifier's sockets now, and not when the garbage is collected."""
+        del self.notifier
 
     def ring(self) -> None:
         """Wakes the tasks whose time has come."""
@@ -99,6 +105,15 @@ class AsyncioAlarms(Alarms):
 
     _timer: asyncio.TimerHandle | None = None
 
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(loop)
+        watcher = Watcher(self)
+        try:
+            # In a context of its own, or the event loop would keep the variables of the first task.
+            Context().run(loop.add_reader, self.notifier.fileno(), watcher.read)
+        except NotImplementedError:
+            threading.Thread(target=watcher.read_in_thread, name="ratelimit", daemon=True).start()
+
     def now(self) -> float:
         return float(self.loop.time())
 
@@ -112,12 +127,8 @@ class AsyncioAlarms(Alarms):
         return event
 
     def set_event(self, event: "asyncio.Future[None]") -> None:
-        if asyncio._get_running_loop() is self.loop:
-            end(event)
-        else:
-            # The event loop can be closed.
-            with suppress(RuntimeError):
-                self.loop.call_soon_threadsafe(end, event)
+        if not event.done():
+            event.set_result(None)
 
     async def wait(self, event: "asyncio.Future[None]") -> None:
         await event
@@ -132,22 +143,50 @@ class AsyncioAlarms(Alarms):
         return await asyncio.to_thread(function, *args)
 
 
-def end(event: "asyncio.Future[None]") -> None:
-    if not event.done():
-        event.set_result(None)
+class Watcher:
+    """Reads the notifier. Only the event loop keeps this object, so it ends when the loop is closed."""
+
+    def __init__(self, alarms: Alarms) -> None:
+        self._alarms = alarms
+
+    def read(self) -> None:
+        self._alarms.wake(self._alarms.notifier.take())
+
+    def read_in_thread(self) -> None:
+        """Does the same for an event loop that cannot watch a socket, as the default one on Windows."""
+        alarms = self._alarms
+        # The error of an event loop that is closed.
+        with suppress(RuntimeError):
+            while not alarms.loop.is_closed():
+                wait_for(alarms.notifier, 0.2)
+                if numbers := alarms.notifier.take():
+                    alarms.loop.call_soon_threadsafe(alarms.wake, numbers)
+
+    def __del__(self) -> None:
+        # Tasks that are left never run again, so they must not hold up others.
+        for sleeper in list(self._alarms.sleepers.values()):
+            sleeper.call.leave()
+        self._alarms.close()
 
 
 class Sleeper:
     """A task that sleeps until something wakes it, or the time is over."""
 
-    __slots__ = ("__weakref__", "_alarms", "_event")
+    __slots__ = ("_alarms", "_event", "call")
 
-    def __init__(self, alarms: Alarms) -> None:
+    def __init__(self, alarms: Alarms, call: "_Call[Any]") -> None:
         self._alarms = alarms
         self._event = alarms.make_event()
+        self.call = call
+        alarms.sleepers[id(self)] = self
+        call.notify(alarms.notifier, id(self))
+
+    def end(self) -> None:
+        del self._alarms.sleepers[id(self)]
+        self.call.leave()
 
     def wake(self) -> None:
-        """Ends the sleep, or the next one if the task does not sleep. Any thread may call it."""
+        """Ends the sleep, or the next one if the task does not sleep."""
         self._alarms.set_event(self._event)
 
     async def sleep(self, seconds: float) -> None:
@@ -159,27 +198,22 @@ class Sleeper:
         self._event = self._alarms.make_event()
 
 
-class Here(threading.local):
-    """The event loop that this thread ran last."""
-
-    alarms: Callable[[], Alarms | None] = staticmethod(lambda: None)
-
-
-here = Here()
+known: weakref.WeakValueDictionary[int, Alarms] = weakref.WeakValueDictionary()
+"""The alarms of each event loop. They keep it, so no other one gets its `id`."""
 
 
 def current() -> Alarms:
     """Returns the alarms of the running event loop."""
     loop = running()
-    alarms = here.alarms()
-    if alarms is None or alarms.loop is not loop:
+    alarms = known.get(id(loop))
+    if alarms is None or alarms.notifier.is_inherited():
         if isinstance(loop, asyncio.AbstractEventLoop):
             alarms = AsyncioAlarms(loop)
         else:
             from ._trio import TrioAlarms
 
             alarms = TrioAlarms(loop)
-        here.alarms = weakref.ref(alarms)
+        known[id(loop)] = alarms
     return alarms
 
 
@@ -195,18 +229,19 @@ def running() -> Any:
 async def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
     """Waits until a call has an answer, and returns it. A task that is cancelled ends the call."""
     if type(call) is not _Call:
-        if "trio" in sys.modules:
-            await current().pause()
+        trio = sys.modules.get("trio")
+        if trio is not None and isinstance(running(), trio.lowlevel.TrioToken):
+            await trio.lowlevel.cancel_shielded_checkpoint()
         return call
-    sleeper = Sleeper(current())
+    sleeper = Sleeper(current(), call)
     try:
         while True:
-            step = call.poll(sleeper)
+            step = call.poll()
             if type(step) is float:
                 await sleeper.sleep(step)
             elif type(step) is tuple and store is not None:
-                await store.count_async(call, step)
+                await store.count_async(call, step[0], step[1:])
             else:
                 return cast(T, step)
     finally:
-        call.leave()
+        sleeper.end()

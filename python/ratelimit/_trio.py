@@ -1,7 +1,6 @@
 """The sleeping tasks of an event loop of trio."""
 
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from typing import Any, TypeVar
 
 import trio
@@ -18,6 +17,7 @@ class TrioAlarms(Alarms):
         super().__init__(loop)
         self._timer = trio.CancelScope()
         trio.lowlevel.spawn_system_task(self._run)
+        trio.lowlevel.spawn_system_task(self._watch)
 
     def now(self) -> float:
         return trio.current_time()
@@ -29,8 +29,7 @@ class TrioAlarms(Alarms):
         return trio.Event()
 
     def set_event(self, event: trio.Event) -> None:
-        with suppress(trio.RunFinishedError):
-            self.loop.run_sync_soon(event.set)
+        event.set()
 
     async def wait(self, event: trio.Event) -> None:
         await event.wait()
@@ -43,8 +42,10 @@ class TrioAlarms(Alarms):
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         return await trio.to_thread.run_sync(function, *args, abandon_on_cancel=True)
 
-    async def pause(self) -> None:
-        await trio.lowlevel.cancel_shielded_checkpoint()
+    async def _watch(self) -> None:
+        while True:
+            await trio.lowlevel.wait_readable(self.notifier.fileno())
+            self.wake(self.notifier.take())
 
     async def _run(self) -> None:
         while True:

@@ -145,7 +145,7 @@ def test_a_key_of_another_type_raises_an_error_with_the_type(key: Any) -> None:
         lambda one: limiter.check_many([one]),
     ]
     for call in calls:
-        with pytest.raises(TypeError, match=r"^(a part of )?key is \w+.* must be str, bytes, bytearray"):
+        with pytest.raises(TypeError, match=r"^(a part of )?key is \w+.* must be str, int, bytes, bytearray"):
             call(key)
     assert len(limiter) == 0
 

@@ -38,7 +38,7 @@ class Counts:
 
 
 def shared(store: Any, limit: str = "3/366d", **options: Any) -> ratelimit.SharedLimiter:
-    return ratelimit.shared(limit, name="login", store=store, **{"deadline_ms": LONG_MS, **options})
+    return ratelimit.shared(limit, name="login", store=store, **options)
 
 
 def test_limiters_with_one_store_share_the_limit() -> None:
@@ -234,8 +234,8 @@ WRONG: list[tuple[dict[str, Any], type[Exception], str]] = [
     ({"name": ""}, ValueError, "name is empty; each shared limit needs a name of its own"),
     ({"name": 3}, TypeError, "name is int, must be str"),
     ({"store": 3}, TypeError, "store is int, must be "),
-    ({"deadline_ms": -1}, ValueError, "deadline_ms is -1, must be an integer from 0 to 60000"),
-    ({"refusal_memory_ms": 1.5}, TypeError, "refusal_memory_ms is 1.5, must be an integer from 0 to 60000"),
+    ({"deadline_ms": -1}, ValueError, "deadline_ms is -1, must be an integer from 0 to 4503599627370495"),
+    ({"refusal_memory_ms": 1.5}, TypeError, "refusal_memory_ms is 1.5, must be an integer from 0 to 4503599627370495"),
     ({"on_store_error": "no"}, ValueError, "must be allow, deny or local"),
     ({"max_identities": 0}, ValueError, "max_identities is 0, must be from 1 to"),
 ]
@@ -284,7 +284,7 @@ def test_it_works_after_a_fork() -> None:
         async def increment(*hit):
             await asyncio.sleep(0)
             return 1
-        limiter = ratelimit.shared("1/day", name="login", store=increment, deadline_ms=60_000)
+        limiter = ratelimit.shared("1/day", name="login", store=increment)
         assert asyncio.run(limiter.acheck("ada"))
         if not (child := os.fork()):
             assert asyncio.run(limiter.acheck("ada"))

@@ -18,18 +18,17 @@ from ratelimit import SharedLimiter
 
 # Nothing comes back while a test runs.
 LIMIT = "bucket 600 + 1/366d"
-PATIENT = {"deadline_ms": 60_000, "on_store_error": "deny"}
 
 
 def shared(redis: Redis, name: str, limit: str = "5/366d; sliding 100/366d", **options: Any) -> SharedLimiter:
-    return ratelimit.shared(limit, name=name, store=redis.url, **{**PATIENT, **options})
+    return ratelimit.shared(limit, name=name, store=redis.url, **options)
 
 
 def test_processes_together_take_exactly_the_limit(redis: Redis) -> None:
     program = f"""
         import asyncio
         import ratelimit
-        limiter = ratelimit.shared("{LIMIT}", name="all", store="{redis.url}", **{PATIENT})
+        limiter = ratelimit.shared("{LIMIT}", name="all", store="{redis.url}")
         async def run():
             return await asyncio.gather(*(limiter.acheck("ada") for _ in range(200)))
         print(sum(map(bool, asyncio.run(run()))) + sum(limiter.allow("ada") for _ in range(100)))
@@ -68,7 +67,7 @@ def test_it_works_after_a_fork(redis: Redis) -> None:
     program = f"""
         import os
         import ratelimit
-        limiter = ratelimit.shared("5/366d", name="fork", store="{redis.url}", **{PATIENT})
+        limiter = ratelimit.shared("5/366d", name="fork", store="{redis.url}")
         limiter.check("ada")
         if not (child := os.fork()):
             os._exit(limiter.check("ada").remaining)
@@ -129,7 +128,7 @@ def test_a_call_at_the_end_of_the_interpreter_has_an_answer(redis: Redis) -> Non
         import asyncio, atexit
         atexit.register(lambda: print(limiter.check("ada").remaining))
         import ratelimit
-        limiter = ratelimit.shared("5/366d", name="end", store="{redis.url}", **{PATIENT})
+        limiter = ratelimit.shared("5/366d", name="end", store="{redis.url}")
         async def run():
             # Their answers can come when the interpreter has ended.
             tasks = [asyncio.ensure_future(limiter.acheck("bob")) for _ in range(50)]

@@ -21,7 +21,7 @@ LIMIT = "bucket 2000 + 1/366d"
 def test_processes_together_take_exactly_the_limit(tmp_path: Path) -> None:
     program = f"""
         from ratelimit import Limiter
-        limiter = Limiter("{LIMIT}", name="all", path={str(tmp_path)!r}, deadline_ms=60_000, on_store_error="deny")
+        limiter = Limiter("{LIMIT}", name="all", path={str(tmp_path)!r})
         print(sum(limiter.allow("ada") for _ in range(1_000)))
     """
     command = [sys.executable, "-c", "import sys; from interpreter import said; print(said(sys.argv[1]))", program]
@@ -37,7 +37,7 @@ def test_a_fork_shares_the_limit_and_logs_nothing(tmp_path: Path) -> None:
     program = f"""
         import os
         from ratelimit import Limiter
-        limiter = Limiter("{LIMIT}", name="fork", path={str(tmp_path)!r}, deadline_ms=60_000, on_store_error="deny")
+        limiter = Limiter("{LIMIT}", name="fork", path={str(tmp_path)!r})
         children = []
         for _ in range(3):
             if not (child := os.fork()):
@@ -62,6 +62,14 @@ def test_every_method_works_in_a_folder(tmp_path: Path) -> None:
     with limiter.guard("eve"):
         limiter.clear()
     assert (len(limiter), limiter.stats()) == (0, ratelimit.Stats(allowed=4, denied=1, saturated=0, exceeds_limit=0))
+
+
+def test_a_pickled_limiter_finds_its_folder_from_anywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    limiter = Limiter(LIMIT, name="pickled", path="limits")
+    monkeypatch.chdir("limits")
+    pickle.loads(pickle.dumps(limiter)).check("ada", 500)
+    assert limiter.remaining("ada") == 1_500
 
 
 WRONG: list[tuple[dict[str, Any], type[Exception], str]] = [

@@ -65,7 +65,7 @@ def test_opentelemetry_reads_the_counts_when_it_collects() -> None:
         assert seen["ratelimit_decisions", "login", kind] == 1
     assert seen["ratelimit_identities", "login", None] == 1
     assert seen["ratelimit_max_identities", "idle", None] == 7
-    assert len(seen) == 12
+    assert len(seen) == 14
 
 
 def test_another_thread_may_add_a_limiter_during_collection() -> None:
@@ -81,7 +81,7 @@ def test_another_thread_may_add_a_limiter_during_collection() -> None:
 
     watched["first"] = Interrupted("5/minute")
     samples = [len(metric.samples) for metric in LimiterCollector(watched).collect()]
-    assert samples == [4, 1, 1]
+    assert samples == [4, 2, 1, 1]
     reader = InMemoryMetricReader()
     observe(watched, MeterProvider([reader]).get_meter("test"))
     data: Any = reader.get_metrics_data()

@@ -331,7 +331,7 @@ def test_too_many_waiters_are_an_error() -> None:
 
 
 def test_a_limiter_in_a_folder_waits_too(tmp_path: Path) -> None:
-    shared = Limiter("bucket 1 + 1/10ms", name="all", path=tmp_path, deadline_ms=60_000)
+    shared = Limiter("bucket 1 + 1/10ms", name="all", path=tmp_path)
 
     async def run() -> list[Any]:
         return await asyncio.gather(*(shared.aconsume("ada", timeout=PATIENCE_S) for _ in range(5)))

@@ -6,13 +6,17 @@ use crate::tree::Tree;
 
 const PACKAGE: &str = "python/ratelimit/__init__.py";
 /// Where the class of the limiter is written: the part in Rust, and the part in Python.
-const LIMITERS: [&str; 2] = ["python/ratelimit/_ratelimit.pyi", "python/ratelimit/_limiter.py"];
+const LIMITERS: [&str; 3] =
+    ["python/ratelimit/_ratelimit.pyi", "python/ratelimit/_limiter.py", "python/ratelimit/_handle.py"];
 
 /// Lists the names; none if there is no package.
 pub(crate) fn names(tree: &Tree) -> Option<BTreeSet<String>> {
     let mut names = exports(&tree.get(PACKAGE)?.text);
     for path in LIMITERS {
-        names.extend(tree.get(path).map_or(BTreeSet::new(), |file| verbs(&file.text)));
+        let text = tree.get(path).map_or("", |file| &file.text);
+        names.extend(
+            ["class Limiter", "class Handle", "class _Handle"].into_iter().flat_map(|class| verbs(text, class)),
+        );
     }
     Some(names)
 }
@@ -23,9 +27,9 @@ fn exports(text: &str) -> BTreeSet<String> {
     list.map(|line| line.trim().trim_matches(['"', ',']).to_owned()).collect()
 }
 
-/// Reads the methods of `class Limiter`. Of those whose name begins with `_`, only its length is a verb.
-fn verbs(text: &str) -> BTreeSet<String> {
-    let body = text.lines().skip_while(|line| !line.starts_with("class Limiter")).skip(1);
+/// Reads the methods of a class. Of those whose name begins with `_`, only its length is a verb.
+fn verbs(text: &str, class: &str) -> BTreeSet<String> {
+    let body = text.lines().skip_while(|line| !line.starts_with(class)).skip(1);
     let body = body.take_while(|line| line.is_empty() || line.starts_with(' ') || line.starts_with(')'));
     let methods = body.filter_map(|line| {
         line.strip_prefix("    async def ").or_else(|| line.strip_prefix("    def "))?.split('(').next()

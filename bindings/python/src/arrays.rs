@@ -1,13 +1,13 @@
 //! Many keys and decisions at once, as numpy arrays. Neither are copied.
 
-use crate::failure::OrRaise;
+use crate::failure::raise_call;
 use numpy::{IntoPyArray, PyArray1, PyArrayMethods, PyReadonlyArray1};
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use ratelimit_any::Handle;
 use ratelimit_core::KeyRef;
-use ratelimit_host::AnyLimiter;
 
 /// In arrays, means that waiting does not help.
 pub(crate) const NEVER: u64 = u64::MAX;
@@ -124,10 +124,10 @@ fn in_order<'py>(given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
 }
 
 /// Checks each key of an array.
-pub(crate) fn check_many(limiter: &AnyLimiter, array: &KeyArray<'_>, cost: u64) -> PyResult<DecisionArrays> {
+pub(crate) fn check_many(limiter: &Handle, array: &KeyArray<'_>, cost: u64) -> PyResult<DecisionArrays> {
     let py = array.bytes.py();
     let keys: Vec<KeyRef<'_>> = array.keys()?.collect();
-    let made = limiter.check_many(&keys, cost).or_raise(py)?;
+    let made = limiter.check_many(&keys, cost).wait().map_err(|error| raise_call(py, &error))?;
     macro_rules! column {
         ($value:expr) => {
             made.iter().map($value).collect::<Vec<_>>().into_pyarray(py).unbind()

@@ -1,39 +1,37 @@
 //! A call that has no answer yet: one that waits for permits, or for a store.
 
 use crate::decision::seconds;
-use crate::wake::{self, Sleeper};
+use crate::failure::raise_call;
+use crate::wake::Notifier;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use ratelimit_core::Hit;
-use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use ratelimit_any::{CallError, process_id};
+use ratelimit_core::driver::{self, Step, thread_waker};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
-use tokio::runtime::Handle;
+use std::time::Duration;
+use std::{mem, thread};
 
-/// How often a call is polled at the end of the interpreter, when nothing wakes it any more.
-const POLL_MS: u64 = 5;
+/// A call of core with any kind of answer. The answer is no `float` and no `tuple`.
+trait Work: Send {
+    fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>>;
 
-/// What a call does next.
-pub(crate) enum Step {
-    /// It has this answer, which is no `float`.
-    Answer(Py<PyAny>),
-    /// It sleeps until its waker is called, at most for so many milliseconds.
-    Sleep(Option<u64>),
-    /// It needs the new count from the store's function.
-    Count(Hit),
+    fn counted(&mut self, count: Result<u64, String>);
 }
 
-/// A call that is moved on by `poll`. Dropping it ends the call.
-pub(crate) trait Work: Send {
-    /// Moves the call on. It happens in the thread that needs the answer, which holds the GIL.
-    fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step>;
+/// A call, and how its answer becomes a value of Python.
+struct Converted<T, U>(driver::Call<Result<T, CallError>>, fn(T) -> U);
 
-    /// Passes on what the store's function returned, or why it failed.
-    fn counted(&mut self, _: Result<u64, String>) {}
+impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> Work for Converted<T, U> {
+    fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>> {
+        match self.0.poll(waker).answer() {
+            Ok(answer) => self.1(answer.map_err(|error| raise_call(py, &error))?).into_py_any(py).map(Step::Done),
+            Err(step) => Ok(step),
+        }
+    }
 
-    /// Returns the runtime whose threads can wake the call.
-    fn runtime(&self) -> Option<Handle> {
-        None
+    fn counted(&mut self, count: Result<u64, String>) {
+        self.0.counted(count);
     }
 }
 
@@ -45,49 +43,64 @@ pub(crate) struct Call(Mutex<State>);
 struct State {
     work: Option<Box<dyn Work>>,
     /// What `begin` found that the store's function has to count.
-    hit: Option<Hit>,
-    sleeper: Option<Arc<Sleeper>>,
+    first: Option<Step<Py<PyAny>>>,
+    waker: Option<Waker>,
+    process: u32,
 }
 
 impl Call {
-    /// Begins a call. Returns the answer if it is known at once, else a `Call`.
-    pub(crate) fn begin<'py>(py: Python<'py>, mut work: impl Work + 'static) -> PyResult<Bound<'py, PyAny>> {
+    /// Returns the answer of a call if it is known at once, else a `Call`.
+    pub(crate) fn begin<T: Send + 'static, U: for<'py> IntoPyObject<'py> + 'static>(
+        py: Python<'_>,
+        call: driver::Call<Result<T, CallError>>,
+        convert: fn(T) -> U,
+    ) -> PyResult<Py<PyAny>> {
+        let mut work = Converted(call, convert);
         // A wake-up between this and the next `poll` is not lost, because that one looks again.
-        let hit = match work.poll(py, Waker::noop())? {
-            Step::Answer(answer) => return Ok(answer.into_bound(py)),
+        let first = match work.poll(py, Waker::noop())? {
+            Step::Done(answer) => return Ok(answer),
             Step::Sleep(_) => None,
-            Step::Count(hit) => Some(hit),
+            count @ Step::Count(..) => Some(count),
         };
-        let state = State { work: Some(Box::new(work)), hit, sleeper: None };
-        Ok(Bound::new(py, Call(Mutex::new(state)))?.into_any())
+        Call(Mutex::new(State { work: Some(Box::new(work)), first, waker: None, process: process_id() }))
+            .into_py_any(py)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn counted(&self, count: Result<u64, String>) {
+        if let Some(work) = &mut self.lock().work {
+            work.counted(count);
+        }
+    }
 }
 
 #[pymethods]
 impl Call {
-    /// Moves the call on. Returns its answer, or a float: the seconds to sleep at most, if `sleeper.wake()` is not
-    /// called before. Or a tuple: what the store's function has to count, for `count` or `fail`.
-    fn poll(&self, sleeper: &Bound<'_, PyAny>) -> PyResult<Py<PyAny>> {
-        let py = sleeper.py();
+    /// Moves the call on. Returns its answer, or a float: the seconds to sleep at most. Or a tuple: the seconds that
+    /// the store's function has, and its arguments.
+    fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let mut state = self.lock();
-        let State { work: Some(work), hit, sleeper: known } = &mut *state else { return Ok(py.None()) };
-        if let Some(hit) = hit.take() {
-            return to_count(py, hit);
-        }
-        let sleeper = match known {
-            Some(known) => known,
-            None => known.insert(Sleeper::new(sleeper, work.runtime())?),
-        };
-        match work.poll(py, &sleeper.waker())? {
-            Step::Answer(answer) => Ok(answer),
-            Step::Sleep(_) if wake::has_ended() => seconds(POLL_MS).into_py_any(py),
+        let State { work: Some(work), first, waker, .. } = &mut *state else { return Ok(py.None()) };
+        match first.take().map_or_else(|| work.poll(py, waker.get_or_insert_with(thread_waker)), Ok)? {
+            Step::Done(answer) => Ok(answer),
             Step::Sleep(at_most_ms) => at_most_ms.map_or(f64::INFINITY, seconds).into_py_any(py),
-            Step::Count(hit) => to_count(py, hit),
+            Step::Count(hit, at_most_ms) => {
+                (seconds(at_most_ms), hit.key, hit.window, hit.expires_at_ms).into_py_any(py)
+            }
         }
+    }
+
+    /// Lets the thread that polls the call sleep until it is woken, at most for so long.
+    fn sleep(&self, py: Python<'_>, seconds: f64) {
+        py.detach(|| thread::park_timeout(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)));
+    }
+
+    /// Has the call wake a notifier with this number, instead of its thread.
+    fn notify(&self, notifier: &Notifier, number: u64) {
+        self.lock().waker = Some(notifier.waker(number));
     }
 
     /// Passes on the new count that the store's function returned.
@@ -110,19 +123,9 @@ impl Call {
 
 impl Drop for State {
     fn drop(&mut self) {
-        self.work = None;
-        self.sleeper.iter().for_each(|sleeper| sleeper.forget());
-    }
-}
-
-impl Call {
-    fn counted(&self, count: Result<u64, String>) {
-        if let Some(work) = &mut self.lock().work {
-            work.counted(count);
+        if self.process != process_id() {
+            // The parent process gets the answer.
+            mem::forget(self.work.take());
         }
     }
-}
-
-fn to_count(py: Python<'_>, hit: Hit) -> PyResult<Py<PyAny>> {
-    (hit.key, hit.window, hit.expires_at_ms).into_py_any(py)
 }

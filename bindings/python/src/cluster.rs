@@ -1,13 +1,14 @@
 //! A cluster of connected processes, as a store.
 
+use crate::call::Call;
 use crate::failure::{items, wrong_type};
 use crate::number;
 use crate::options::{self, failed};
-use crate::shared::begin;
 use crate::warning;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString};
-use ratelimit_cluster::ClusterConfig;
+use ratelimit_any::{ClusterConfig, runtime};
+use ratelimit_core::driver;
 use std::time::Duration;
 
 /// The timeout of a call that waits for ever: a year. A timer cannot have more.
@@ -17,7 +18,7 @@ const LONGEST: Duration = Duration::from_secs(31_536_000);
 #[pyclass(frozen, subclass, module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    pub(crate) joined: ratelimit_cluster::Cluster,
+    pub(crate) joined: ratelimit_any::Cluster,
 }
 
 #[pymethods]
@@ -46,21 +47,22 @@ impl Cluster {
             config.set(&name, &value).map_err(|error| failed(texts.py(), &error))?;
         }
         warning::forward();
-        let joined = ratelimit_cluster::Cluster::join(config).map_err(|error| failed(addresses.py(), &error))?;
+        let joined = ratelimit_any::Cluster::join(config).map_err(|error| failed(addresses.py(), &error))?;
         Ok(Cluster { joined })
     }
 
     /// Begins to leave.
-    fn _leave<'py>(&self, timeout: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+    fn _leave(&self, timeout: &Bound<'_, PyAny>) -> PyResult<Py<PyAny>> {
         let (py, joined) = (timeout.py(), self.joined.clone());
         let timeout = number::timeout(timeout)?.unwrap_or(LONGEST);
-        begin(py, async move { Ok(joined.leave(timeout).await) })
+        let left = runtime().spawn(async move { joined.leave(timeout).await });
+        Call::begin(py, driver::Call::of_task(Box::pin(async { Ok(left.await) })), |left| left.unwrap_or(false))
     }
 
     /// Leaves every cluster of this process, and returns when that is done.
     #[staticmethod]
     fn _leave_all(py: Python<'_>, seconds: u64) {
-        py.detach(|| ratelimit_cluster::leave_all(Duration::from_secs(seconds)));
+        py.detach(|| ratelimit_any::leave_all(Duration::from_secs(seconds)));
     }
 
     /// The address on which this process listens.

@@ -6,7 +6,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
-use ratelimit_core::Kind;
+use ratelimit_core::{DecidedBy, Kind};
 
 const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
 /// The highest index of a policy.
@@ -38,7 +38,7 @@ impl Decision {
     }
 
     #[new]
-    #[pyo3(signature = (*, kind, policy, limit, remaining, cost, reset_after_ms, retry_after_ms, at_ms, degraded = false, timed_out = false))]
+    #[pyo3(signature = (*, kind, policy, limit, remaining, cost, reset_after_ms, retry_after_ms, at_ms, degraded = false, timed_out = false, decided_by = "store"))]
     #[allow(clippy::too_many_arguments, reason = "a decision has so many fields, and each is named")]
     fn new(
         kind: &Bound<'_, PyAny>,
@@ -51,6 +51,7 @@ impl Decision {
         at_ms: &Bound<'_, PyAny>,
         degraded: bool,
         timed_out: bool,
+        decided_by: &str,
     ) -> PyResult<Decision> {
         let number = |given, name| below::<u32>(given, name, u32::MAX.into());
         let ms = |given, name| below::<u64>(given, name, u64::MAX);
@@ -65,6 +66,8 @@ impl Decision {
         made.at_ms = ms(at_ms, "at_ms")?;
         made.degraded = degraded;
         made.timed_out = timed_out;
+        let wrong = || PyValueError::new_err(format!("decided_by is '{decided_by}', must be store, local or nobody"));
+        made.decided_by = DecidedBy::ALL.into_iter().find(|who| who.as_str() == decided_by).ok_or_else(wrong)?;
         Ok(Decision(made))
     }
 
@@ -143,7 +146,7 @@ impl Decision {
         self.0.at_ms
     }
 
-    /// Whether a shared limiter could not use its folder or store, so that `on_store_error` decided.
+    /// Whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a process.
     #[getter]
     fn degraded(&self) -> bool {
         self.0.degraded
@@ -155,6 +158,12 @@ impl Decision {
         self.0.timed_out
     }
 
+    /// Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`.
+    #[getter]
+    fn decided_by(&self) -> &'static str {
+        self.0.decided_by.as_str()
+    }
+
     fn __bool__(&self) -> bool {
         self.0.is_allowed()
     }
@@ -164,9 +173,13 @@ impl Decision {
         let retry_after_ms = made.retry_after_ms.map_or_else(|| "None".to_owned(), |ms| ms.to_string());
         let degraded = if made.degraded { ", degraded=True" } else { "" };
         let timed_out = if made.timed_out { ", timed_out=True" } else { "" };
+        let decided_by = match made.decided_by {
+            DecidedBy::Store => String::new(),
+            other => format!(", decided_by='{}'", other.as_str()),
+        };
         format!(
             "Decision(kind='{}', policy={}, limit={}, remaining={}, cost={}, reset_after_ms={}, \
-             retry_after_ms={retry_after_ms}, at_ms={}{degraded}{timed_out})",
+             retry_after_ms={retry_after_ms}, at_ms={}{degraded}{timed_out}{decided_by})",
             made.kind, made.policy, made.limit, made.remaining, made.cost, made.reset_after_ms, made.at_ms
         )
     }
@@ -186,6 +199,9 @@ impl Decision {
         }
         if self.0.timed_out {
             fields.set_item("timed_out", true)?;
+        }
+        if self.0.decided_by != DecidedBy::Store {
+            fields.set_item("decided_by", self.decided_by())?;
         }
         Ok((PyTuple::empty(py), fields))
     }

@@ -1,9 +1,10 @@
 //! Core's errors as Python exceptions.
 
-use pyo3::exceptions::{PyRuntimeError, PyTypeError, PyValueError};
+use pyo3::exceptions::{PyConnectionError, PyRuntimeError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyIterator;
-use ratelimit_core::{Error, RestoreError, WaitError};
+use ratelimit_any::CallError;
+use ratelimit_core::{Error, RestoreError};
 
 /// Makes the exception for an error of core, with the attributes `code`, `name`, `field` and `offset`.
 ///
@@ -28,11 +29,13 @@ pub(crate) fn raise_restore(py: Python<'_>, error: &RestoreError) -> PyErr {
     }
 }
 
-/// Makes the exception for a call that cannot wait: a `RuntimeError` with `code` and `name`.
-pub(crate) fn raise_wait(py: Python<'_>, error: &WaitError) -> PyErr {
+/// Makes the exception for a call without an answer. One that cannot wait raises a `RuntimeError` with `code` and `name`.
+pub(crate) fn raise_call(py: Python<'_>, error: &CallError) -> PyErr {
     match error {
-        WaitError::Argument(error) => raise(py, error),
-        _ => with_code(py, PyRuntimeError::new_err(error.to_string()), error.code(), error.name()),
+        CallError::Argument(error) => raise(py, error),
+        CallError::Wait(error) => with_code(py, PyRuntimeError::new_err(error.to_string()), error.code(), error.name()),
+        CallError::NotReady(_) => PyConnectionError::new_err(error.to_string()),
+        _ => PyValueError::new_err(error.to_string()),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Warns a process that it is a fork.
 
-use crate::{wake, warning};
+use crate::warning;
 use pyo3::prelude::*;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,11 +14,11 @@ static FORKS: AtomicU64 = AtomicU64::new(0);
 #[pyo3(name = "_forked")]
 pub(crate) fn forked() {
     FORKS.fetch_add(1, Ordering::Relaxed);
-    wake::forget_threads();
+    warning::forget_threads();
 }
 
 /// Returns the number of forks so far. A child has one more than its parent.
-pub(crate) fn forks() -> u64 {
+fn forks() -> u64 {
     FORKS.load(Ordering::Relaxed)
 }
 

@@ -1,11 +1,11 @@
-//! Keys from Python: text, bytes, or a tuple of these.
+//! Keys from Python: text, integers, bytes, or a tuple of these.
 
-use crate::failure::wrong_type;
+use crate::failure::{items, wrong_type};
 use crate::warning;
 use pyo3::exceptions::{PyMemoryError, PyTypeError};
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyByteArray, PyBytes, PyMemoryView, PyString, PyTuple};
+use pyo3::types::{PyBool, PyByteArray, PyBytes, PyInt, PyMemoryView, PyString, PyTuple};
 use ratelimit_core::{AsKey, Key, KeyRef};
 use std::borrow::Cow;
 use std::hint::black_box;
@@ -14,8 +14,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// For so many bytes there is always memory.
 const SMALL: usize = 1 << 20;
 
-const PART: &str = "str, bytes, bytearray or memoryview";
-const KEY: &str = "str, bytes, bytearray, memoryview or a tuple of these";
+const PART: &str = "str, int, bytes, bytearray or memoryview";
+const KEY: &str = "str, int, bytes, bytearray, memoryview or a tuple of these";
 
 /// Calls a function with a key. A value of another type is a `TypeError`.
 ///
@@ -87,34 +87,23 @@ impl AsKey for GivenKey<'_> {
     }
 }
 
-/// A key that a call keeps while it waits.
-pub(crate) struct OwnedKey {
-    bytes: Box<[u8]>,
-    is_parts: bool,
-}
-
-impl OwnedKey {
-    /// Reads a key. A value of another type is a `TypeError`.
-    pub(crate) fn read(given: &Bound<'_, PyAny>) -> PyResult<OwnedKey> {
-        with(given, |key| Ok(OwnedKey { bytes: key.bytes().into(), is_parts: key.is_parts() }))
+/// Returns the items of a list of keys.
+pub(crate) fn many<'py>(keys: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+    if is_one(keys) {
+        return Err(wrong_type("keys", keys, "a list of keys"));
     }
-}
-
-impl AsKey for OwnedKey {
-    fn as_key(&self) -> KeyRef<'_> {
-        if self.is_parts { KeyRef::parts(&self.bytes) } else { KeyRef::plain(&self.bytes) }
-    }
+    items("keys", keys, "a list of keys")?.collect()
 }
 
 /// Returns whether a value is one key, although it could also be read as a list of keys.
-pub(crate) fn is_one(given: &Bound<'_, PyAny>) -> bool {
+fn is_one(given: &Bound<'_, PyAny>) -> bool {
     given.is_instance_of::<PyString>()
         || given.is_instance_of::<PyBytes>()
         || given.is_instance_of::<PyByteArray>()
         || given.is_instance_of::<PyMemoryView>()
 }
 
-/// Returns the bytes of text or of an object with bytes; none for anything else.
+/// Returns the bytes of text, of an integer's digits or of an object with bytes; none for anything else.
 fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
     if let Ok(text) = given.cast::<PyString>() {
         return utf8(text).map(Some);
@@ -129,6 +118,11 @@ fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
     if given.is_instance_of::<PyMemoryView>() {
         let bytes = given.call_method0(intern!(given.py(), "tobytes"))?;
         return copied(&bytes).map(Some);
+    }
+    if given.is_instance_of::<PyInt>() && !given.is_instance_of::<PyBool>() {
+        // The method of `int`: a subclass, such as an enum, has its own.
+        let digits = given.py().get_type::<PyInt>().call_method1(intern!(given.py(), "__repr__"), (given,))?;
+        return Ok(Some(Cow::Owned(digits.extract::<String>()?.into_bytes())));
     }
     Ok(None)
 }

@@ -1,7 +1,7 @@
 //! The Python module `ratelimit._ratelimit`, the part of the package `ratelimit` that is written in Rust.
 //!
 //! It converts arguments, calls core once and converts the result. It holds the GIL while core works, so a process
-//! cannot fork in the middle of a call. Only the command releases it: its limiters are not shared. A panic of core
+//! cannot fork in the middle of a call. Only the command and a thread that sleeps release it. A panic of core
 //! becomes an exception.
 
 mod arrays;
@@ -14,17 +14,14 @@ mod command;
 mod decision;
 mod decisions;
 mod failure;
-mod folder;
 mod fork;
+mod handle;
 mod http;
 mod key;
 mod limiter;
 mod number;
 mod options;
 mod policy;
-mod shared;
-mod store;
-mod waiting;
 mod wake;
 mod warning;
 
@@ -52,6 +49,8 @@ mod _ratelimit {
     #[pymodule_export]
     use super::fork::forked;
     #[pymodule_export]
+    use super::handle::Handle;
+    #[pymodule_export]
     use super::http::{
         Clients, Statuses, Terms, denies_missing_key, key_of_header, missing_header_warning, missing_key_refusal,
         respond,
@@ -61,12 +60,14 @@ mod _ratelimit {
     #[pymodule_export]
     use super::policy::Policy;
     #[pymodule_export]
-    use super::shared::Shared;
+    use super::wake::Notifier;
     #[pymodule_export]
-    use super::wake::detach;
+    use super::warning::detach;
 
     #[pymodule_export]
     const DEFAULT_MAX_IDENTITIES: u64 = ratelimit_core::DEFAULT_MAX_IDENTITIES;
+    #[pymodule_export]
+    const DEFAULT_DEADLINE_MS: u64 = ratelimit_core::driver::DEFAULT_DEADLINE_MS;
     #[pymodule_export]
     const DEFAULT_MAX_WAITERS: u32 = ratelimit_core::DEFAULT_MAX_WAITERS;
     #[pymodule_export]

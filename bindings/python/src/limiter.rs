@@ -1,86 +1,53 @@
 //! The limiter, with keys and numbers from Python.
 
 use crate::arrays::{self, KeyArray};
-use crate::call::Call;
-use crate::clock::ManualClock;
 use crate::decision::Decision;
 use crate::decisions::Decisions;
-use crate::failure::{self, OrRaise, wrong_type};
-use crate::folder::Folder;
+use crate::failure::{self, OrRaise, raise_call, wrong_type};
 use crate::fork::Warner;
+use crate::handle::{Handle, refund};
 use crate::key::{self, GivenKey};
-use crate::number::{self, Cost, integer};
+use crate::number::{Cost, integer};
 use crate::options;
-use crate::policy::{self, Policy};
-use crate::waiting::Wait;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple};
-use ratelimit_core::queue::Waiting;
-use ratelimit_core::{Clock, Config, DEFAULT_MAX_WAITERS, Field};
-use ratelimit_host::{AnyLimiter, HostLimiter};
+use ratelimit_core::driver::{Operation, Reply};
+use ratelimit_core::{Field, KeyRef};
+use std::sync::Arc;
 
 /// The limiter in Rust. `ratelimit.Limiter` is the public class.
-#[pyclass(frozen, subclass, weakref, module = "ratelimit._ratelimit")]
+#[pyclass(frozen, subclass, extends = Handle, module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Limiter {
-    limiter: AnyLimiter,
-    warner: Warner,
+    /// The same as in the base class. It is in memory or in a folder, so it answers at once.
+    limiter: ratelimit_any::Handle,
+    warner: Arc<Warner>,
 }
 
 #[pymethods]
 impl Limiter {
     #[new]
     #[pyo3(
-        signature = (
-            policies, /, *more, max_identities = None, max_waiters = None, clock = None, name = None, path = None,
-            deadline_ms = None, on_store_error = None, **unknown
-        ),
+        signature = (policies, /, *more, **options),
         text_signature = "(policies, /, *, max_identities=100000, max_waiters=10000, clock=None, name=None, \
-            path=None, deadline_ms=50, on_store_error='allow')"
+            path=None, deadline_ms=1000, on_store_error='allow')"
     )]
-    #[allow(clippy::too_many_arguments, reason = "each is named in Python")]
-    fn new(
-        py: Python<'_>,
-        policies: &Bound<'_, PyAny>,
-        more: &Bound<'_, PyTuple>,
-        max_identities: Option<&Bound<'_, PyAny>>,
-        max_waiters: Option<&Bound<'_, PyAny>>,
-        clock: Option<&Bound<'_, PyAny>>,
-        name: Option<&Bound<'_, PyAny>>,
-        path: Option<&Bound<'_, PyAny>>,
-        deadline_ms: Option<&Bound<'_, PyAny>>,
-        on_store_error: Option<&Bound<'_, PyAny>>,
-        unknown: Option<&Bound<'_, PyDict>>,
-    ) -> PyResult<Limiter> {
-        options::refuse_others(policies, more, unknown)?;
-        let max_waiters = max_waiters.map(options::max_waiters).transpose()?;
-        let max_waiters = max_waiters.unwrap_or(DEFAULT_MAX_WAITERS);
-        let folder = Folder { name, path, deadline_ms, on_store_error, max_waiters };
-        if let Some(path) = folder.path(clock.is_some())? {
-            let limiter = folder.open(path, &policy::stack(policies)?, max_identities)?;
-            return Ok(Limiter::new_with(AnyLimiter::Host(Box::new(limiter))));
-        }
-        let clock = match clock {
-            None => Clock::system(),
-            Some(given) => given
-                .cast::<ManualClock>()
-                .map_err(|_| wrong_type("clock", given, "a ManualClock"))?
-                .get()
-                .0
-                .clone()
-                .into(),
-        };
-        let mut config = Config::with_clock(policy::stack(policies)?, clock).max_waiters(max_waiters);
-        if let Some(given) = max_identities {
-            config = config.max_identities(integer(given, Field::MaxIdentities)?);
-        }
-        Ok(Limiter::new_with(AnyLimiter::Memory(ratelimit_core::Limiter::from_config(config).or_raise(py)?)))
+    fn new<'py>(
+        policies: &Bound<'py, PyAny>,
+        more: &Bound<'py, PyTuple>,
+        options: Option<&Bound<'py, PyDict>>,
+    ) -> PyResult<PyClassInitializer<Limiter>> {
+        let options = options::of_limiter(policies.py(), options)?;
+        options::refuse_others(policies, more)?;
+        let base = Handle::new(policies, &options)?;
+        let limiter = Limiter { limiter: base.handle.clone(), warner: Arc::clone(&base.warner) };
+        Ok(PyClassInitializer::from(base).add_subclass(limiter))
     }
 
     /// Decides now, and takes `cost` permits if the answer is yes.
     ///
-    /// `key` is a str (counted as its UTF-8), bytes, a bytearray, a memoryview or a tuple of these. `cost` is an
+    /// `key` is a str (counted as its UTF-8), an int (as its digits), bytes or a tuple of these. `cost` is an
     /// integer from 1 to 2**32 - 1. A wrong value raises ValueError, a wrong type TypeError, and no count changes then.
     /// A refusal is not an error: it is a decision that is false.
     ///
@@ -89,10 +56,13 @@ impl Limiter {
     /// (True, False, True)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn check<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
+        let Some(limiter) = self.limiter.memory() else {
+            return Decision::object(key.py(), self.decide(key, None, &cost, true)?);
+        };
         self.warner.look(key.py());
         key::with(key, |given| match cost.is_left_out() {
-            true => Decision::object(key.py(), self.limiter.check(given)),
-            false => Decision::object(key.py(), self.limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
+            true => Decision::object(key.py(), limiter.check(given)),
+            false => Decision::object(key.py(), limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
         })
     }
 
@@ -110,11 +80,7 @@ impl Limiter {
         now_ms: &Bound<'_, PyAny>,
         cost: Cost<'_, '_>,
     ) -> PyResult<Bound<'py, Decision>> {
-        self.warner.look(key.py());
-        key::with(key, |given| {
-            let now_ms = integer(now_ms, Field::NowMs)?;
-            Decision::object(key.py(), self.limiter.check_at(given, now_ms, cost.read()?).or_raise(key.py())?)
-        })
+        Decision::object(key.py(), self.decide(key, Some(now_ms), &cost, true)?)
     }
 
     /// Does the same as `check`, but returns only whether it was allowed.
@@ -124,10 +90,11 @@ impl Limiter {
     /// (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
+        let Some(limiter) = self.limiter.memory() else { return Ok(self.decide(key, None, &cost, true)?.is_allowed()) };
         self.warner.look(key.py());
         key::with(key, |given| match cost.is_left_out() {
-            true => Ok(self.limiter.allow(given)),
-            false => self.limiter.check_cost(given, cost.read()?).map(|made| made.is_allowed()).or_raise(key.py()),
+            true => Ok(limiter.allow(given)),
+            false => limiter.check_cost(given, cost.read()?).map(|made| made.is_allowed()).or_raise(key.py()),
         })
     }
 
@@ -153,11 +120,7 @@ impl Limiter {
             let array = KeyArray::read(&array)?;
             return Ok(Bound::new(py, arrays::check_many(&self.limiter, &array, cost)?)?.into_any());
         }
-        if key::is_one(keys) {
-            return Err(wrong_type("keys", keys, "a list of keys"));
-        }
-        let items = failure::items("keys", keys, "a list of keys")?;
-        self.check_list(&PyTuple::new(py, items.collect::<PyResult<Vec<_>>>()?)?, &cost)
+        self.check_list(&PyTuple::new(py, key::many(keys)?)?, &cost)
     }
 
     /// Returns the decision that `check` would return, and takes nothing.
@@ -167,10 +130,7 @@ impl Limiter {
     /// (1, 1, 0)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn peek<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
-        self.warner.look(key.py());
-        key::with(key, |given| {
-            Decision::object(key.py(), self.limiter.peek_cost(given, cost.read()?).or_raise(key.py())?)
-        })
+        Decision::object(key.py(), self.decide(key, None, &cost, false)?)
     }
 
     /// Does the same as `peek` at your own time `now_ms`.
@@ -181,11 +141,7 @@ impl Limiter {
         now_ms: &Bound<'_, PyAny>,
         cost: Cost<'_, '_>,
     ) -> PyResult<Bound<'py, Decision>> {
-        self.warner.look(key.py());
-        key::with(key, |given| {
-            let now_ms = integer(now_ms, Field::NowMs)?;
-            Decision::object(key.py(), self.limiter.peek_at(given, now_ms, cost.read()?).or_raise(key.py())?)
-        })
+        Decision::object(key.py(), self.decide(key, Some(now_ms), &cost, false)?)
     }
 
     /// Returns the largest cost that `check` would allow now; 0 also for a new key if the limiter is full.
@@ -196,14 +152,12 @@ impl Limiter {
     /// >>> bool(limiter.check("ada", 2)), limiter.remaining("ada")
     /// (True, 3)
     fn remaining(&self, key: &Bound<'_, PyAny>) -> PyResult<u32> {
-        self.warner.look(key.py());
-        key::with(key, |given| Ok(self.limiter.remaining(given)))
+        key::with(key, |given| self.run(key.py(), Operation::Remaining(given), None).map(Reply::permits))
     }
 
     /// Does the same as `remaining` at your own time `now_ms`.
     fn remaining_at(&self, key: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyAny>) -> PyResult<u32> {
-        self.warner.look(key.py());
-        key::with(key, |given| self.limiter.remaining_at(given, integer(now_ms, Field::NowMs)?).or_raise(key.py()))
+        key::with(key, |given| self.run(key.py(), Operation::Remaining(given), Some(now_ms)).map(Reply::permits))
     }
 
     /// Gives back what an allowed decision took, unless time has given it back already.
@@ -216,8 +170,7 @@ impl Limiter {
     /// >>> limiter.refund("ada", decision), limiter.remaining("ada")
     /// (1, 2)
     fn refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> PyResult<u32> {
-        self.warner.look(key.py());
-        key::with(key, |given| Ok(self.limiter.refund(given, &given_decision(decision)?)))
+        key::with(key, |given| self.run(key.py(), refund(given, decision)?, None).map(Reply::permits))
     }
 
     /// Does the same as `refund` at your own time `now_ms`.
@@ -227,11 +180,7 @@ impl Limiter {
         decision: &Bound<'_, PyAny>,
         now_ms: &Bound<'_, PyAny>,
     ) -> PyResult<u32> {
-        self.warner.look(key.py());
-        key::with(key, |given| {
-            let decision = given_decision(decision)?;
-            self.limiter.refund_at(given, &decision, integer(now_ms, Field::NowMs)?).or_raise(key.py())
-        })
+        key::with(key, |given| self.run(key.py(), refund(given, decision)?, Some(now_ms)).map(Reply::permits))
     }
 
     /// Forgets a key and what it has used. Returns whether the limiter held the key.
@@ -240,8 +189,7 @@ impl Limiter {
     /// >>> limiter.allow("ada"), limiter.reset("ada"), limiter.allow("ada"), limiter.reset("bob")
     /// (True, True, True, False)
     fn reset(&self, key: &Bound<'_, PyAny>) -> PyResult<bool> {
-        self.warner.look(key.py());
-        key::with(key, |given| Ok(self.limiter.reset(given)))
+        key::with(key, |given| Ok(self.run(key.py(), Operation::Reset(given), None)?.count() > 0))
     }
 
     /// Removes all keys that have their whole limit again, and returns how many.
@@ -255,40 +203,18 @@ impl Limiter {
     /// >>> clock.advance(1_000)
     /// >>> limiter.sweep()
     /// 1
-    fn sweep(&self, py: Python<'_>) -> u64 {
-        self.warner.look(py);
-        self.limiter.sweep()
+    fn sweep(&self, py: Python<'_>) -> PyResult<u64> {
+        self.run(py, Operation::Sweep, None).map(Reply::count)
     }
 
     /// Does the same as `sweep` at your own time `now_ms`. Later calls use no earlier time.
     fn sweep_at(&self, now_ms: &Bound<'_, PyAny>) -> PyResult<u64> {
-        self.warner.look(now_ms.py());
-        self.limiter.sweep_at(integer(now_ms, Field::NowMs)?).or_raise(now_ms.py())
+        self.run(now_ms.py(), Operation::Sweep, Some(now_ms)).map(Reply::count)
     }
 
     /// Forgets all keys and times. The counts of `stats` stay.
-    fn clear(&self, py: Python<'_>) {
-        self.warner.look(py);
-        self.limiter.clear();
-    }
-
-    /// Begins a call that waits. Returns its decision if that is known at once, else a `_Call`.
-    fn _consume<'py>(
-        slf: &Bound<'py, Limiter>,
-        key: &Bound<'py, PyAny>,
-        cost: &Bound<'py, PyAny>,
-        timeout: &Bound<'py, PyAny>,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        let py = slf.py();
-        slf.get().warner.look(py);
-        let (cost, timeout) = (integer(cost, Field::Cost)?, number::timeout(timeout)?);
-        let waiting = key::with(key, |key| Waiting::new(key, cost, timeout).or_raise(py))?;
-        Call::begin(py, Wait { limiter: slf.clone().unbind(), waiting })
-    }
-
-    /// Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on.
-    fn close(&self) {
-        self.limiter.close();
+    fn clear(&self, py: Python<'_>) -> PyResult<()> {
+        self.run(py, Operation::Clear, None).map(drop)
     }
 
     /// Returns the keys and what they have used as bytes, for `restore`.
@@ -321,73 +247,61 @@ impl Limiter {
         Ok((restored.keys, restored.changed_policies))
     }
 
-    /// The number of decisions since the limiter was made: allowed, denied, saturated, exceeds_limit.
-    fn _counts(&self) -> (u64, u64, u64, u64) {
-        let stats = self.limiter.stats();
-        (stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit)
-    }
-
-    /// The policies, in the order of a decision's `policy`.
-    #[getter]
-    fn policies<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
-        let policies = self.limiter.policies().iter().map(policy::wrap).collect::<Vec<Policy>>();
-        PyTuple::new(py, policies)
-    }
-
     /// How many keys the limiter may hold. When it is full, a new key gets the answer `"saturated"`.
     #[getter]
     fn max_identities(&self) -> u64 {
-        self.limiter.max_identities()
-    }
-
-    /// Whether all processes of this machine share the limiter.
-    #[getter]
-    fn _is_shared(&self) -> bool {
-        self.shared().is_some()
+        self.limiter.capabilities().max_identities().unwrap_or_default()
     }
 
     fn __len__(&self) -> usize {
-        usize::try_from(self.limiter.len()).unwrap_or(usize::MAX)
+        let keys = self.limiter.start(Operation::Len, None).wait().map_or(0, Reply::count);
+        usize::try_from(keys).unwrap_or(usize::MAX)
     }
 
     fn __bool__(&self) -> bool {
         true
     }
 
-    fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
-        let policies: Vec<String> = self.limiter.policies().iter().map(ToString::to_string).collect();
-        let (policies, max_identities) = (policies.join("; "), self.limiter.max_identities());
-        let Some(shared) = self.shared() else {
-            return Ok(format!("Limiter('{policies}', max_identities={max_identities})"));
-        };
-        let (name, path) =
-            (PyString::new(py, shared.name()).repr()?, PyString::new(py, &shared.path().to_string_lossy()));
-        Ok(format!("Limiter('{policies}', max_identities={max_identities}, name={name}, path={})", path.repr()?))
+    fn __repr__(slf: &Bound<'_, Limiter>) -> PyResult<String> {
+        let (py, this) = (slf.py(), slf.get());
+        let policies: Vec<String> = this.limiter.policies().iter().map(ToString::to_string).collect();
+        let start = format!("Limiter('{}', max_identities={}", policies.join("; "), this.max_identities());
+        let Ok(options) = &slf.as_super().get().portable else { return Ok(start + ")") };
+        let (name, path) = (PyString::new(py, this.limiter.name()), options.bind(py).as_any().get_item("path")?);
+        Ok(format!("{start}, name={}, path={})", name.repr()?, path.repr()?))
     }
 }
 
 impl Limiter {
-    fn new_with(limiter: AnyLimiter) -> Limiter {
-        let warner = Warner::new(matches!(limiter, AnyLimiter::Host(_)));
-        Limiter { limiter, warner }
+    #[inline(never)]
+    fn decide(
+        &self,
+        key: &Bound<'_, PyAny>,
+        now_ms: Option<&Bound<'_, PyAny>>,
+        cost: &Cost<'_, '_>,
+        take: bool,
+    ) -> PyResult<ratelimit_core::Decision> {
+        self.warner.look(key.py());
+        key::with(key, |given| {
+            let at_ms = time(now_ms)?;
+            self.limiter.decide(given, cost.read()?, take, at_ms).wait().map_err(|error| raise_call(key.py(), &error))
+        })
     }
 
-    /// Returns what a call that waits needs.
-    pub(crate) fn permits(&self) -> &AnyLimiter {
-        &self.limiter
-    }
-
-    fn shared(&self) -> Option<&HostLimiter> {
-        match &self.limiter {
-            AnyLimiter::Host(limiter) => Some(limiter),
-            AnyLimiter::Memory(_) => None,
-        }
+    fn run(
+        &self,
+        py: Python<'_>,
+        operation: Operation<KeyRef<'_>>,
+        now_ms: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<Reply> {
+        self.warner.look(py);
+        self.limiter.start(operation, time(now_ms)?).wait().map_err(|error| raise_call(py, &error))
     }
 
     /// Returns the limiter for `save` and `restore`.
     fn in_memory(&self) -> PyResult<&ratelimit_core::Limiter> {
         let rule = "a limiter with a path keeps its counts in that folder, so it cannot be saved or restored";
-        self.limiter.in_memory().ok_or_else(|| PyValueError::new_err(rule))
+        self.limiter.memory().ok_or_else(|| PyValueError::new_err(rule))
     }
 
     /// Checks keys in a tuple, which cannot change during the call.
@@ -402,11 +316,11 @@ impl Limiter {
             let given = items.iter().map(|key| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
             self.limiter.check_many(&given, cost.read()?)
         };
-        Ok(Bound::new(keys.py(), Decisions(decisions.or_raise(keys.py())?))?.into_any())
+        Ok(Bound::new(keys.py(), Decisions(decisions.wait().map_err(|error| raise_call(keys.py(), &error))?))?
+            .into_any())
     }
 }
 
-pub(crate) fn given_decision(given: &Bound<'_, PyAny>) -> PyResult<ratelimit_core::Decision> {
-    let decision = given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?;
-    Ok(decision.get().0)
+fn time(now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Option<u64>> {
+    now_ms.map(|now_ms| integer(now_ms, Field::NowMs)).transpose()
 }

@@ -1,27 +1,80 @@
 //! The options of limiters.
 
+use crate::clock::ManualClock;
+use crate::cluster::Cluster;
 use crate::failure::{raise, wrong_type};
 use crate::number::{below, integer};
 use crate::warning;
 use pyo3::exceptions::{PyOSError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyTuple};
+use pyo3::types::{PyDict, PyString, PyTuple};
+use ratelimit_any::{OpenError, Options};
 use ratelimit_core::Field;
-use ratelimit_shared::{OnStoreError, OpenError};
-use std::time::Duration;
+use std::path::{PathBuf, absolute};
+use std::sync::Arc;
 
-/// The longest duration that an option can have: a minute.
-const MAX_MS: u64 = 60_000;
+/// The options of the class `Limiter`.
+const OF_LIMITER: [&str; 7] =
+    ["max_identities", "clock", "name", "path", "deadline_ms", "on_store_error", "max_waiters"];
 
-/// Reads a duration in milliseconds.
-pub(crate) fn duration(given: &Bound<'_, PyAny>, name: &str) -> PyResult<Duration> {
-    below(given, name, MAX_MS).map(Duration::from_millis)
+/// Reads keyword arguments. A path among them is replaced by one that holds in every process.
+pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
+    warning::forward();
+    let (mut options, fail) = (Options::new().on_warning(warn), |error| failed(given.py(), &error));
+    for (name, value) in given.copy()? {
+        let name = name.to_string();
+        options = match name.as_str() {
+            "clock" => {
+                let clock = value.cast::<ManualClock>().map_err(|_| wrong_type("clock", &value, "a ManualClock"))?;
+                options.clock(clock.get().0.clone())
+            }
+            "path" => {
+                let path: PathBuf = value.extract().map_err(|_| wrong_type("path", &value, "str or os.PathLike"))?;
+                given.set_item("path", absolute(&path).as_ref().unwrap_or(&path).as_os_str())?;
+                options.folder(path)
+            }
+            "store" if value.is_callable() => options.function(),
+            "store" if !value.is_instance_of::<PyString>() => {
+                let rule = "an address such as \"redis://localhost\", a Cluster or a function";
+                let cluster = value.cast::<Cluster>().map_err(|_| wrong_type("store", &value, rule))?;
+                options.store(Arc::new(cluster.get().joined.clone()))
+            }
+            "max_identities" => options.max_identities(max_identities(&value)?),
+            name => {
+                let text = match Options::greatest(name).map_err(fail)? {
+                    Some(greatest) => below::<u64>(&value, name, greatest)?.to_string(),
+                    None => value.extract().map_err(|_| wrong_type(name, &value, "str"))?,
+                };
+                options.set(name, &text).map_err(fail)?
+            }
+        };
+    }
+    Ok(options)
 }
 
-/// Reads `allow`, `deny` or `local`.
-pub(crate) fn on_store_error(given: &Bound<'_, PyAny>) -> PyResult<OnStoreError> {
-    let text: String = given.extract().map_err(|_| wrong_type("on_store_error", given, "str"))?;
-    text.parse().map_err(|error| failed(given.py(), &error))
+/// Returns the options of a `Limiter` that are not `None`. Raises a `TypeError` if they do not go together.
+pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>>) -> PyResult<Bound<'py, PyDict>> {
+    let options = PyDict::new(py);
+    for (name, value) in given.into_iter().flatten() {
+        if !OF_LIMITER.contains(&name.to_string().as_str()) {
+            let advice = if name.eq("store")? { "; for a store write ratelimit.shared(...)" } else { "" };
+            let known = OF_LIMITER.join(", ");
+            return Err(PyTypeError::new_err(format!("unknown option {name}; expected one of {known}{advice}")));
+        }
+        if !value.is_none() {
+            options.set_item(name, value)?;
+        }
+    }
+    let has = |name: &&str| options.contains(name).unwrap_or(false);
+    let rule = match (has(&"path"), ["name", "deadline_ms", "on_store_error"].into_iter().find(has)) {
+        (false, Some(name)) => format!("{name} needs path, the folder that processes share"),
+        (true, _) if has(&"clock") => {
+            "clock cannot be given with path: processes that share a limit use one clock".into()
+        }
+        (true, _) if !has(&"name") => "path needs name, which separates limits in a folder".into(),
+        _ => return Ok(options),
+    };
+    Err(PyTypeError::new_err(rule))
 }
 
 /// Reads the most keys that can be stored.
@@ -29,18 +82,8 @@ pub(crate) fn max_identities(given: &Bound<'_, PyAny>) -> PyResult<u64> {
     integer(given, Field::MaxIdentities)
 }
 
-/// Reads how many calls can wait at the same time.
-pub(crate) fn max_waiters(given: &Bound<'_, PyAny>) -> PyResult<u32> {
-    below(given, "max_waiters", u32::MAX.into())
-}
-
-/// Reads the name of a limiter.
-pub(crate) fn name(given: &Bound<'_, PyAny>) -> PyResult<String> {
-    given.extract().map_err(|_| wrong_type("name", given, "str"))
-}
-
 /// Logs a warning of a store.
-pub(crate) fn warn(text: &str) {
+fn warn(text: &str) {
     Python::attach(|py| warning::log(py, "store", text));
 }
 
@@ -50,6 +93,7 @@ pub(crate) fn failed(py: Python<'_>, error: &OpenError) -> PyErr {
         OpenError::Config(error) => raise(py, error),
         OpenError::EmptyName
         | OpenError::UnknownOnStoreError { .. }
+        | OpenError::Option(_)
         | OpenError::Unsupported(_)
         | OpenError::Address(_) => PyValueError::new_err(error.to_string()),
         OpenError::Io { source, .. } => match source.raw_os_error() {
@@ -61,15 +105,7 @@ pub(crate) fn failed(py: Python<'_>, error: &OpenError) -> PyErr {
 }
 
 /// Raises a `TypeError` for arguments that a limiter does not have, and says what to write.
-pub(crate) fn refuse_others(
-    policies: &Bound<'_, PyAny>,
-    more: &Bound<'_, PyTuple>,
-    unknown: Option<&Bound<'_, PyDict>>,
-) -> PyResult<()> {
-    if let Some((name, _)) = unknown.and_then(|unknown| unknown.iter().next()) {
-        let options = "expected one of max_identities, clock, name, path, deadline_ms, on_store_error, max_waiters";
-        return Err(PyTypeError::new_err(format!("unknown option {name}; {options}")));
-    }
+pub(crate) fn refuse_others(policies: &Bound<'_, PyAny>, more: &Bound<'_, PyTuple>) -> PyResult<()> {
     if more.is_empty() {
         return Ok(());
     }

@@ -1,94 +1,110 @@
-//! Wakes threads and tasks of Python from Rust.
+//! Wakes event loops of Python from any thread, without the GIL.
 
 use pyo3::prelude::*;
-use pyo3::types::{PyWeakrefMethods, PyWeakrefReference};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use ratelimit_any::process_id;
+use std::io::{self, Read, Write};
+use std::mem;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Wake, Waker};
-use std::thread::sleep;
-use std::time::Duration;
-use tokio::runtime::Handle;
 
-/// A thread or a task that sleeps: an object with the method `wake`.
-///
-/// It is not kept alive by this. Otherwise a limiter would keep the tasks of an event loop that has ended.
-pub(crate) struct Sleeper {
-    object: Mutex<Option<Py<PyWeakrefReference>>>,
-    /// The runtime whose threads can wake it. Without one, only threads that hold the GIL do.
-    runtime: Option<Handle>,
+#[cfg(windows)]
+use std::net::TcpStream as Socket;
+#[cfg(unix)]
+use std::os::unix::net::UnixStream as Socket;
+
+/// A socket that can be read when calls were woken. One event loop watches it.
+#[pyclass(frozen, name = "_Notifier", module = "ratelimit._ratelimit")]
+pub(crate) struct Notifier(Arc<Woken>);
+
+struct Woken {
+    numbers: Mutex<Vec<u64>>,
+    reader: Socket,
+    writer: Socket,
+    process: u32,
 }
 
-impl Sleeper {
-    pub(crate) fn new(object: &Bound<'_, PyAny>, runtime: Option<Handle>) -> PyResult<Arc<Sleeper>> {
-        let object = Mutex::new(Some(PyWeakrefReference::new(object)?.unbind()));
-        Ok(Arc::new(Sleeper { object, runtime }))
+#[pymethods]
+impl Notifier {
+    #[new]
+    fn new() -> io::Result<Notifier> {
+        let (reader, writer) = socket_pair()?;
+        reader.set_nonblocking(true)?;
+        writer.set_nonblocking(true)?;
+        Ok(Notifier(Arc::new(Woken { numbers: Mutex::default(), reader, writer, process: process_id() })))
     }
 
-    pub(crate) fn waker(self: &Arc<Sleeper>) -> Waker {
-        Arc::clone(self).into()
+    #[cfg(unix)]
+    fn fileno(&self) -> i32 {
+        std::os::fd::AsRawFd::as_raw_fd(&self.0.reader)
     }
 
-    /// Forgets the object. It has to be called with the GIL before the last waker is dropped, which can happen anywhere.
-    pub(crate) fn forget(&self) {
-        let object = self.object.lock().unwrap_or_else(PoisonError::into_inner).take();
-        drop(object);
+    #[cfg(windows)]
+    fn fileno(&self) -> u64 {
+        std::os::windows::io::AsRawSocket::as_raw_socket(&self.0.reader)
     }
 
-    fn wake_with(&self, py: Python<'_>) {
-        let object =
-            self.object.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|object| object.clone_ref(py));
-        let woken = object.and_then(|object| object.bind(py).upgrade()).map(|object| object.call_method0("wake"));
-        if let Some(Err(failed)) = woken {
-            failed.write_unraisable(py, None);
+    /// Returns the numbers of the calls that were woken since the last time, in their order.
+    fn take(&self) -> Vec<u64> {
+        if self.is_inherited() {
+            return Vec::new();
         }
+        // The socket is read first, so a number that comes after the list is taken makes it readable again.
+        let _ = (&self.0.reader).read(&mut [0; 64]);
+        mem::take(&mut self.0.numbers())
     }
+
+    /// Returns whether it belongs to the parent of this process.
+    fn is_inherited(&self) -> bool {
+        self.0.process != process_id()
+    }
+}
+
+impl Notifier {
+    pub(crate) fn waker(&self, number: u64) -> Waker {
+        Arc::new(Sleeper { woken: Arc::clone(&self.0), number }).into()
+    }
+}
+
+impl Woken {
+    fn numbers(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Sleeper {
+    woken: Arc<Woken>,
+    number: u64,
 }
 
 impl Wake for Sleeper {
     fn wake(self: Arc<Sleeper>) {
-        let Some(runtime) = &self.runtime else {
-            Python::try_attach(|py| self.wake_with(py));
+        if self.woken.process != process_id() {
             return;
-        };
-        // Not here: the caller can hold a lock that a thread with the GIL waits for.
-        let sleeper = Arc::clone(&self);
-        runtime.spawn(async move { attach(|py| sleeper.wake_with(py)) });
-    }
-}
-
-/// How many threads of the runtime use the interpreter, or wait for it.
-static ATTACHED: AtomicU32 = AtomicU32::new(0);
-static HAS_ENDED: AtomicBool = AtomicBool::new(false);
-
-/// Returns whether the threads of the runtime wake nobody any more.
-pub(crate) fn has_ended() -> bool {
-    HAS_ENDED.load(Ordering::Relaxed)
-}
-
-/// Runs a function with the GIL in a thread of the runtime, unless the interpreter ends.
-pub(crate) fn attach(run: impl FnOnce(Python<'_>)) {
-    ATTACHED.fetch_add(1, Ordering::SeqCst);
-    if !HAS_ENDED.load(Ordering::SeqCst) {
-        Python::try_attach(run);
-    }
-    ATTACHED.fetch_sub(1, Ordering::SeqCst);
-}
-
-/// Keeps other threads away from the interpreter. Python calls it at its end.
-///
-/// A thread that waits for the GIL then is killed, and the process with it.
-#[pyfunction]
-#[pyo3(name = "_detach")]
-pub(crate) fn detach(py: Python<'_>) {
-    HAS_ENDED.store(true, Ordering::SeqCst);
-    py.detach(|| {
-        while ATTACHED.load(Ordering::SeqCst) > 0 {
-            sleep(Duration::from_millis(1));
         }
-    });
+        let mut numbers = self.woken.numbers();
+        numbers.push(self.number);
+        if numbers.len() == 1 {
+            drop(numbers);
+            // It fails only if the socket is full, and then it is readable.
+            let _ = (&self.woken.writer).write(&[1]);
+        }
+    }
 }
 
-/// Forgets the threads of the parent process, in a child.
-pub(crate) fn forget_threads() {
-    ATTACHED.store(0, Ordering::SeqCst);
+#[cfg(unix)]
+fn socket_pair() -> io::Result<(Socket, Socket)> {
+    Socket::pair()
+}
+
+#[cfg(windows)]
+fn socket_pair() -> io::Result<(Socket, Socket)> {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let writer = Socket::connect(listener.local_addr()?)?;
+    writer.set_nodelay(true)?;
+    loop {
+        let (reader, peer) = listener.accept()?;
+        if peer == writer.local_addr()? {
+            return Ok((reader, writer));
+        }
+    }
 }

@@ -1,9 +1,11 @@
 //! Warnings, which go to Python's logger `ratelimit`.
 
-use crate::wake;
 use log::{LevelFilter, Log, Metadata, Record};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
 use tokio::runtime::Handle;
 
 /// Logs a warning with its code. A call never fails because of it.
@@ -25,29 +27,66 @@ fn try_log(py: Python<'_>, code: &str, message: &str) -> PyResult<()> {
     logger.call_method("warning", (message,), Some(&options)).map(drop)
 }
 
-/// Passes on the warnings of clusters, which go to the crate `log`.
+/// Passes on the warnings of stores, which go to the crate `log`.
 struct Forward;
 
 impl Log for Forward {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target().starts_with("ratelimit_cluster")
+        metadata.target().starts_with("ratelimit")
     }
 
     fn log(&self, record: &Record<'_>) {
-        if let (true, Ok(runtime)) = (self.enabled(record.metadata()), Handle::try_current()) {
-            let text = record.args().to_string();
-            // Not here: the caller can hold a lock that a thread with the GIL waits for.
-            runtime.spawn(async move { wake::attach(|py| log(py, "store", &text)) });
+        if !self.enabled(record.metadata()) {
+            return;
+        }
+        let text = record.args().to_string();
+        PENDING.fetch_add(1, Ordering::SeqCst);
+        let has_ended = HAS_ENDED.load(Ordering::SeqCst);
+        let warn = move || {
+            if !has_ended {
+                Python::try_attach(|py| log(py, "store", &text));
+            }
+            PENDING.fetch_sub(1, Ordering::SeqCst);
+        };
+        if record.target() == "ratelimit" && Handle::try_current().is_err() {
+            // A store that is being opened, in a thread of Python.
+            warn();
+        } else {
+            // Not here: I/O must not wait for the GIL, and a thread with the GIL can wait for a lock of the caller.
+            ratelimit_any::runtime().spawn_blocking(warn);
         }
     }
 
     fn flush(&self) {}
 }
 
-/// Has the warnings of clusters logged in Python.
+/// Has the warnings of stores logged in Python.
 pub(crate) fn forward() {
     // It fails if an earlier call has done it.
     if log::set_logger(&Forward).is_ok() {
         log::set_max_level(LevelFilter::Warn);
     }
+}
+
+/// How many warnings are on their way to the interpreter.
+static PENDING: AtomicU32 = AtomicU32::new(0);
+static HAS_ENDED: AtomicBool = AtomicBool::new(false);
+
+/// Keeps other threads away from the interpreter. Python calls it at its end.
+///
+/// A thread that waits for the GIL then is killed, and the process with it.
+#[pyfunction]
+#[pyo3(name = "_detach")]
+pub(crate) fn detach(py: Python<'_>) {
+    HAS_ENDED.store(true, Ordering::SeqCst);
+    py.detach(|| {
+        while PENDING.load(Ordering::SeqCst) > 0 {
+            sleep(Duration::from_millis(1));
+        }
+    });
+}
+
+/// Forgets the threads of the parent process, in a child.
+pub(crate) fn forget_threads() {
+    PENDING.store(0, Ordering::SeqCst);
 }

@@ -1,5 +1,6 @@
 //! A call that may have no answer yet. Any thread, task or event loop can move it on.
 
+use super::backend::Task;
 use crate::increments::Hit;
 use crate::sync::Movable;
 #[cfg(feature = "std")]
@@ -57,6 +58,11 @@ impl<T: 'static> Call<T> {
     #[inline]
     pub fn done(answer: T) -> Call<T> {
         Call(State::Done(answer))
+    }
+
+    /// Returns a call that waits for a task. The task needs no runtime.
+    pub fn of_task(task: Task<T>) -> Call<T> {
+        Call::running(task)
     }
 
     pub(super) fn running(work: impl Work<T> + 'static) -> Call<T> {
@@ -154,6 +160,15 @@ impl<T: 'static, E: 'static> Call<Result<T, E>> {
 }
 
 const NO_FUNCTION: &str = "this caller cannot run the store's function";
+
+impl<T> Work<T> for Task<T> {
+    fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>> {
+        match self.as_mut().poll(&mut Context::from_waker(waker)) {
+            Poll::Ready(answer) => Ok(answer),
+            Poll::Pending => Err(Step::Sleep(None)),
+        }
+    }
+}
 
 struct Mapped<T, U>(Box<dyn Work<T>>, fn(T) -> U);
 

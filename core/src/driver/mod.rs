@@ -20,6 +20,8 @@ mod settings;
 mod supervisor;
 mod wait;
 
+#[cfg(feature = "std")]
+pub use crate::sync::thread_waker;
 pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, apply_in_memory};
 pub use call::{Call, Step};
 pub use error::CallError;

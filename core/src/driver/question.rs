@@ -12,7 +12,7 @@ use crate::key::{AsKey, KeyRef};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
-use core::task::{Context, Poll, Waker};
+use core::task::Waker;
 
 /// How long a try may go on after the timeout of its call.
 const OVERTIME_MS: u64 = 1_000;
@@ -283,10 +283,7 @@ impl Question {
     fn receive(&mut self, waker: &Waker) -> Option<Result<Reply, Failure>> {
         let answer = match self.sent.as_mut()? {
             Sent::Done(answer) => answer.clone(),
-            Sent::Later(answer) => match answer.as_mut().poll(&mut Context::from_waker(waker)) {
-                Poll::Ready(answer) => answer,
-                Poll::Pending => return None,
-            },
+            Sent::Later(answer) => Work::poll(answer, waker).ok()?,
             Sent::ToCount(..) => return None,
         };
         self.sent = None;

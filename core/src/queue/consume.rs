@@ -24,7 +24,7 @@ impl Limiter {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// let limiter: Limiter = "bucket 1 + 100/second".parse()?;
+    /// let limiter: Limiter = "bucket 2 + 100/second".parse()?;
     /// for _ in 0..3 {
     ///     let decision = limiter.consume("api.example.com", 1, Some(Duration::from_secs(5))).await?;
     ///     assert!(decision.is_allowed());

@@ -1,12 +1,15 @@
 """Counts of limiters for monitoring. They are read when the metrics are collected, so they cost a check nothing.
 
 `ratelimit.metrics.prometheus` needs the extra `ratelimit-rs[prometheus]`, `ratelimit.metrics.opentelemetry` the extra
-`ratelimit-rs[opentelemetry]`. For each limiter, by its name, both report the decisions of each kind, the keys that it
-holds, and how many it may hold.
+`ratelimit-rs[opentelemetry]`. For each limiter, by its name, both report the decisions of each kind, and those that
+were made without the store. For memory and folders they also report the keys that it holds, and how many it may hold.
 """
 
 DECISIONS = "ratelimit_decisions"
 DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
+DEGRADED = "ratelimit_degraded_decisions"
+DEGRADED_SAYS = "Decisions that were made without the store, by reason: it was busy or had failed."
+REASONS = ("busy", "failed")
 IDENTITIES = "ratelimit_identities"
 IDENTITIES_SAYS = "Keys that the limiter holds."
 MAX_IDENTITIES = "ratelimit_max_identities"

@@ -5,11 +5,21 @@ from collections.abc import Iterator, Mapping
 from opentelemetry.metrics import CallbackOptions, Meter, Observation, get_meter
 
 from .. import _ratelimit
-from .._limiter import Limiter
-from . import DECISIONS, DECISIONS_SAYS, IDENTITIES, IDENTITIES_SAYS, MAX_IDENTITIES, MAX_IDENTITIES_SAYS
+from .._handle import Handle
+from . import (
+    DECISIONS,
+    DECISIONS_SAYS,
+    DEGRADED,
+    DEGRADED_SAYS,
+    IDENTITIES,
+    IDENTITIES_SAYS,
+    MAX_IDENTITIES,
+    MAX_IDENTITIES_SAYS,
+    REASONS,
+)
 
 
-def observe(limiters: Mapping[str, Limiter], meter: Meter | None = None) -> None:
+def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     """Makes instruments for limiters, each with its name. OpenTelemetry reads them when it collects.
 
     Without `meter` they belong to the global provider.
@@ -25,7 +35,7 @@ def observe(limiters: Mapping[str, Limiter], meter: Meter | None = None) -> None
     True
     >>> metrics = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
     >>> [metric.name for metric in metrics]
-    ['ratelimit_decisions', 'ratelimit_identities', 'ratelimit_max_identities']
+    ['ratelimit_decisions', 'ratelimit_degraded_decisions', 'ratelimit_identities', 'ratelimit_max_identities']
     """
     meter = meter or get_meter("ratelimit", _ratelimit.__version__)
 
@@ -34,14 +44,22 @@ def observe(limiters: Mapping[str, Limiter], meter: Meter | None = None) -> None
             for kind, count in limiter.stats()._asdict().items():
                 yield Observation(count, {"limiter": name, "kind": kind})
 
+    def degraded(_: CallbackOptions) -> Iterator[Observation]:
+        for name, limiter in list(limiters.items()):
+            for reason in REASONS:
+                yield Observation(getattr(limiter.stats(), reason), {"limiter": name, "reason": reason})
+
     def identities(_: CallbackOptions) -> Iterator[Observation]:
         for name, limiter in list(limiters.items()):
-            yield Observation(len(limiter), {"limiter": name})
+            if size := limiter._size():
+                yield Observation(size[0], {"limiter": name})
 
     def most(_: CallbackOptions) -> Iterator[Observation]:
         for name, limiter in list(limiters.items()):
-            yield Observation(limiter.max_identities, {"limiter": name})
+            if size := limiter._size():
+                yield Observation(size[1], {"limiter": name})
 
     meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_SAYS)
+    meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_SAYS)
     meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_SAYS)
     meter.create_observable_gauge(MAX_IDENTITIES, [most], "{key}", MAX_IDENTITIES_SAYS)

@@ -5,8 +5,18 @@ from collections.abc import Iterable, Iterator, Mapping
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from .._limiter import Limiter
-from . import DECISIONS, DECISIONS_SAYS, IDENTITIES, IDENTITIES_SAYS, MAX_IDENTITIES, MAX_IDENTITIES_SAYS
+from .._handle import Handle
+from . import (
+    DECISIONS,
+    DECISIONS_SAYS,
+    DEGRADED,
+    DEGRADED_SAYS,
+    IDENTITIES,
+    IDENTITIES_SAYS,
+    MAX_IDENTITIES,
+    MAX_IDENTITIES_SAYS,
+    REASONS,
+)
 
 
 class LimiterCollector(Collector):
@@ -24,25 +34,31 @@ class LimiterCollector(Collector):
     1
     """
 
-    def __init__(self, limiters: Mapping[str, Limiter]) -> None:
+    def __init__(self, limiters: Mapping[str, Handle]) -> None:
         self._limiters = limiters
 
     def collect(self) -> Iterator[Metric]:
         """Reads each limiter once. Another thread may add limiters at the same time."""
         decisions = CounterMetricFamily(DECISIONS, DECISIONS_SAYS, labels=["limiter", "kind"])
+        degraded = CounterMetricFamily(DEGRADED, DEGRADED_SAYS, labels=["limiter", "reason"])
         identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS, labels=["limiter"])
         most = GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS, labels=["limiter"])
         for name, limiter in list(self._limiters.items()):
-            for kind, count in limiter.stats()._asdict().items():
+            stats = limiter.stats()
+            for kind, count in stats._asdict().items():
                 decisions.add_metric([name, kind], count)
-            identities.add_metric([name], len(limiter))
-            most.add_metric([name], limiter.max_identities)
-        yield from (decisions, identities, most)
+            for reason in REASONS:
+                degraded.add_metric([name, reason], getattr(stats, reason))
+            if size := limiter._size():
+                identities.add_metric([name], size[0])
+                most.add_metric([name], size[1])
+        yield from (decisions, degraded, identities, most)
 
     def describe(self) -> Iterable[Metric]:
         """Returns the names of the metrics, without reading the limiters."""
         return [
             CounterMetricFamily(DECISIONS, DECISIONS_SAYS),
+            CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
             GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS),
             GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS),
         ]

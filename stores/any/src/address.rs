@@ -46,7 +46,7 @@ impl Address {
             #[cfg(feature = "cluster")]
             Address::Cluster => {
                 let config = ratelimit_cluster::ClusterConfig::from_address(text)?;
-                Ok(Arc::new(ratelimit_cluster::Cluster::join(config.runtime(crate::source::runtime()))?))
+                Ok(Arc::new(ratelimit_cluster::Cluster::join(config)?))
             }
             _ => Err(missing_feature(if matches!(self, Address::Cluster) { "cluster" } else { "redis" })),
         }

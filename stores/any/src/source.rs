@@ -64,7 +64,7 @@ impl Request<'_> {
     }
 }
 
-pub(crate) fn runtime() -> tokio::runtime::Handle {
+fn runtime() -> tokio::runtime::Handle {
     ratelimit_shared::runtime().handle().clone()
 }
 

@@ -10,6 +10,7 @@ use ratelimit_core::driver::{CallError, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy, Stats};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
 /// A rate limiter that many processes share through a [`Store`]. It has the methods of
@@ -47,7 +48,7 @@ impl Shared {
     /// Decides now, and takes one permit if allowed.
     pub async fn check(&self, key: impl AsKey) -> Decision {
         let check = Operation::Decide { key: key.as_key(), cost: 1, take: true };
-        self.0.start_valid(check, None).finish(sleep).await.decision()
+        self.run(check, None).await.expect("every store can take one permit").decision()
     }
 
     /// Decides now, and takes `cost` permits if allowed.
@@ -192,6 +193,8 @@ impl Shared {
     }
 
     async fn run(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Result<Reply, CallError> {
+        // A loop of calls that are answered at once has to let other tasks run.
+        consume_budget().await;
         self.0.start(operation, at_ms).finish(sleep).await
     }
 }

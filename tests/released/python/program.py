@@ -142,7 +142,7 @@ def errors() -> None:
         else:
             raise AssertionError(wrong)
     try:
-        Limiter("5/s").check(5)  # type: ignore[arg-type]
+        Limiter("5/s").check(1.5)  # type: ignore[arg-type]
     except TypeError:
         return
     raise AssertionError("a key of a wrong type")

@@ -1,0 +1,137 @@
+//! What the limiters of all stores have in common.
+
+use crate::call::Call;
+use crate::decision::Decision;
+use crate::decisions::Decisions;
+use crate::failure::wrong_type;
+use crate::fork::Warner;
+use crate::key::{self, GivenKey};
+use crate::number::{self, Cost};
+use crate::options;
+use crate::policy::{self, Policy};
+use pyo3::exceptions::PyTypeError;
+use pyo3::prelude::*;
+use pyo3::types::{PyDict, PyTuple};
+use ratelimit_core::KeyRef;
+use ratelimit_core::driver::{Operation, Reply};
+use std::sync::Arc;
+
+/// A limiter in any store. Its methods return the answer if it is known at once, else a `_Call`.
+#[pyclass(frozen, subclass, weakref, name = "_Handle", module = "ratelimit._ratelimit")]
+#[derive(Debug)]
+pub(crate) struct Handle {
+    pub(crate) handle: ratelimit_any::Handle,
+    pub(crate) warner: Arc<Warner>,
+    /// The options that open the same limiter in another process, or why there are none.
+    pub(crate) portable: Result<Py<PyDict>, &'static str>,
+}
+
+type Begun = PyResult<Py<PyAny>>;
+
+#[pymethods]
+impl Handle {
+    #[new]
+    pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
+        let policies = policy::stack(policies)?;
+        let handle = options::read(options)?.open(&policies).map_err(|error| options::failed(options.py(), &error))?;
+        let portable = handle.why_not_portable().map_or_else(|| Ok(options.clone().unbind()), Err);
+        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable })
+    }
+
+    fn _check(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
+        self.with(key, |given| Call::begin(key.py(), self.handle.decide(given, cost.read()?, true, None), Decision))
+    }
+
+    fn _peek(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
+        self.with(key, |given| Call::begin(key.py(), self.handle.decide(given, cost.read()?, false, None), Decision))
+    }
+
+    fn _check_many(&self, keys: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
+        self.warner.look(keys.py());
+        let items = key::many(keys)?;
+        let given = items.iter().map(GivenKey::read).collect::<PyResult<Vec<_>>>()?;
+        Call::begin(keys.py(), self.handle.start_many(&given, cost.read()?, None), Decisions)
+    }
+
+    fn _consume(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, timeout: &Bound<'_, PyAny>) -> Begun {
+        let (cost, timeout) = (cost.read()?, number::timeout(timeout)?);
+        self.with(key, |given| Call::begin(key.py(), self.handle.wait(given, cost, timeout), Decision))
+    }
+
+    fn _remaining(&self, key: &Bound<'_, PyAny>) -> Begun {
+        self.with(key, |given| self.count(key.py(), Operation::Remaining(given)))
+    }
+
+    fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> Begun {
+        self.with(key, |given| self.count(key.py(), refund(given, decision)?))
+    }
+
+    fn _reset(&self, key: &Bound<'_, PyAny>) -> Begun {
+        let was_stored = |reply: Reply| reply.count() > 0;
+        self.with(key, |given| Call::begin(key.py(), self.handle.start(Operation::Reset(given), None), was_stored))
+    }
+
+    fn _clear(&self, py: Python<'_>) -> Begun {
+        Call::begin(py, self.handle.start(Operation::Clear, None), |_| None::<bool>)
+    }
+
+    fn _ready(&self, timeout: &Bound<'_, PyAny>) -> Begun {
+        Call::begin(timeout.py(), self.handle.start_ready(number::timeout(timeout)?), |()| None::<bool>)
+    }
+
+    /// Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on.
+    fn close(&self) {
+        self.handle.close();
+    }
+
+    /// The number of decisions: allowed, denied, saturated, exceeds_limit, and of these busy and failed.
+    fn _counts(&self) -> [u64; 6] {
+        let stats = self.handle.stats();
+        [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit, stats.busy, stats.failed]
+    }
+
+    /// How many keys the store holds and may hold. None for a store behind a network.
+    fn _size(&self) -> Option<(u64, u64)> {
+        let max_identities = self.handle.capabilities().max_identities()?;
+        Some((self.handle.start(Operation::Len, None).wait().ok()?.count(), max_identities))
+    }
+
+    /// The policies, in the order of a decision's `policy`.
+    #[getter]
+    fn policies<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
+        PyTuple::new(py, self.handle.policies().iter().map(policy::wrap).collect::<Vec<Policy>>())
+    }
+
+    #[getter]
+    fn _name(&self) -> &str {
+        self.handle.name()
+    }
+
+    /// Whether other processes can share the counts.
+    #[getter]
+    fn _is_shared(&self) -> bool {
+        self.handle.is_shared()
+    }
+
+    fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
+        let advice = "Make it in each process, or use a folder or Redis";
+        let refuse = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
+        Ok(((self.policies(py)?,), self.portable.as_ref().map_err(refuse)?.bind(py).copy()?))
+    }
+}
+
+impl Handle {
+    fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> Begun) -> Begun {
+        self.warner.look(key.py());
+        key::with(key, run)
+    }
+
+    fn count(&self, py: Python<'_>, operation: Operation<KeyRef<'_>>) -> Begun {
+        Call::begin(py, self.handle.start(operation, None), Reply::count)
+    }
+}
+
+pub(crate) fn refund<'a>(key: KeyRef<'a>, given: &Bound<'_, PyAny>) -> PyResult<Operation<KeyRef<'a>>> {
+    let decision = given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?;
+    Ok(Operation::Refund { key, decision: decision.get().0 })
+}

@@ -1,0 +1,61 @@
+"""Waits in a green thread, as gevent makes them. They take turns in one thread of the system, so no lock is needed."""
+
+import sys
+import threading
+from typing import Any
+from weakref import WeakValueDictionary
+
+from ._ratelimit import _Call, _Notifier
+from ._sleep import wait_for
+
+
+class Group:
+    """The sleepers of one thread of the system. One of them watches the notifier, and wakes the others."""
+
+    def __init__(self) -> None:
+        self.notifier = _Notifier()
+        self.sleepers: WeakValueDictionary[int, Sleeper] = WeakValueDictionary()
+        self.asleep: dict[Sleeper, None] = {}
+        self.is_watched = False
+
+
+groups: WeakValueDictionary[int, Group] = WeakValueDictionary()
+
+
+class Sleeper:
+    """The green thread of a call."""
+
+    def __init__(self, call: "_Call[Any]") -> None:
+        thread = threading.get_native_id()
+        self._group = groups.get(thread) or groups.setdefault(thread, Group())
+        # gevent can be told to leave `threading` as it is.
+        self._event = sys.modules.get("gevent.event", threading).Event()
+        self._group.sleepers[id(self)] = self
+        call.notify(self._group.notifier, id(self))
+
+    def sleep(self, seconds: float) -> None:
+        """Sleeps until the call is woken or the time is over. It can return earlier."""
+        group = self._group
+        group.asleep[self] = None
+        try:
+            if group.is_watched or self._event.is_set():
+                self._event.wait(seconds)
+            else:
+                self._watch(seconds)
+        finally:
+            self._event.clear()
+            del group.asleep[self]
+            if group.asleep and not group.is_watched:
+                # This call may end now, so another one has to watch.
+                next(iter(group.asleep))._event.set()
+
+    def _watch(self, seconds: float) -> None:
+        group = self._group
+        group.is_watched = True
+        try:
+            wait_for(group.notifier, seconds)
+        finally:
+            group.is_watched = False
+        for number in group.notifier.take():
+            if sleeper := group.sleepers.get(number):
+                sleeper._event.set()

@@ -1,0 +1,187 @@
+"""What the limiters of all stores have in common."""
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
+
+from ._guard import Guard, decorate
+from ._ratelimit import Decision, Decisions, _Handle
+from ._sleep import finish, finish_in_loop, is_answer
+
+if TYPE_CHECKING:
+    from ._store import Function
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+Part: TypeAlias = str | int | bytes | bytearray | memoryview
+Key: TypeAlias = Part | tuple[Part, ...]
+"""What is limited: text (counted as its UTF-8), an integer (as its digits), bytes, or a tuple of these."""
+
+
+class Kinds(NamedTuple):
+    allowed: int
+    denied: int
+    saturated: int
+    exceeds_limit: int
+
+
+class Stats(Kinds):
+    """The number of decisions of each kind since the limiter was made, as a tuple of four. `peek` is not counted."""
+
+    busy: int = 0
+    """Of all these, the decisions that were made without the store because it was busy."""
+    failed: int = 0
+    """Of all these, the decisions that were made without the store because it had failed."""
+
+    def __repr__(self) -> str:
+        text = super().__repr__()
+        return f"{text[:-1]}, busy={self.busy}, failed={self.failed})" if self.busy or self.failed else text
+
+
+class Handle(_Handle):
+    """The methods that `Limiter` and `SharedLimiter` share."""
+
+    __slots__ = ()
+
+    _function: "Function | None" = None
+
+    def check(self, key: Key, cost: int = 1) -> Decision:
+        """Decides now, and takes `cost` permits if the answer is yes."""
+        if self._function is not None:
+            self._function.need_plain("check", "acheck(key)")
+        return finish(self._check(key, cost), self._function)
+
+    async def acheck(self, key: Key, cost: int = 1) -> Decision:
+        """Does the same as `check`, while the event loop goes on."""
+        call = self._check(key, cost)
+        return call if is_answer(call) else await finish_in_loop(call, self._function)
+
+    async def acheck_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
+        """Does the same as `check_many`, while the event loop goes on."""
+        return await finish_in_loop(self._check_many(keys, cost), self._function)
+
+    async def apeek(self, key: Key, cost: int = 1) -> Decision:
+        """Does the same as `peek`, while the event loop goes on."""
+        return await finish_in_loop(self._peek(key, cost))
+
+    async def aremaining(self, key: Key) -> int:
+        """Does the same as `remaining`, while the event loop goes on."""
+        return await finish_in_loop(self._remaining(key))
+
+    async def arefund(self, key: Key, decision: Decision) -> int:
+        """Does the same as `refund`, while the event loop goes on."""
+        return await finish_in_loop(self._refund(key, decision))
+
+    async def areset(self, key: Key) -> bool:
+        """Does the same as `reset`, while the event loop goes on."""
+        return await finish_in_loop(self._reset(key))
+
+    async def aclear(self) -> None:
+        """Does the same as `clear`, while the event loop goes on."""
+        await finish_in_loop(self._clear())
+
+    def ready(self, timeout: float | None = 5) -> None:
+        """Returns when a write to the store has worked. For start-up and health checks.
+
+        After `timeout` seconds it raises a ConnectionError with the cause.
+
+        >>> shared("1/day", name="login", store="memory://").ready(timeout=5)
+        """
+        if self._function is not None:
+            self._function.need_plain("ready", "aready()")
+        finish(self._ready(timeout), self._function)
+
+    async def aready(self, timeout: float | None = 5) -> None:
+        """Does the same as `ready`, while the event loop goes on."""
+        await finish_in_loop(self._ready(timeout), self._function)
+
+    def stats(self) -> Stats:
+        """Returns the number of decisions of each kind since the limiter was made.
+
+        >>> limiter = Limiter("1/day")
+        >>> limiter.allow("ada"), limiter.allow("ada")
+        (True, False)
+        >>> limiter.stats()
+        Stats(allowed=1, denied=1, saturated=0, exceeds_limit=0)
+        """
+        counts = self._counts()
+        stats = Stats(*counts[:4])
+        stats.busy, stats.failed = counts[4:]
+        return stats
+
+    def consume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
+        """Waits until the permits are taken, at most `timeout` seconds; with None for ever.
+
+        The calls that wait for a key get their permits in the order in which they came. A call whose wait is known to
+        be longer than its timeout fails at once: its decision is false, and `timed_out` is set. It has taken nothing.
+
+        >>> limiter = Limiter("bucket 2 + 100/second")
+        >>> [limiter.consume("api.example.com", timeout=5).allowed for _ in range(3)]
+        [True, True, True]
+        """
+        if self._function is not None:
+            self._function.need_plain("consume", "aconsume(key, timeout=5)")
+        return finish(self._consume(key, cost, timeout), self._function)
+
+    async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
+        """Does the same as `consume`, while the event loop goes on. It works with asyncio and trio.
+
+        A task that is cancelled takes nothing.
+
+        >>> import asyncio
+        >>> asyncio.run(Limiter("1/hour").aconsume("ada", timeout=5)).remaining
+        0
+        """
+        call = self._consume(key, cost, timeout)
+        return call if is_answer(call) else await finish_in_loop(call, self._function)
+
+    def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
+        """Guards a block like `guard`, but waits for the permits as `consume` does. The block itself may take longer.
+
+        >>> with Limiter("1/minute").slot("api.example.com", timeout=5) as decision:
+        ...     decision.remaining
+        0
+        """
+        return Guard(self, key, cost, timeout=timeout)
+
+    def guard(self, key: Key, cost: int = 1) -> Guard:
+        """Guards a block with `with` or `async with`: takes `cost` permits at its start, or raises RateLimited.
+
+        >>> limiter = Limiter("10/minute")
+        >>> with limiter.guard("ada", cost=3) as decision:
+        ...     decision.remaining
+        7
+        """
+        return Guard(self, key, cost)
+
+    def limit(
+        self, *wrong: NoReturn, key: Key | Callable[..., Key] | None = None, cost: int | Callable[..., int] = 1
+    ) -> Callable[[Callable[P, R]], Callable[P, R]]:
+        """Decorates a function, plain or async: each call takes permits first, or raises RateLimited.
+
+        `key` and `cost` are values, or functions of the call's arguments. Without a key all calls of the function share
+        one limit. On a web handler that means all clients: use `ratelimit.web` there.
+
+        >>> limiter = Limiter("2/hour")
+        >>> @limiter.limit(key=lambda user: user)
+        ... def greet(user: str) -> str:
+        ...     return f"hello {user}"
+        >>> greet("ada"), limiter.remaining("ada")
+        ('hello ada', 1)
+        """
+
+        if wrong:
+            given: Any = wrong[0]
+            rule = (
+                "write @limiter.limit() with its parentheses"
+                if callable(given)
+                else (
+                    'this limiter has its limit already. Write @limiter.limit(key=...) or @ratelimit.limit("5/minute")'
+                )
+            )
+            raise TypeError(rule)
+
+        def decorator(function: Callable[P, R]) -> Callable[P, R]:
+            return decorate(self, function, key, cost)
+
+        return decorator
