@@ -305,6 +305,8 @@ impl Table<'_> {
     }
 
     fn free(&mut self, at: usize) {
+        #[cfg(test)]
+        tests::die_if_due();
         let slot = &mut self.slots[at];
         (slot.content, slot.more, slot.next) = (FREE, 0, self.state.free);
         self.state.free = narrow(at);
