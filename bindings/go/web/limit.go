@@ -12,6 +12,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"log"
 	"net/http"
@@ -142,7 +143,14 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		e.add(l, nil)
 		return true
 	}
-	decision, err := key.CheckCost(cost)
+	// This holds no thread while a store answers. With the request's context, a client that leaves would not count.
+	decision, err := key.CheckContext(context.Background(), cost)
+	if errors.Is(err, ratelimit.ErrClosed) {
+		l.warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down")
+		e.refuse(nil)
+		http.Error(w, http.StatusText(http.StatusServiceUnavailable), http.StatusServiceUnavailable)
+		return false
+	}
 	if errors.Is(err, ratelimit.ErrPanicked) {
 		// A bug in the limiter must not stop the service.
 		l.warn("failed: a request is not limited: " + err.Error())

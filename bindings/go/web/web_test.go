@@ -92,6 +92,8 @@ func TestALimiterCanBeClosedDuringARequest(t *testing.T) {
 		})))
 		expectStatuses(t, server, "GET", "/", nil, status)
 		expect(t, len(warnings) == 1 && strings.HasPrefix(<-warnings, "refund_failed: "), true)
+		expectStatuses(t, server, "GET", "/", nil, 503, 503)
+		expect(t, len(warnings) == 1 && strings.HasPrefix(<-warnings, "closed: "), true)
 	}
 }
 
@@ -127,7 +129,8 @@ func TestYourOwnRefusalHasStatus429UnlessItSetsOne(t *testing.T) {
 	server := serve(t, limit.Handler(hello))
 	for path, status := range map[string]int{"/nothing": 429, "/flush": 429, "/copy": 429, "/ok": 200} {
 		response, _ := ask(t, server, "GET", path)
-		expect(t, []any{path, response.StatusCode, response.Header.Get("RateLimit")}, []any{path, status, `"default";a=0;r=0`})
+		expect(t, []any{path, response.StatusCode}, []any{path, status})
+		expect(t, response.Header.Get("RateLimit"), `"default";a=0;r=0`)
 	}
 }
 

@@ -140,7 +140,8 @@ async fn options_that_a_store_ignores_are_reported() {
     let limiter = ratelimit_shared::Shared::new(&["9/day".parse().expect("a policy")], "a", &store).expect("it opens");
     let limit = ratelimit_tower::SharedLimited::new(limiter.into(), &TermsOptions::default()).expect("they are right");
     let reported = |option: &str| {
-        let [(Level::Warn, text)] = &written()[..] else { panic!("not one warning") };
+        let [(level, text)] = written().try_into().expect("there is one warning");
+        assert_eq!(level, Level::Warn);
         assert!(text.starts_with("ignored_option: ") && text.contains(&format!("leave out {option},")), "{text}");
     };
     let key = KeyFrom::request(|_| Some("key"));
