@@ -1,0 +1,175 @@
+"""Runs processes with default options on each store, while they and their servers are paused, killed and restarted.
+
+It compares the permits with the bounds of the manual, and checks that memory, threads and descriptors stay level.
+It needs Linux, redis-server and the Python package.
+"""
+
+import argparse
+import asyncio
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from contextlib import ExitStack
+from pathlib import Path
+
+import bounds
+
+STORES = ("memory", "folder", "redis", "cluster")
+WORKERS = 3
+# For each store: the faults after which it may count as failed, and those that may add one limit to a window.
+MAY_FAIL = {
+    "memory": (),
+    "folder": ("pause worker",),
+    "redis": ("pause server", "kill server", "end server"),
+    "cluster": ("pause worker", "kill worker"),
+}
+MAY_ADD = {"memory": (), "folder": (), "redis": (), "cluster": ("pause worker", "kill worker")}
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return int(listener.getsockname()[1])
+
+
+class Program:
+    """A worker or a server, which can be started again."""
+
+    def __init__(self, role: str, folder: Path, command: list[str]) -> None:
+        self.role, self.folder, self.command = role, folder, command
+
+    async def start(self) -> None:
+        """Returns when it works."""
+        path = self.folder / f"{self.role}.log"
+        with path.open("a") as output, (self.folder / "warnings.log").open("a") as warnings, path.open() as written:
+            written.seek(output.tell())
+            self.process = subprocess.Popen(self.command, cwd=self.folder, stdout=output, stderr=warnings)
+            sign = "Ready to accept" if self.role == "server" else f"{self.process.pid} check"
+            while sign not in written.read():
+                self.expect(None)
+                await asyncio.sleep(0.1)
+
+    def expect(self, status: int | None) -> None:
+        if self.process.poll() != status:
+            raise RuntimeError(f"a {self.role} has ended with {self.process.returncode}; see {self.folder}")
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    async def end(self) -> None:
+        """A worker with a call that hangs does not end, which is an error."""
+        self.process.terminate()
+        await asyncio.to_thread(self.process.wait, 20)
+        self.expect(0)
+
+    async def suffer(self, action: str, seconds: float) -> None:
+        self.expect(None)
+        if action == "pause":
+            self.process.send_signal(signal.SIGSTOP)
+            await asyncio.sleep(seconds)
+            self.process.send_signal(signal.SIGCONT)
+            return
+        if action == "kill":
+            self.kill()
+        else:
+            await self.end()
+        await asyncio.sleep(seconds)
+        await self.start()
+
+    def resources(self) -> tuple[int, int, int]:
+        self.expect(None)
+        folder = Path(f"/proc/{self.process.pid}")
+        status = dict(line.split(":", 1) for line in (folder / "status").read_text().splitlines())
+        return int(status["RssAnon"].split()[0]), int(status["Threads"]), len(list((folder / "fd").iterdir()))
+
+
+def programs_of(store: str, folder: Path) -> list[Program]:
+    servers = []
+    if store == "memory":
+        addresses = ["memory://"]
+    elif store == "folder":
+        addresses = [(folder / "limits").as_uri()] * WORKERS
+    elif store == "redis":
+        port = free_port()
+        # It writes each change to its file before it answers, so a restart must cost no count.
+        options = f"--bind 127.0.0.1 --port {port} --appendonly yes --appendfsync no"
+        servers = [Program("server", folder, ["redis-server", *options.split()])]
+        addresses = [f"redis://127.0.0.1:{port}"] * WORKERS
+    else:
+        members = [f"127.0.0.1:{free_port()}" for _ in range(WORKERS)]
+        addresses = [f"cluster://{','.join(members)}?listen={member}" for member in members]
+    worker = str(Path(__file__).resolve().with_name("worker.py"))
+    return servers + [Program("worker", folder, [sys.executable, worker, address]) for address in addresses]
+
+
+async def disturb(store: str, programs: list[Program], dice: random.Random, until: float) -> list[bounds.Fault]:
+    faults = []
+    while time.time() < until:
+        [program] = dice.choices(programs, [WORKERS if program.role == "server" else 1 for program in programs])
+        # The last worker is the one that is measured, so it lives through the whole run.
+        action = "pause" if program is programs[-1] else dice.choice(["pause", "kill", "end"])
+        name, process, began = f"{action} {program.role}", program.process.pid, time.time()
+        await program.suffer(action, dice.choice([0.2, 0.7, 1.5, 1.5, 4, 4, 12]))
+        faults.append(bounds.Fault(process, began, time.time(), name in MAY_FAIL[store], name in MAY_ADD[store]))
+        with (program.folder / "faults.log").open("a") as log:
+            print(f"{began:.1f} to {time.time():.1f}: {name} {process}", file=log)
+        await asyncio.sleep(bounds.RECOVERY_S + dice.uniform(1, 6))
+    return faults
+
+
+async def measure(program: Program, until: float) -> dict[str, list[int]]:
+    samples = []
+    while time.time() < until:
+        samples.append(program.resources())
+        await asyncio.sleep(0.5)
+    return {name: [sample[index] for sample in samples] for index, name in enumerate(bounds.GROWTH)}
+
+
+async def soak(store: str, folder: Path, seed: int, seconds: int) -> bool:
+    """Prints the result for one store, and returns whether all bounds held."""
+    folder.mkdir()
+    programs = programs_of(store, folder)
+    with ExitStack() as running:
+        for program in programs:
+            running.callback(program.kill)
+            await program.start()
+        dice, until = random.Random(f"{seed} {store}"), time.time() + seconds
+        faults, samples = await asyncio.gather(disturb(store, programs, dice, until), measure(programs[-1], until))
+        for program in reversed(programs):
+            await program.end()
+    calls = [bounds.Call.read(line) for line in (folder / "worker.log").read_text().splitlines()]
+    broken = [*bounds.permits(calls, faults), *bounds.failures(calls, faults), *bounds.growth(samples)]
+    granted = Counter(call.decider for call in calls if call.allowed)
+    print(f"{store}: {len(faults)} faults, {len(calls)} calls, {len(broken)} bounds broken")
+    print(f"  permits: {granted['store']} by the store, {granted['busy']} while busy, {granted['failed']} while failed")
+    print("  " + ", ".join("{}: {:.0f} to {:.0f}".format(name, *bounds.levels(samples[name])) for name in samples))
+    for text in broken[:10]:
+        print(f"  BROKEN {text}")
+    return not broken
+
+
+async def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seconds", type=int, default=120, help="how long it runs (default: 120)")
+    parser.add_argument("--seed", type=int, default=1, help="chooses the faults (default: 1)")
+    parser.add_argument("--store", choices=STORES, action="append", help="only this store (default: all)")
+    arguments = parser.parse_args()
+    if arguments.seconds < 60:
+        parser.error(f"--seconds is {arguments.seconds}, must be at least 60")
+    folder = Path(tempfile.mkdtemp(prefix="ratelimit-soak-"))
+    print(f"{arguments.seconds} s with seed {arguments.seed}. After a failure the logs stay in {folder}", flush=True)
+    runs = [soak(store, folder / store, arguments.seed, arguments.seconds) for store in arguments.store or STORES]
+    if not all(await asyncio.gather(*runs)):
+        return 1
+    shutil.rmtree(folder)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(asyncio.run(main()))
