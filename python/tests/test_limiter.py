@@ -130,7 +130,7 @@ def test_a_subclass_of_str_is_counted_as_its_text(text: str) -> None:
     assert not limiter.check_many([b"", Encoded(text)])[1]
 
 
-WRONG_KEYS = [5, None, 1.5, ["a"], {"a": 1}, object(), ("a", 5), (("a",),)]
+WRONG_KEYS = [True, None, 1.5, ["a"], {"a": 1}, object(), ("a", 1.5), (("a",),)]
 
 
 @pytest.mark.parametrize("key", WRONG_KEYS)

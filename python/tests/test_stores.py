@@ -44,11 +44,7 @@ def dead() -> Iterator[str]:
 async def await_every_method(limiter: Any) -> None:
     await limiter.aready()
     taken = await limiter.acheck("ada", 2)
-    assert (await limiter.aremaining("ada"), (await limiter.apeek("ada")).remaining) == (
-        "store",
-        1,
-        0,
-    )
+    assert (await limiter.aremaining("ada"), (await limiter.apeek("ada")).remaining) == (1, 0)
     assert await limiter.arefund("ada", taken) == 2
     assert list(map(bool, await limiter.acheck_many(["ada", "bob", "ada"], 2))) == [True, True, False]
     assert await limiter.areset("ada")

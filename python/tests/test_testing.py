@@ -76,8 +76,8 @@ def test_another_thread_may_add_a_limiter_during_collection() -> None:
             watched[f"another {len(watched)}"] = Limiter("1/day")
             return super().stats()
 
-        def __len__(self) -> int:
-            return len(self.stats())
+        def _size(self) -> tuple[int, int]:
+            return len(self.stats()), 1
 
     watched["first"] = Interrupted("5/minute")
     samples = [len(metric.samples) for metric in LimiterCollector(watched).collect()]
@@ -86,4 +86,4 @@ def test_another_thread_may_add_a_limiter_during_collection() -> None:
     observe(watched, MeterProvider([reader]).get_meter("test"))
     data: Any = reader.get_metrics_data()
     points = [len(metric.data.data_points) for metric in data.resource_metrics[0].scope_metrics[0].metrics]
-    assert points == [4 * 3, 4, 5]
+    assert points == [4 * 3, 2 * 4, 6, 7]

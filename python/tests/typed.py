@@ -59,7 +59,7 @@ class Client:
 # A wrong type must be an error of the checker. An ignored error that does not exist is an error too.
 send(5)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 send("ada", "hello", "more")  # type: ignore[call-arg]  # pyright: ignore[reportCallIssue]
-limiter.check(5)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
+limiter.check(1.5)  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
 assert_type(send("ada", text="hello"), int)
 assert_type(call_api("url"), str)
 assert_type(Client().call(5), list[int])
