@@ -44,6 +44,7 @@ pub(super) struct Refusals {
 
 /// The store decided between `sent` and `received_ms`. The refusal ends by the first time, and its waits count from the
 /// second. So it refuses no call that would pass, and asks nobody to come too early.
+#[derive(Clone, Copy)]
 struct Refusal {
     decision: Decision,
     sent: Stamp,
@@ -64,10 +65,13 @@ impl Refusals {
         (now_ms < until_ms).then(|| refusal.at(cost, now_ms))
     }
 
-    /// Returns the refusal of an equal or smaller cost, until its wait is over.
+    /// Returns a refusal if the last one shows that this cost cannot pass yet. Its wait can be too short.
     pub(super) fn last(&self, key: &Id, cost: u32, now_ms: u64) -> Option<Decision> {
-        let refusal = self.keys.get(key).filter(|refusal| refusal.decision.cost <= cost && refusal.holds(now_ms))?;
-        Some(refusal.at(cost, now_ms))
+        let mut refusal = *self.keys.get(key).filter(|refusal| refusal.decision.remaining < cost)?;
+        if cost < refusal.decision.cost {
+            refusal.decision.retry_after_ms = Some(refusal.decision.reset_after_ms);
+        }
+        refusal.holds(now_ms).then(|| refusal.at(cost, now_ms))
     }
 
     /// Takes the store's answer to a check. Answers can be read in another order than they were given.

@@ -210,3 +210,13 @@ fn another_cap_takes_effect_when_a_process_is_alone() {
         assert_eq!(limiter.peek("new").kind, if expected == 8 { Kind::Saturated } else { Kind::Allowed });
     }
 }
+
+#[test]
+fn a_batch_is_checked_at_one_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = HostLimiter::open(folder.path(), "batch", &policies("2/hour")).unwrap();
+    let decisions = limiter.check_many(&["ada", "bob", "ada", "ada"], 1).unwrap();
+    let allowed: Vec<_> = decisions.iter().map(ratelimit_core::Decision::is_allowed).collect();
+    assert_eq!(allowed, [true, true, true, false]);
+    assert!(decisions.iter().all(|decision| decision.at_ms == decisions[0].at_ms && !decision.degraded));
+}

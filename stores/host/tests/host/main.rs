@@ -2,8 +2,6 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "helpers of tests may do it too")]
 
-#[path = "../../../../core/tests/waiting/calls.rs"]
-mod calls;
 mod costs;
 mod failures;
 mod files;
@@ -14,9 +12,6 @@ mod logs;
 mod meter;
 mod processes;
 mod room;
-#[path = "../../../../core/tests/subject/mod.rs"]
-mod subject;
-mod vectors;
 mod versions;
 mod worker;
 

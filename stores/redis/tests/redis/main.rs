@@ -13,10 +13,7 @@ mod random;
 mod sentinels;
 mod server;
 mod shared;
-#[path = "../../../../core/tests/subject/mod.rs"]
-mod subject;
 mod tls;
-mod vectors;
 
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;

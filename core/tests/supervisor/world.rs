@@ -1,0 +1,142 @@
+//! A handle over a store that answers when it is told to.
+
+use ratelimit_core::driver::{
+    Backend, Call, CallError, Capabilities, Failure, Health, Limit, OnFailure, Operation, OwnedKey, Reply, Sent,
+    Settings, Step, Supervisor, Task, Times, apply_in_memory,
+};
+use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
+use std::future::poll_fn;
+use std::mem;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+type Answer = Arc<Mutex<(Option<Result<Reply, Failure>>, Option<Waker>)>>;
+pub(crate) type Check = Call<Result<Decision, CallError>>;
+
+pub(crate) struct Server {
+    pub(crate) counts: Limiter,
+    pub(crate) health: Arc<Health>,
+    asked: Mutex<Vec<(Operation<OwnedKey>, Answer)>>,
+    tasks: Mutex<Vec<Task<()>>>,
+}
+
+impl Backend for Server {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn describe(&self) -> String {
+        "test://".into()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, _: Times) -> Sent {
+        let answer = Answer::default();
+        self.health.asked(self.counts.clock().now_ms());
+        self.asked.lock().unwrap().push((operation.map(OwnedKey::new), Arc::clone(&answer)));
+        Sent::Later(Box::pin(poll_fn(move |context| {
+            let mut answer = answer.lock().unwrap();
+            answer.1 = Some(context.waker().clone());
+            answer.0.take().map_or(Poll::Pending, Poll::Ready)
+        })))
+    }
+
+    fn health(&self, _: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        Some(Arc::clone(&self.health))
+    }
+
+    fn spawn(&self, task: Task<()>, _: u64) {
+        self.tasks.lock().unwrap().push(task);
+    }
+}
+
+pub(crate) struct World {
+    pub(crate) handle: Arc<Supervisor>,
+    pub(crate) server: Arc<Server>,
+    pub(crate) clock: ManualClock,
+    warnings: Arc<Mutex<Vec<String>>>,
+}
+
+impl World {
+    pub(crate) fn new(limit: &str, on_failure: OnFailure) -> World {
+        let (clock, policies) = (ManualClock::default(), Policy::parse_stack(limit).unwrap());
+        let counts = Limiter::from_config(Config::with_clock(&*policies, clock.clone())).unwrap();
+        let (health, asked, tasks, warnings) = Default::default();
+        let server = Arc::new(Server { counts, health, asked, tasks });
+        let log: Arc<Mutex<Vec<String>>> = Arc::clone(&warnings);
+        let settings = Settings { on_failure, ..Settings::new(move |text| log.lock().unwrap().push(text.into())) };
+        let limit = Limit::new("api", &policies, &*server, settings.max_waiters, clock.clone().into()).unwrap();
+        World { handle: Arc::new(Supervisor::new(limit, server.clone(), settings)), server, clock, warnings }
+    }
+
+    pub(crate) fn check(&self, key: &str, cost: u32) -> Check {
+        let call = self.handle.start(Operation::Decide { key: key.as_key(), cost, take: true }, None);
+        call.map(|reply| reply.map(Reply::decision))
+    }
+
+    pub(crate) fn wait(&self, cost: u64, timeout_ms: u64) -> Check {
+        self.handle.wait("ada".as_key(), cost, Some(Duration::from_millis(timeout_ms)))
+    }
+
+    pub(crate) fn advance(&self, ms: u64) {
+        self.clock.advance(ms).unwrap();
+    }
+
+    /// Returns how many operations have no answer yet.
+    pub(crate) fn open(&self) -> usize {
+        self.server.asked.lock().unwrap().len()
+    }
+
+    /// Answers one of these, or lets it fail.
+    pub(crate) fn answer(&self, index: usize, failure: Option<Failure>) {
+        let (operation, answer) = self.server.asked.lock().unwrap().remove(index);
+        self.server.health.answered(self.clock.now_ms(), self.open() > 0);
+        let reply = || Ok(apply_in_memory(&self.server.counts, operation.map(OwnedKey::as_key), None).unwrap());
+        let (_, waker) = mem::replace(&mut *answer.lock().unwrap(), (Some(failure.map_or_else(reply, Err)), None));
+        waker.into_iter().for_each(Waker::wake);
+        self.run_tasks();
+    }
+
+    pub(crate) fn answer_all(&self) {
+        self.run_tasks();
+        while self.open() > 0 {
+            self.answer(0, None);
+        }
+    }
+
+    /// Makes a check that the store answers at once.
+    pub(crate) fn checked(&self, key: &str, cost: u32) -> Decision {
+        let mut call = self.check(key, cost);
+        self.answer_all();
+        done(&mut call)
+    }
+
+    pub(crate) fn lose_connections(&self, count: u32) {
+        (0..count).for_each(|_| self.server.health.failed(self.clock.now_ms(), &"connection refused"));
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let all = self.warnings.lock().unwrap();
+        all.iter().map(|text| text.strip_prefix("the store of the limit \"api\" (test://) ").unwrap().into()).collect()
+    }
+
+    fn run_tasks(&self) {
+        let mut tasks = mem::take(&mut *self.server.tasks.lock().unwrap());
+        tasks.retain_mut(|task| task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        self.server.tasks.lock().unwrap().extend(tasks);
+    }
+}
+
+#[track_caller]
+pub(crate) fn done(call: &mut Check) -> Decision {
+    call.poll(Waker::noop()).answer::<()>().unwrap().unwrap()
+}
+
+/// Returns how long a call sleeps.
+#[track_caller]
+pub(crate) fn sleeps(call: &mut Check) -> u64 {
+    match call.poll(Waker::noop()) {
+        Step::Sleep(Some(wait_ms)) => wait_ms,
+        step => panic!("{step:?}"),
+    }
+}

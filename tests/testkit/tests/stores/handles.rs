@@ -1,0 +1,63 @@
+//! Addresses and options, and what the handles of one limit share.
+
+use crate::for_stores;
+use crate::store::{Kind, MINUTE, Store, open};
+use ratelimit_any::{CallError, Handle, Options, WaitError};
+
+fn a_call_can_carry_its_own_limit(kind: Kind) {
+    let store = Store::start(kind);
+    let options = store.options();
+    store.open("1/day");
+    assert_eq!((0..10).filter(|_| open(&options, "sliding 3/hour").check("ada").wait().is_allowed()).count(), 3);
+    assert!(open(&options, "sliding 2/hour").check("ada").wait().is_allowed(), "other policies count apart");
+}
+for_stores!(a_call_can_carry_its_own_limit);
+
+fn handles_share_the_queue_but_not_stats_and_close(kind: Kind) {
+    let store = Store::start(kind);
+    let options = store.options();
+    let [first, second] = [(); 2].map(|()| open(&options, "sliding 3/hour"));
+    assert!(first.consume("ada", 2, Some(MINUTE)).wait().unwrap().is_allowed());
+    let large = first.consume("ada", 3, None);
+    assert!(
+        second.consume("ada", 1, Some(MINUTE / 1_000)).wait().unwrap().timed_out,
+        "it stands behind the large call"
+    );
+    let small = second.consume("ada", 1, None);
+    first.close();
+    assert_eq!(large.wait(), Err(CallError::Wait(WaitError::Closed)));
+    assert!(small.wait().unwrap().is_allowed());
+    assert_eq!([first, second].map(|handle| (handle.stats().allowed, handle.stats().denied)), [(1, 0), (1, 1)]);
+}
+for_stores!(handles_share_the_queue_but_not_stats_and_close);
+
+#[test]
+fn a_wrong_address_says_what_to_write() {
+    for (address, start) in [
+        ("", "store is empty; write memory://, "),
+        (":hunter2@localhost", "store has no scheme; "),
+        ("postgres://ada:hunter2@localhost", "store begins with postgres://, which is unknown; "),
+        ("memory://api", "store has text after memory://; "),
+        ("file://limits", "store is \"file://limits\", but a folder needs its whole path"),
+        ("file:///limits?a=1", "store is \"file:///limits?a=1\", but a folder has no options"),
+    ] {
+        let error = Handle::open("1/day", "api", address).unwrap_err().to_string();
+        assert!(error.starts_with(start) && !error.contains("hunter2"), "{error}");
+    }
+    assert!(Handle::open("1/day", "api", " MEMORY://\n").is_ok());
+}
+
+#[test]
+fn a_wrong_option_is_named_with_its_value() {
+    for (name, value, start) in [
+        ("deadline_ms", "-1", "deadline_ms is -1, must be an integer from 0 to 4503599627370495"),
+        ("max_waiters", "4294967296", "max_waiters is 4294967296, must be an integer from 0 to 4294967295"),
+        ("max_identities", "1.5", "max_identities is 1.5, must be an integer"),
+        ("on_store_error", "open", "on_store_error is \"open\", must be allow, deny or local"),
+        ("deadline", "5", "unknown option deadline; expected one of name, store, deadline_ms, "),
+    ] {
+        let error = Options::new().set(name, value).unwrap_err().to_string();
+        assert!(error.starts_with(start), "{error}");
+    }
+    assert!(Options::new().set("deadline_ms", "60001").is_ok());
+}

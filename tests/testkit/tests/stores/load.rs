@@ -1,0 +1,88 @@
+//! A healthy store holds its limit: in a burst, far away, and from the first call of a process.
+
+use crate::for_stores;
+use crate::store::{Kind, MINUTE, Process, Store, open};
+use ratelimit_any::{DecidedBy, Decision, Pending};
+use std::time::Duration;
+
+/// Awaits calls, each in a task of its own.
+pub(crate) fn all<T: Send + Unpin + 'static>(calls: impl Iterator<Item = Pending<T>>) -> Vec<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let tasks: Vec<_> = calls.map(|call| runtime.spawn(call)).collect();
+    tasks.into_iter().map(|task| runtime.block_on(task).unwrap()).collect()
+}
+
+fn allowed_by(decisions: &[Decision], who: DecidedBy) -> usize {
+    decisions.iter().filter(|decision| decision.is_allowed() && decision.decided_by == who).count()
+}
+
+fn burst(store: &Store, keys: usize) {
+    let handle = open(&store.options(), &format!("sliding {}/hour", 100 / keys));
+    let decisions = all((0..20_000).map(|number| handle.check((number % keys).to_string())));
+    let [by_store, locally, uncounted] = DecidedBy::ALL.map(|who| allowed_by(&decisions, who));
+    println!("{:?}: {by_store} by the store, {locally} locally; {:?}", store.kind, handle.stats());
+    assert_eq!((uncounted, handle.stats().failed), (0, 0), "{:?}", store.warnings(""));
+    // Overload adds at most one limit for this process.
+    assert!(by_store <= 100 && locally <= 100 && by_store + locally >= 100, "{by_store} and {locally}");
+    assert_eq!(handle.stats().busy > 0, !store.warnings("is busy").is_empty());
+}
+
+fn a_burst_does_not_turn_the_limit_off(kind: Kind) {
+    let store = Store::start(kind);
+    burst(&store, 1);
+    burst(&store, 50);
+}
+for_stores!(a_burst_does_not_turn_the_limit_off);
+
+fn a_store_far_away_holds_its_limit(kind: Kind) {
+    for round_trip_ms in [5, 30, 80] {
+        let store = Store::start_away(kind, round_trip_ms);
+        let handle = store.open("sliding 5/hour");
+        let decisions: Vec<_> = (0..30).map(|_| handle.check("ada").wait()).collect();
+        assert_eq!(DecidedBy::ALL.map(|who| allowed_by(&decisions, who)), [5, 0, 0], "{round_trip_ms} ms");
+        burst(&store, 1);
+    }
+}
+for_stores!(a_store_far_away_holds_its_limit: redis, cluster);
+
+fn free_permits_do_not_wait_for_each_other(kind: Kind) {
+    let store = Store::start_away(kind, 80);
+    let handle = store.open("sliding 1000/hour");
+    // One after the other they would take 80 s.
+    let decisions = all((0..1_001).map(|_| handle.consume("ada", 1, Some(MINUTE / 2))));
+    let left: Vec<_> = decisions.iter().flatten().map(|made| made.is_allowed().then_some(made.remaining)).collect();
+    assert_eq!(left, (0..1_000).rev().map(Some).chain([None]).collect::<Vec<_>>());
+}
+for_stores!(free_permits_do_not_wait_for_each_other: redis, cluster);
+
+fn thousands_of_waiting_calls_keep_the_pace(kind: Kind) {
+    let store = Store::start_away(kind, 5);
+    let handle = store.open("sliding 1/100ms");
+    let decisions = all((0..9_000).map(|_| handle.consume("ada", 1, Some(Duration::from_secs(1)))));
+    let grants: Vec<_> = decisions.into_iter().map(Result::unwrap).filter(Decision::is_allowed).collect();
+    assert!(!grants.is_empty() && grants.iter().all(|grant| !grant.degraded), "{grants:?}");
+    assert!(grants.windows(2).all(|pair| pair[1].at_ms.abs_diff(pair[0].at_ms) >= 100), "{grants:?}");
+}
+for_stores!(thousands_of_waiting_calls_keep_the_pace);
+
+fn the_first_calls_of_new_processes_are_counted(kind: Kind) {
+    let store = Store::start_away(kind, 30);
+    let processes: Vec<_> = (0..3).map(|_| Process::checking(&store.address_for_a_process(), 10)).collect();
+    let [allowed, busy, failed] = [0, 1, 2].map(|at| processes.iter().map(|(_, stats)| stats[at]).sum::<u64>());
+    // Only a cluster is busy at first, while it searches.
+    assert!(failed == 0 && (busy == 0 || kind == Kind::Cluster), "{busy} busy, {failed} failed");
+    assert!((5..=5 + busy).contains(&allowed), "{allowed} allowed, {busy} busy");
+}
+#[cfg(target_os = "linux")]
+for_stores!(the_first_calls_of_new_processes_are_counted: folder, redis, cluster);
+#[cfg(not(target_os = "linux"))]
+for_stores!(the_first_calls_of_new_processes_are_counted: redis, cluster);
+
+fn many_keys_keep_their_order(kind: Kind) {
+    let store = Store::start(kind);
+    let decisions = store.open("sliding 100/hour").check_many(&["ada", "bob"].repeat(200), 1).wait().unwrap();
+    for (number, decision) in (0..).zip(decisions) {
+        assert_eq!((decision.is_allowed(), decision.remaining), (number < 200, 99_u32.saturating_sub(number / 2)));
+    }
+}
+for_stores!(many_keys_keep_their_order);

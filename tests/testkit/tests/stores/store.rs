@@ -1,0 +1,170 @@
+//! Starts a store of each kind, and other processes that use it.
+
+use crate::proxy::delayed;
+use crate::until;
+use ratelimit_any::{Handle, Options, Policy};
+use std::io::{BufRead, BufReader, stdin};
+use std::net::{TcpListener, TcpStream};
+use std::process::{self, Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{env, thread};
+use tempfile::TempDir;
+
+pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Memory,
+    Folder,
+    Redis,
+    Valkey,
+    Cluster,
+}
+
+impl Kind {
+    pub(crate) fn named(name: &str) -> Kind {
+        let all = [Kind::Memory, Kind::Folder, Kind::Redis, Kind::Valkey, Kind::Cluster];
+        all.into_iter().find(|kind| format!("{kind:?}").eq_ignore_ascii_case(name)).unwrap()
+    }
+
+    pub(crate) fn is_remote(self) -> bool {
+        !matches!(self, Kind::Memory | Kind::Folder)
+    }
+}
+
+pub(crate) struct Store {
+    pub(crate) kind: Kind,
+    pub(crate) address: String,
+    /// The server, or the process of a cluster that decides.
+    pub(crate) server: Option<Process>,
+    pub(crate) folder: TempDir,
+    /// The port of the server, and the one at which clients reach it.
+    ports: (u16, u16),
+    round_trip: Duration,
+    warnings: Arc<Mutex<Vec<String>>>,
+}
+
+impl Store {
+    pub(crate) fn start(kind: Kind) -> Store {
+        Store::start_away(kind, 0)
+    }
+
+    pub(crate) fn start_away(kind: Kind, round_trip_ms: u64) -> Store {
+        serve_if_asked();
+        let (port, round_trip) = (free_port(), Duration::from_millis(round_trip_ms));
+        let (ports, folder) = ((port, delayed(port, round_trip)), tempfile::tempdir().unwrap());
+        let (address, server, warnings) = Default::default();
+        let mut store = Store { kind, address, server, folder, ports, round_trip, warnings };
+        store.start_server();
+        store.address = store.address_for_a_process();
+        store
+    }
+
+    pub(crate) fn start_server(&mut self) {
+        let (port, far) = self.ports;
+        let program = match self.kind {
+            Kind::Memory | Kind::Folder => return,
+            Kind::Cluster => {
+                let address =
+                    format!("cluster://127.0.0.1:{far}?listen=127.0.0.1:{port}&announce=127.0.0.1:{far}&name={port}");
+                self.server = Some(Process::checking(&address, 0).0);
+                return;
+            }
+            Kind::Redis => "redis-server".to_owned(),
+            Kind::Valkey => env::var("VALKEY_SERVER").unwrap_or_else(|_| "valkey-server".to_owned()),
+        };
+        let mut command = Command::new(&program);
+        command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", "", "--requirepass", "hunter2"]);
+        self.server = Some(Process(command.current_dir(&self.folder).stdout(Stdio::null()).spawn().expect(&program)));
+        until(|| TcpStream::connect(("127.0.0.1", port)).is_ok());
+    }
+
+    pub(crate) fn address_for_a_process(&self) -> String {
+        let (port, far) = self.ports;
+        match self.kind {
+            Kind::Memory => "memory://".to_owned(),
+            Kind::Folder => format!("file://{}", self.folder.path().display()),
+            Kind::Redis | Kind::Valkey => format!("redis://:hunter2@127.0.0.1:{far}"),
+            Kind::Cluster => {
+                let own = free_port();
+                let announced = delayed(own, self.round_trip);
+                format!("cluster://127.0.0.1:{far}?listen=127.0.0.1:{own}&announce=127.0.0.1:{announced}&name={port}")
+            }
+        }
+    }
+
+    /// Returns the options of a new limit.
+    pub(crate) fn options(&self) -> Options {
+        static NAMES: AtomicU64 = AtomicU64::new(0);
+        let (name, warnings) = (format!("api-{}", NAMES.fetch_add(1, Ordering::Relaxed)), Arc::clone(&self.warnings));
+        Options::new()
+            .name(&name)
+            .address(&self.address)
+            .on_warning(move |text| warnings.lock().unwrap().push(text.into()))
+    }
+
+    /// Opens a new limit, and waits until the store works.
+    pub(crate) fn open(&self, limit: &str) -> Handle {
+        let handle = open(&self.options(), limit);
+        handle.ready(MINUTE).wait().unwrap();
+        handle
+    }
+
+    pub(crate) fn warnings(&self, part: &str) -> Vec<String> {
+        self.warnings.lock().unwrap().iter().filter(|text| text.contains(part)).cloned().collect()
+    }
+
+    /// Sends the server a signal, such as -STOP.
+    pub(crate) fn signal(&self, signal: &str) {
+        let server = self.server.as_ref().unwrap().0.id().to_string();
+        assert!(Command::new("kill").args([signal, &server]).status().unwrap().success());
+    }
+}
+
+pub(crate) fn open(options: &Options, limit: &str) -> Handle {
+    options.open(&Policy::parse_stack(limit).unwrap()).unwrap()
+}
+
+fn free_port() -> u16 {
+    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+}
+
+/// A process that is killed when this value is dropped.
+pub(crate) struct Process(Child);
+
+impl Process {
+    /// Starts a process whose first calls are so many checks of a limit of 5. Returns its stats: allowed, busy and failed.
+    pub(crate) fn checking(address: &str, checks: u32) -> (Process, [u64; 3]) {
+        // It runs the current test, up to `serve_if_asked`.
+        let mut command = Command::new(env::current_exe().unwrap());
+        command.args(["--exact", thread::current().name().unwrap(), "--nocapture"]);
+        command.env("STORE_SUITE", format!("{checks} {address}")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = Process(command.spawn().unwrap());
+        let mut lines = BufReader::new(process.0.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
+        let stats = lines.find_map(|line| serde_json::from_str(line.split_once("stats ")?.1).ok()).unwrap();
+        (process, stats)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+fn serve_if_asked() {
+    let Ok(job) = env::var("STORE_SUITE") else { return };
+    let (checks, address) = job.split_once(' ').unwrap();
+    let handle = Handle::open("sliding 5/hour", "first-calls", address).unwrap();
+    for _ in 0..checks.parse().unwrap() {
+        handle.check("ada").wait();
+    }
+    handle.ready(MINUTE).wait().unwrap();
+    let stats = handle.stats();
+    println!("stats {:?}", [stats.allowed, stats.busy, stats.failed]);
+    // Until the test ends.
+    let _ = stdin().read_line(&mut String::new());
+    process::exit(0);
+}

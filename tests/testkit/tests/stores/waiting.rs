@@ -1,0 +1,116 @@
+//! Calls wait as the model says, in each store.
+
+use crate::decisions::{Tested, decided, wrong};
+use crate::for_stores;
+use crate::store::{Kind, MINUTE, Store, open};
+use crate::subject::{BorrowedKey, policy};
+use ratelimit_any::{CallError, Cluster, ClusterConfig, OpenError, WaitError};
+use ratelimit_core::driver::{Call, Health, Operation, Reply, Step, Times};
+use ratelimit_core::{AsKey, DEFAULT_MAX_WAITERS, Decision, KeyRef, ManualClock, Policy};
+use ratelimit_shared::{self as shared, Answer, Applied, Apply, Counts};
+use ratelimit_testkit::waiting::{Order, Progress, WaitingSubject, WaitingWorld, Waits, drive_waiting};
+use ratelimit_testkit::{Failure, Key, Vectors};
+use std::future::ready;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+/// A real store whose answers are waited for when they are asked for, because the vectors have no time for a round trip.
+#[derive(Debug)]
+struct AtOnce<T>(T);
+
+impl<S: shared::Store> shared::Store for AtOnce<S> {
+    fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+        Ok(Arc::new(Applied(AtOnce(self.0.open(name, policies)?))))
+    }
+}
+
+impl Apply for AtOnce<Arc<dyn Counts>> {
+    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        Box::pin(ready(Call::of_task(self.0.apply(operation, times)).wait()))
+    }
+
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.0.health(key).unwrap()
+    }
+}
+
+struct Subject(Store, Option<Arc<dyn shared::Store>>);
+
+impl WaitingSubject for Subject {
+    type Limiter = Tested;
+
+    fn make_waiting(&self, world: &WaitingWorld) -> Tested {
+        let clock = ManualClock::default();
+        let mut options = self.0.options_for_a_world(world.max_identities).clock(clock.clone());
+        if let Some(store) = &self.1 {
+            options = options.store(Arc::clone(store));
+        }
+        let options = options.max_waiters(world.max_waiters.unwrap_or(DEFAULT_MAX_WAITERS));
+        Tested(options.open(&world.policies.iter().map(policy).collect::<Vec<_>>()).unwrap(), clock)
+    }
+}
+
+impl Waits for Tested {
+    type Waiting = Call<Result<Decision, CallError>>;
+
+    fn start(&self, key: &Key, cost: u64, timeout_ms: Option<u64>) -> Result<Self::Waiting, Failure> {
+        Ok(self.0.wait(BorrowedKey::of(key).as_key(), cost, timeout_ms.map(Duration::from_millis)))
+    }
+
+    fn poll(&self, waiting: &mut Self::Waiting, _: u64, waker: &Waker) -> Progress {
+        match waiting.poll(waker) {
+            Step::Done(answer) => Progress::Done(answer.map(|made| (decided(made), made.timed_out)).map_err(wrong)),
+            Step::Sleep(wait_ms) => Progress::Sleeps(wait_ms),
+            Step::Count(..) => unreachable!("the store is no function"),
+        }
+    }
+
+    fn close(&self) {
+        self.0.close();
+    }
+
+    fn set_time(&self, now_ms: u64) {
+        self.1.set(now_ms).unwrap();
+    }
+}
+
+fn every_vector_holds(kind: Kind) {
+    let store = Store::start(kind);
+    let remote: Option<Arc<dyn shared::Store>> = match kind {
+        Kind::Memory | Kind::Folder => None,
+        Kind::Redis | Kind::Valkey => Some(Arc::new(AtOnce(ratelimit_redis::Redis::new(&store.address).unwrap()))),
+        Kind::Cluster => {
+            let config = ClusterConfig::from_address(&store.address).unwrap();
+            Some(Arc::new(AtOnce(Cluster::join(config).unwrap())))
+        }
+    };
+    if let Some(remote) = &remote {
+        open(&store.options().store(Arc::clone(remote)), "1/day").ready(MINUTE).wait().unwrap();
+    }
+    let (subject, mut failures) = (Subject(store, remote), Vec::new());
+    for (_, world) in Vectors::load_waiting().unwrap() {
+        let is_excused =
+            kind.is_remote() && include_str!("waiting-exceptions.txt").lines().any(|line| line == world.name);
+        match drive_waiting(&subject, &world, Order::First) {
+            Err(difference) if !is_excused => failures.push(format!("{}: {difference}", world.name)),
+            Ok(()) if is_excused && kind == Kind::Redis => {
+                failures.push(format!("{} is excused, but holds", world.name))
+            }
+            _ => {}
+        }
+    }
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+for_stores!(every_vector_holds);
+
+fn a_free_key_passes_while_the_queue_is_full(kind: Kind) {
+    let store = Store::start(kind);
+    let handle = open(&store.options().max_waiters(1), "sliding 1/hour");
+    assert!(handle.consume("a", 1, None).wait().unwrap().is_allowed());
+    assert!(!handle.check("a").wait().is_allowed());
+    let _waits = handle.consume("a", 1, None);
+    assert!(handle.consume("b", 1, None).wait().unwrap().is_allowed());
+    assert_eq!(handle.consume("b", 1, None).wait(), Err(CallError::Wait(WaitError::TooManyWaiters { max_waiters: 1 })));
+}
+for_stores!(a_free_key_passes_while_the_queue_is_full);
