@@ -1,5 +1,5 @@
 import { COST, COUNT, LIMITER, NOW, engine } from "./engine.js";
-import { answer, checkOptions, integer, wrongType } from "./error.js";
+import { answer, checkOptions, duration, integer, wrongType } from "./error.js";
 import { listen } from "./events.js";
 import { encode } from "./key.js";
 import { answerOf, readAnswers } from "./remote.js";
@@ -97,7 +97,7 @@ export class Cluster {
    * if another process confirmed the counts within `deadlineMs`, or no other one stays.
    */
   async leave(deadlineMs = 5000): Promise<boolean> {
-    const ms = integer("ms", deadlineMs);
+    const ms = duration("deadlineMs", deadlineMs);
     engine.slots[LIMITER] = this.#number;
     engine.slots[NOW] = ms;
     engine.leaveCluster();

@@ -142,7 +142,7 @@ test("every option of a cluster arrives", async () => {
     [{ insecure: "yes" }, /^insecure is/],
     [{ key: 5 }, /^key is 5/],
     ...["cert", "key", "ca"].map((name) => [{ [name]: "no PEM" }, /^cert cannot be used/]),
-    ...["secret", "cert", "key", "ca"].map((name) => [{ [`${name}File`]: "missing" }, RegExp(`^${name}_file is "missing"`)]),
+    ...["secret", "cert", "key", "ca"].map((name) => [{ [`${name}File`]: "missing" }, RegExp(`^${name}File is "missing"`)]),
     [{ listen: "0.0.0.0:0" }, /without a secret/],
   ]) {
     assert.throws(() => Cluster.join([], { listen, ...options }), { message });

@@ -12,8 +12,8 @@ from ._sleep import finish, finish_in_loop
 class Cluster(_ratelimit.Cluster):
     """A cluster of processes that share exact limits without a server. One of them decides, the others ask it.
 
-    A process joins once, and gives the cluster to all its limiters as their `store`. The child of a fork joins by itself
-    at its first call. A process leaves when it exits.
+    A process joins once, and gives the cluster to all its limiters as their `store`. The child of a fork joins by
+    itself at its first call. A process leaves when it exits.
     """
 
     @classmethod
