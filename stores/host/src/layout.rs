@@ -8,9 +8,11 @@ pub(crate) const MAGIC: [u8; 8] = *b"RLHOST\r\n";
 pub(crate) const VERSION: u32 = 2;
 /// Where the lock is, and how many bytes it may have.
 pub(crate) const LOCK_AT: usize = 128;
-pub(crate) const LOCK_BYTES: usize = 60;
+pub(crate) const LOCK_BYTES: usize = 56;
+/// Where a call that has waited long asks the others to let it go first.
+pub(crate) const URGENT_AT: usize = LOCK_AT + LOCK_BYTES;
 /// Where owners of the lock count how often it was taken.
-pub(crate) const TURNS_AT: usize = LOCK_AT + LOCK_BYTES;
+pub(crate) const TURNS_AT: usize = URGENT_AT + 4;
 /// Where the state is.
 pub(crate) const STATE_AT: usize = 256;
 /// Where the slots begin.

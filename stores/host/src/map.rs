@@ -3,7 +3,7 @@
 //! The lock is a robust process-shared mutex: if its owner dies, the next caller gets it. `pthread_mutex_timedlock` is
 //! not used, because it waits by the wall clock, which can be set back.
 
-use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, bytes_of};
+use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
 use crate::patience::Patience;
 use crate::room;
 use crate::table::Table;
@@ -108,6 +108,11 @@ impl Map {
     /// # Errors
     /// If the patience ends, or the system reports one.
     pub(crate) fn lock(&self, patience: &mut Patience) -> Result<Locked<'_>, Failure> {
+        // Without this a process that checks in a loop takes the lock again before any sleeper sees it free.
+        let urgent = self.word::<URGENT_AT>();
+        if urgent.load(Ordering::Relaxed) != 0 && patience.give_way() {
+            urgent.store(0, Ordering::Relaxed);
+        }
         loop {
             // SAFETY: the lock was created before the file was opened for use.
             let code = unsafe { libc::pthread_mutex_trylock(self.mutex()) };
@@ -124,6 +129,9 @@ impl Map {
                 libc::EBUSY => {
                     let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
                     let owner = u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed));
+                    if patience.is_urgent() {
+                        urgent.store(1, Ordering::Relaxed);
+                    }
                     patience.recall(self.last_owner.load(Ordering::Relaxed));
                     patience.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed))?;
                 }

@@ -3,9 +3,13 @@
 use ratelimit_core::driver::Failure;
 use std::time::{Duration, Instant};
 
-/// Attempts before the first pause, and the pause.
+/// Attempts before the first pause.
 const SPINS: u32 = 100;
-const PAUSE: Duration = Duration::from_micros(50);
+/// Pauses get longer, so that many who wait leave the processor to the owner.
+const MIN_PAUSE: Duration = Duration::from_micros(50);
+const MAX_PAUSE: Duration = Duration::from_millis(2);
+/// A call that has waited so long asks new calls to give way.
+const URGENT: Duration = Duration::from_millis(10);
 /// If a pause takes so much longer, the owner of the lock may have had no processor either.
 const LATE: Duration = Duration::from_millis(100);
 
@@ -59,15 +63,29 @@ impl Patience {
             self.spins += 1;
             std::hint::spin_loop();
         } else {
-            let began = *self.began.get_or_insert_with(Instant::now);
-            std::thread::sleep(PAUSE);
-            self.note_waking(began.elapsed());
+            self.sleep((self.waited / 2).clamp(MIN_PAUSE, MAX_PAUSE).min(self.wait - self.waited));
         }
         Ok(())
     }
 
-    fn note_waking(&mut self, waited: Duration) {
-        if waited > std::mem::replace(&mut self.waited, waited) + LATE {
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.waited >= URGENT
+    }
+
+    /// Pauses before an attempt, if there is time for it; returns whether it did.
+    pub(crate) fn give_way(&mut self) -> bool {
+        let has_time = self.waited + URGENT < self.wait;
+        if has_time {
+            self.sleep(MAX_PAUSE);
+        }
+        has_time
+    }
+
+    fn sleep(&mut self, pause: Duration) {
+        let began = *self.began.get_or_insert_with(Instant::now);
+        std::thread::sleep(pause);
+        let waited = began.elapsed();
+        if waited > std::mem::replace(&mut self.waited, waited) + pause + LATE {
             self.busy = Some("this process was held up while it waited for the lock");
         }
     }

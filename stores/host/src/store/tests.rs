@@ -66,3 +66,19 @@ fn a_single_try_notices_that_the_silent_owner_has_gone_on() {
     let _again = lock();
     assert!(is_busy());
 }
+
+#[test]
+fn a_new_call_gives_way_to_one_that_has_waited_long() {
+    let folder = tempfile::tempdir().expect("there is a temporary folder");
+    let store = open(folder.path());
+    let locked = store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    assert!(store.apply(Operation::Len, None, Duration::from_millis(20)).is_err());
+    drop(locked);
+    let pauses = || {
+        let began = Instant::now();
+        assert!(store.apply(Operation::Len, None, Duration::from_secs(1)).is_ok());
+        began.elapsed() >= Duration::from_millis(2)
+    };
+    assert!(pauses());
+    assert!(!(0..100).all(|_| pauses()), "calls give way to one that has left");
+}
