@@ -13,9 +13,7 @@ logging.basicConfig()
 
 LIMIT, PLACE = "sliding 5/minute", os.environ["LIMITS"]
 logins = (
-    shared(LIMIT, name="login", store=PLACE, deadline_ms=60_000, on_store_error="deny")
-    if PLACE.startswith("redis:")
-    else Limiter(LIMIT, name="login", path=PLACE, deadline_ms=60_000, on_store_error="deny")
+    shared(LIMIT, name="login", store=PLACE) if PLACE.startswith("redis:") else Limiter(LIMIT, name="login", path=PLACE)
 )
 
 asgi = FastAPI()

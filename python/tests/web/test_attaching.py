@@ -129,6 +129,7 @@ def test_tests_turn_all_limits_off_or_clear_them(request: pytest.FixtureRequest)
     # Other tests have left limits whose stores are gone.
     in_use.clear()
     limits = [RateLimit("sliding 1/hour"), RateLimit(lambda _: "sliding 1/hour")]
+    limits.append(RateLimit("sliding 1/hour", name="cleared", store="memory://"))
 
     def statuses() -> list[int]:
         return [INTERFACES["flask"](limits, Request()).status for _ in range(2)]

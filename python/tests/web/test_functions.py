@@ -42,6 +42,8 @@ def test_an_async_refund_if_is_awaited_under_every_server(count: Any) -> None:
 
 @pytest.mark.parametrize(("options", "passing", "codes"), [
     ({"key": lambda _: later("ada")}, 2, []),
+    ({"key": lambda _: 0}, 2, []),
+    ({"key": [by_ip, lambda _: 42]}, 2, []),
     ({"key": lambda request: by_ip(request)}, 2, []),
     ({"key": lambda request: by_ip(ipv6_prefix=128)(request)}, 5, []),
     ({"key": lambda _: ("ada", None)}, 5, ["missing_key"]),

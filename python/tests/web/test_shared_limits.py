@@ -1,29 +1,28 @@
 """Web limits take a limiter that many processes share, through every interface."""
 
 import asyncio
+from pathlib import Path
 from typing import Any
 
 import pytest
 from conftest import Redis
-from interfaces import INTERFACES, Request
+from interfaces import INTERFACES, Request, warns
 
 import ratelimit
 from ratelimit.web import RateLimit
-
-PATIENT: Any = {"deadline_ms": 60_000, "on_store_error": "deny"}
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
 def test_a_limit_in_redis_counts_and_gives_back(interface: str, redis: Redis) -> None:
     ask = INTERFACES[interface]
-    limiter = ratelimit.shared("2/366d", name=f"web-{interface}", store=redis.url, **PATIENT)
+    limiter = ratelimit.shared("2/366d", name=f"web-{interface}", store=redis.url)
     login = RateLimit(limiter, refund_if=range(200, 300))
     assert [ask([login], Request(status=status)).status for status in (200, 200, 401, 401, 200)] == [
         *[200, 200, 401, 401, 429]
     ]
     assert dict(ask([login], Request()).headers)["ratelimit-policy"].startswith(f'"web-{interface}";q=2;')
     # The inner limit refuses, so the outer one gives back.
-    outer = ratelimit.shared("9/366d", name=f"outer-{interface}", store=redis.url, **PATIENT)
+    outer = ratelimit.shared("9/366d", name=f"outer-{interface}", store=redis.url)
     assert ask([RateLimit(outer), login], Request()).status == 429
     assert outer.remaining("192.0.2.1") == 9
 
@@ -41,7 +40,7 @@ def test_a_store_of_your_own_counts(interface: str) -> None:
         return increment(*hit)
 
     is_async = interface in ("asgi", "fastapi")
-    limiter = ratelimit.shared("2/day", name="own", store=increment_later if is_async else increment, **PATIENT)
+    limiter = ratelimit.shared("2/day", name="own", store=increment_later if is_async else increment)
     limit = RateLimit(limiter)
     assert [ask([limit], Request()).status for _ in range(3)] == [200, 200, 429]
     assert ask([limit, RateLimit("0/day")], Request(peer="192.0.2.2")).status == 429
@@ -55,12 +54,19 @@ def test_a_store_that_only_counts_has_no_costs_and_refunds(options: dict[str, An
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
-def test_the_texts_of_plans_count_in_the_store(interface: str, redis: Redis) -> None:
+@pytest.mark.parametrize("kind", ["memory", "folder", "redis"])
+def test_the_texts_of_plans_count_in_the_store(
+    interface: str, kind: str, redis: Redis, tmp_path: Path, caplog: Any
+) -> None:
+    store = {"memory": "memory://", "folder": tmp_path.as_uri(), "redis": redis.url}[kind]
+
     def worker(text: str) -> RateLimit:
-        return RateLimit(lambda _: text, name=f"plans-{interface}", store=redis.url, **PATIENT)
+        return RateLimit(lambda _: text, name=f"plans-{interface}", store=store)
 
     workers = [worker(text) for text in ("sliding 1/day", "sliding 1 per day", "sliding 2/day")]
-    assert [INTERFACES[interface]([limit], Request()).status for limit in workers] == [200, 429, 200]
+    # A folder reports a name that has several policies.
+    with warns(caplog, *(["store"] if kind == "folder" else [])):
+        assert [INTERFACES[interface]([limit], Request()).status for limit in workers] == [200, 429, 200]
 
 
 def test_plans_count_apart_in_a_store_of_your_own() -> None:
