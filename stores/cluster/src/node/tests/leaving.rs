@@ -68,9 +68,24 @@ fn a_broken_connection_loses_no_slice() {
 }
 
 #[test]
+fn slices_start_again_if_the_session_outlasts_its_connection() {
+    let mut group = moving();
+    group.run(usize::MAX);
+    group.inputs.push_back((2, Input::Leave));
+    group.run(10);
+    group.inputs.clear();
+    group.inputs.extend([(1, Input::Closed(id(2))), (2, Input::Closed(id(1))), (1, Input::Opened(id(2)))]);
+    group.step(2, Input::Opened(id(1)));
+    assert_eq!((group.nodes[1].is_fetching(), group.nodes[2].mode), (false, Mode::Left));
+}
+
+#[test]
 fn the_next_decider_can_leave_with_half_of_the_slices() {
     let mut group = moving();
-    group.step(1, Input::Leave);
+    let whole = group.nodes[0].session;
+    group.inputs.push_front((1, Input::Leave));
+    group.run(1);
+    assert_eq!(group.nodes[1].passed_on().next(), Some((id(0), whole - 1)), "half a book must not replace the whole");
     assert_eq!(changed(&mut group), []);
 }
 

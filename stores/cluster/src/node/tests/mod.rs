@@ -1,3 +1,4 @@
+mod event;
 mod group;
 mod leaving;
 mod model;

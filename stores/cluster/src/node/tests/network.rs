@@ -1,5 +1,6 @@
 //! A cluster in simulated time: messages take time, links break, processes crash, are paused and leave.
 
+use super::event::Event;
 use super::through_bytes;
 use crate::call::{Call, Limit, Operation, Reply, StoredKey};
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
@@ -30,21 +31,6 @@ struct Link {
     number: u64,
     /// When messages stopped to arrive.
     silent_since_ms: Option<u64>,
-}
-
-enum Event {
-    Wake(usize),
-    Input(usize, Input),
-    /// Both ends of a link learn that it is there or gone: process, the other one, the number of the link.
-    Opened(usize, usize, u64),
-    Closed(usize, usize, u64),
-    /// A process learns that another one is down, if it has not come back.
-    Down(usize, usize),
-    /// The next message from one process to another arrives.
-    Arrival(usize, usize, u64),
-    Call(usize),
-    Deadline(usize, CallId),
-    Supervise,
 }
 
 pub(super) struct Network {
