@@ -72,6 +72,7 @@ export const VERBS = [
   "runRemote",
   "join",
   "leaveCluster",
+  "ready",
 ] as const;
 
 /** The kinds of a decision, by number. */

@@ -32,10 +32,11 @@ export interface Decision {
   /** The time of the decision. */
   readonly atMs: number;
   /**
-   * `true` if a shared limiter could not use its folder or its store, so that `onStoreError` decided. Else it is not
-   * there.
+   * `true` if the folder or the store of a shared limiter was busy or had failed. Else it is not there.
    */
   readonly degraded?: true;
+  /** Who has counted a degraded decision; `"local"` is a limiter in this process. A refund goes there. */
+  readonly decidedBy?: (typeof DECIDERS)[number];
   /** `true` if `consume` gave up because its timeout is too short. Else it is not there. */
   readonly timedOut?: true;
 }
@@ -43,6 +44,8 @@ export interface Decision {
 /** Flags in the numbers of a decision. */
 const DEGRADED = 1;
 const TIMED_OUT = 2;
+/** Above the flags is an index in this list. */
+const DECIDERS = ["store", "local", "nobody"] as const;
 
 /**
  * Reads a decision of the list, as `bindings/javascript/src/decision.rs` writes it. Reports a degraded one, unless the
@@ -79,7 +82,8 @@ export function read(index: number, reports = true): Decision {
   const flags = integers[from + 5] as number;
   if (flags === 0) return decision;
   if (flags & DEGRADED && reports) reportDegraded();
-  return { ...decision, ...(flags & DEGRADED && { degraded: true }), ...(flags & TIMED_OUT && { timedOut: true }) };
+  const degradation = { degraded: true, decidedBy: DECIDERS[flags >> 2] ?? "store" } as const;
+  return { ...decision, ...(flags & DEGRADED && degradation), ...(flags & TIMED_OUT && { timedOut: true }) };
 }
 
 /** Returns the same number as a small integer if it is one, which needs no allocation. */
@@ -94,9 +98,9 @@ export function numbers(decision: Decision): number[] {
   return [kindOf(decision), policy, limit, remaining, cost, resetAfterMs, retryAfterMs ?? -1, atMs];
 }
 
-/** Returns the number of a decision's kind. A degraded decision has a higher one. */
-function kindOf({ kind, degraded }: Decision): number {
-  return KINDS.indexOf(kind) + (degraded ? KINDS.length : 0);
+/** Returns the number of a decision's kind. A degraded decision has a higher one, which also says who made it. */
+function kindOf({ kind, degraded, decidedBy = "store" }: Decision): number {
+  return KINDS.indexOf(kind) + (degraded ? KINDS.length * (1 + DECIDERS.indexOf(decidedBy)) : 0);
 }
 
 /** Returns the decision, or throws if it is not an object. */

@@ -35,7 +35,7 @@ export interface Options {
   readonly name?: string | undefined;
   /** How long a call can wait for the folder; 1000 by default. */
   readonly deadlineMs?: number | undefined;
-  /** What a call answers after that; `"allow"` by default. `"local"` counts in this process. */
+  /** What a call answers if the folder has failed; `"allow"` by default. `"local"` counts in this process. */
   readonly onStoreError?: "allow" | "deny" | "local" | undefined;
 }
 
@@ -45,6 +45,16 @@ export interface Stats {
   readonly denied: number;
   readonly saturated: number;
   readonly exceedsLimit: number;
+  /** With a folder or a store: how many of these decisions were made without it, because it was busy. */
+  readonly busy?: number;
+  /** The same, because it had failed. */
+  readonly failed?: number;
+}
+
+/** Reads the counts that the engine has written. */
+export function readStats(hasStore: boolean): Stats {
+  const [allowed, denied, saturated, exceedsLimit, busy, failed] = engine.slots.subarray(LIST);
+  return { allowed, denied, saturated, exceedsLimit, ...(hasStore && { busy, failed }) } as Stats;
 }
 
 /** What `restore` has loaded. */
@@ -348,8 +358,7 @@ export class Limiter {
   /** Returns how many decisions of each kind there were since the limiter was made. */
   stats(): Stats {
     this.#plain(engine.stats);
-    const [allowed, denied, saturated, exceedsLimit] = engine.slots.subarray(LIST) as unknown as number[];
-    return { allowed, denied, saturated, exceedsLimit } as Stats;
+    return readStats(isShared(this));
   }
 
   /**

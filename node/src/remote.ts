@@ -7,7 +7,7 @@ import { ANSWER, COST, COUNT, LIMITER, LIST, NOW, VERBS, WAITERS, engine } from 
 import { answer, duration, integer, raise } from "./error.js";
 import { listen } from "./events.js";
 import { type KeyLike, encode } from "./key.js";
-import { Limiter, type Stats, numberOf } from "./limiter.js";
+import { Limiter, type Stats, numberOf, readStats } from "./limiter.js";
 import type { Policy } from "./policy.js";
 import type { SharedLimiter, SharedOptions } from "./shared.js";
 import { type ConsumeOptions, checkConsume } from "./waiting.js";
@@ -64,7 +64,7 @@ function run(limiter: number, verb: Verb): void {
   engine.runRemote();
 }
 
-/** A limiter in Redis, Valkey or a cluster. */
+/** A limiter at an address or in a cluster. */
 export class RemoteLimiter implements SharedLimiter {
   readonly name: string;
   /** Has the policies. */
@@ -152,11 +152,14 @@ export class RemoteLimiter implements SharedLimiter {
     await answerOf(this.#start("clear", "all"));
   }
 
+  async ready(timeoutMs: number): Promise<void> {
+    await answerOf(this.#start("ready", "none", 1, NaN, checkConsume({ timeoutMs }).timeoutMs));
+  }
+
   stats(): Stats {
     run(this.#limiter, "stats");
     answer();
-    const [allowed, denied, saturated, exceedsLimit] = engine.slots.subarray(LIST) as unknown as number[];
-    return { allowed, denied, saturated, exceedsLimit } as Stats;
+    return readStats(true);
   }
 
   toString(): string {

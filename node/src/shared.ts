@@ -14,17 +14,17 @@ export interface SharedOptions {
   /** Separates limits in a store. It is also the name that clients see in the fields of responses. */
   readonly name: string;
   /**
-   * Where the counts are: the address of a Redis or Valkey server, such as `"redis://127.0.0.1:6379"`, a cluster, or a
+   * Where the counts are: an address (`redis://`, `file://`, `cluster://` or `memory://`), a cluster, or a
    * function of yours. Addresses and clusters need the native addon.
    */
   readonly store: string | Cluster | Increment;
   /** How long a call can wait for the store; 1000 by default. */
   readonly deadlineMs?: number | undefined;
-  /** What a call answers after that, or if the store fails; `"allow"` by default. */
+  /** What a call answers if the store has failed; `"allow"` by default. */
   readonly onStoreError?: OnStoreError | undefined;
   /** How long a denied key is denied without asking the store again; 1000 by default, 0 asks each time. */
   readonly refusalMemoryMs?: number | undefined;
-  /** How many keys this process can store while the store fails, if `onStoreError` is `"local"`. */
+  /** How many keys this process can store while it decides without the store. */
   readonly maxIdentities?: number | undefined;
   /** How many calls of this process can wait in `consume` at the same time; 10 000 by default. */
   readonly maxWaiters?: number | undefined;
@@ -56,6 +56,8 @@ export interface SharedLimiter {
   reset(key: KeyLike): Promise<boolean>;
   /** Removes all keys, for all processes. */
   clear(): Promise<void>;
+  /** Waits until a write to the store has worked. After the timeout it rejects with the code `not_ready` and the cause. */
+  ready(timeoutMs: number): Promise<void>;
   /** Returns how many decisions of each kind this process got. */
   stats(): Stats;
   /** Returns the policies as text. */

@@ -63,6 +63,6 @@ export function reportDegraded(): void {
   reportedAtMs = nowMs;
   // Later, because the function can use a limiter, and a batch may still have decisions to read.
   void Promise.resolve().then(() =>
-    report({ code: "store", message: "the folder of a limiter cannot be used, so onStoreError decides" }),
+    report({ code: "store", message: "the folder of a limiter is busy or cannot be used, so calls are decided without it" }),
   );
 }

@@ -16,7 +16,7 @@ if (cluster.isPrimary) {
   process.send(await Promise.all(Array.from({ length: 30 }, (_, login) => ask(ports[login % WORKERS]))));
   workers.forEach((worker) => worker.kill());
 } else {
-  const options = { path: process.argv[2], name: "login", deadlineMs: 60_000, onStoreError: "deny" };
+  const options = { path: process.argv[2], name: "login" };
   const limiter = new Limiter("sliding 5/minute", options);
   // The workers do not count separately, so there is nothing to warn of.
   onWarning(({ message }) => {

@@ -11,7 +11,6 @@ const root = mkdtempSync(join(tmpdir(), "ratelimit-"));
 after(() => rmSync(root, { recursive: true, force: true }));
 
 /** Options that fail only if a process never gives the folder back. */
-const patient = { deadlineMs: 60_000, onStoreError: "deny" };
 
 test("the workers of a cluster let exactly 5 of 30 logins through", async () => {
   const cluster = fork(new URL("folder-cluster.mjs", import.meta.url), [join(root, "cluster")]);
@@ -24,7 +23,7 @@ test("the workers of a cluster let exactly 5 of 30 logins through", async () => 
 });
 
 test("every method works in a folder", () => {
-  const limiter = new Limiter("5/day; 100/366d", { ...patient, path: join(root, "all"), name: "a / b", maxIdentities: 3 });
+  const limiter = new Limiter("5/day; 100/366d", { path: join(root, "all"), name: "a / b", maxIdentities: 3 });
   const decision = limiter.checkAt("ada", 1000, 2);
   assert.deepEqual([decision.remaining, "degraded" in decision], [3, false]);
   assert.equal(limiter.peekAt(["ada", "x"], 1000).remaining, 4);
@@ -32,7 +31,7 @@ test("every method works in a folder", () => {
   assert.deepEqual(limiter.checkMany(["ada", "bob", "bob"], 3).map(({ allowed }) => allowed), [true, true, false]);
   assert.deepEqual([limiter.remaining("bob"), limiter.size, limiter.maxIdentities], [2, 2, 3]);
   assert.deepEqual([limiter.reset("bob"), limiter.reset("bob"), limiter.sweepAt(1000)], [true, false, 0]);
-  assert.deepEqual(limiter.stats(), { allowed: 3, denied: 1, saturated: 0, exceedsLimit: 0 });
+  assert.deepEqual(limiter.stats(), { allowed: 3, denied: 1, saturated: 0, exceedsLimit: 0, busy: 0, failed: 0 });
   assert.throws(() => limiter.save(), { code: "unsupported", message: /keeps its counts in that folder/ });
   assert.throws(() => limiter.restore(new Uint8Array()), { code: "unsupported" });
   limiter.clear();
@@ -40,7 +39,7 @@ test("every method works in a folder", () => {
 });
 
 test("the counts stay when a limiter is ended", () => {
-  const options = { ...patient, path: join(root, "kept"), name: "login" };
+  const options = { path: join(root, "kept"), name: "login" };
   const limiter = new Limiter("5/366d", options);
   assert.ok(limiter.allow("ada", 5));
   limiter[Symbol.dispose]();
@@ -67,7 +66,7 @@ test("wrong options are refused", () => {
 test("one name with two limits is reported", () => {
   const warnings = [];
   onWarning((warning) => warnings.push(warning));
-  const options = { ...patient, path: join(root, "names"), name: "login" };
+  const options = { path: join(root, "names"), name: "login" };
   const limiters = [new Limiter("5/minute", options), new Limiter("6/minute", options)];
   assert.deepEqual(warnings.map(({ code }) => code), ["store"]);
   assert.match(warnings[0].message, /they count apart$/);

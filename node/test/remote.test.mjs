@@ -1,6 +1,9 @@
 // Limits in Redis and in a cluster of processes: only with the native addon.
 import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -15,8 +18,7 @@ let redis;
 before(async () => (redis = await startRedis()));
 after(() => redis.server.kill("SIGKILL"));
 
-/** Options that fail only if a server never answers. */
-const options = (name, more) => ({ name, store: redis.url, deadlineMs: 60_000, onStoreError: "deny", refusalMemoryMs: 0, ...more });
+const options = (name, more) => ({ name, store: redis.url, ...more });
 
 test("every method works in Redis", async () => {
   const limiter = shared("sliding 5/day; bucket 9 + 1/366d", options("all"));
@@ -31,7 +33,7 @@ test("every method works in Redis", async () => {
   await limiter.clear();
   assert.equal(await limiter.remaining("ada"), 5);
   assert.equal((await limiter.check("ada", 6)).kind, "exceeds_limit");
-  assert.deepEqual(limiter.stats(), { allowed: 3, denied: 1, saturated: 0, exceedsLimit: 1 });
+  assert.deepEqual(limiter.stats(), { allowed: 3, denied: 1, saturated: 0, exceedsLimit: 1, busy: 0, failed: 0 });
   assert.deepEqual([limiter.name, String(limiter)], ["all", "sliding 5/day; bucket 9 + 1/366d"]);
   assert.equal((await limiter.checkAt("bob", 5000)).atMs, 5000);
   await assert.rejects(limiter.check("ada", 0), { message: "cost is 0, must be from 1 to 4294967295" });
@@ -42,7 +44,7 @@ const PROGRAM = `
   const { shared } = require("ratelimit-rs");
   const { parentPort, workerData } = require("node:worker_threads");
   const [url, calls] = workerData ?? JSON.parse(process.argv[1]);
-  const limiter = shared("50/366d", { name: "exact", store: url, deadlineMs: 60000, onStoreError: "deny", refusalMemoryMs: 0 });
+  const limiter = shared("50/366d", { name: "exact", store: url });
   Promise.all(Array.from({ length: calls }, () => limiter.check("ada"))).then((all) => {
     const count = all.filter(({ allowed }) => allowed).length;
     if (parentPort) parentPort.postMessage(count); else console.log(count);
@@ -107,20 +109,41 @@ test("calls that are aborted while Redis answers give their permits back", async
   assert.ok(kept >= 10);
 });
 
-test("if Redis stops, onStoreError decides after the deadline, and a late permit comes back", async () => {
+test("while Redis is stopped this process counts, and a refund goes to the limiter that counted", async (context) => {
+  const own = await startRedis();
+  context.after(() => own.server.kill("SIGKILL"));
   const warnings = [];
   onWarning((warning) => warnings.push(warning));
-  const limiter = shared("5/366d", options("stopped", { deadlineMs: 50, onStoreError: "allow" }));
-  const other = shared("5/366d", options("stopped"));
-  await other.check("ada");
-  redis.server.kill("SIGSTOP");
+  const limiter = shared("1/366d", { name: "stopped", store: own.url, onStoreError: "local" });
+  await limiter.ready(Infinity);
+  own.server.kill("SIGSTOP");
   const decision = await limiter.check("ada");
-  redis.server.kill("SIGCONT");
-  assert.deepEqual([decision.allowed, decision.degraded], [true, true]);
-  assert.match(warnings[0].message, /^the store of a limit cannot be used, so calls are allowed: no answer after 50 ms/);
+  assert.deepEqual([decision.allowed, decision.degraded, decision.decidedBy], [true, true, "local"]);
+  assert.equal((await limiter.check("ada")).allowed, false);
+  assert.equal(await limiter.refund("ada", JSON.parse(JSON.stringify(decision))), 1);
+  assert.equal((await limiter.check("ada")).allowed, true);
+  assert.match(warnings[0].message, /^the store of the limit "stopped" .*no answer after 1000 ms/);
   assert.equal(warnings[0].code, "store");
-  for (let tries = 0; (await other.remaining("ada")) !== 4 && tries < 200; tries++) await sleep(10);
-  assert.equal(await other.remaining("ada"), 4);
+});
+
+test("a store that refuses connections is counted as failed, and is not ready", async () => {
+  const limiter = shared("1/366d", { name: "down", store: `redis://127.0.0.1:${await freePort()}` });
+  const decision = await limiter.check("ada");
+  assert.deepEqual([decision.allowed, decision.decidedBy, await limiter.refund("ada", decision)], [true, "nobody", 0]);
+  assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [0, 1]);
+  await assert.rejects(limiter.ready(0), { code: "not_ready", message: /"down"/ });
+});
+
+test("an address chooses the store, and equal limiters share their counts", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "ratelimit-address-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const listen = `127.0.0.1:${await freePort()}`;
+  const inFolder = process.platform === "linux" ? [`file://${folder}`] : [];
+  for (const store of ["memory://", ...inFolder, redis.url, `cluster://${listen}?listen=${listen}`]) {
+    const open = () => shared("1/366d", { name: "address", store });
+    await open().ready(Infinity);
+    assert.deepEqual([(await open().check(42)).kind, (await open().check("42")).kind], ["allowed", "denied"], store);
+  }
 });
 
 test("wrong stores are errors", () => {

@@ -92,7 +92,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     assert.deepEqual(answers, { allow: 50, deny: 0, local: 3 });
     assert.equal(calls, 15, "after five failures a limiter skips the store");
     assert.deepEqual(warnings, ["calls are allowed", "calls are denied", "this process counts alone"].map(
-      (effect) => ["store", `the store of a limit cannot be used, so ${effect}: connection refused`],
+      (effect) => ["store", `the store of the limit "login" (a function) cannot be used, so ${effect}: connection refused`],
     ));
 
     const slow = shared("3/366d", options(() => new Promise(() => {}), { onStoreError: "deny", deadlineMs: 20 }));
@@ -109,6 +109,41 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const limiter = shared("3/366d", { name: "far", store: (...call) => sleep(100).then(() => store(...call)) });
     const all = await Promise.all(Array.from({ length: 10 }, () => limiter.check("ada")));
     assert.equal(all.filter(({ allowed }) => allowed).length, 3);
+  });
+
+  test(`${name}: while a store answers other calls, this process counts and keeps the store's refusals`, async () => {
+    onWarning(() => {});
+    let isBusy = false;
+    const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : 9);
+    const limiter = shared("2/366d", options(store, { deadlineMs: 20 }));
+    await limiter.check("eve");
+    isBusy = true;
+    const all = await Promise.all(["ada", "ada", "ada", "eve", "other"].map((key) => limiter.check(key)));
+    const expected = ["allowed local", "allowed local", "denied local", "denied store", "denied undefined"];
+    assert.deepEqual(all.map(({ kind, decidedBy }) => `${kind} ${decidedBy}`), expected);
+    assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [4, 0]);
+  });
+
+  test(`${name}: a silent store is skipped until a late answer comes`, async (context) => {
+    context.mock.method(performance, "now", () => 0);
+    const [warnings, open] = [[], []];
+    onWarning(({ message }) => warnings.push(message));
+    const limiter = shared("2/366d", options(() => new Promise((resolve) => open.push(resolve)), { deadlineMs: 5 }));
+    for (let call = 0; call < 3; call++) assert.equal((await limiter.check("ada")).decidedBy, "nobody");
+    assert.deepEqual([open.length, limiter.stats().failed], [1, 3]);
+    open[0](1);
+    await sleep(0);
+    assert.match(warnings.at(-1), /works again$/);
+    await limiter.check("ada");
+    assert.equal(open.length, 2);
+  });
+
+  test(`${name}: ready waits for the store, or names the cause`, async () => {
+    let failures = 3;
+    const limiter = shared("2/366d", options(() => (failures-- > 0 ? Promise.reject(new Error("no table")) : 1)));
+    await assert.rejects(limiter.ready(0), { code: "not_ready", message: /no table$/ });
+    await limiter.ready(Infinity);
+    assert.equal(failures, -1);
   });
 
   test(`${name}: an answer that came while the thread was busy still counts`, async () => {

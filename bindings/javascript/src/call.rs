@@ -99,7 +99,7 @@ pub(crate) fn answer(decision: &Decision, slots: &mut Slots) -> f64 {
 
 /// Writes how many decisions of each kind there were.
 pub(crate) fn write_stats(stats: &Stats, slots: &mut Slots) {
-    let counts = [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit];
+    let counts = [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit, stats.busy, stats.failed];
     for (to, count) in slots[LIST..].iter_mut().zip(counts) {
         *to = shown(count);
     }

@@ -5,13 +5,15 @@ use crate::failure::Failure;
 use crate::number::{checked, decimal, index, shown, whole};
 use crate::slots::{DECISION_LENGTH, GIVEN, Slots};
 use alloc::boxed::Box;
-use ratelimit_core::{Decision, Error, Field, Kind};
+use ratelimit_core::{DecidedBy, Decision, Error, Field, Kind};
 
 /// The kinds by number.
 pub(crate) const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
 /// Flags of a decision.
 const DEGRADED: u32 = 1;
 const TIMED_OUT: u32 = 2;
+/// Above the flags is the number of who has decided.
+const DECIDED_BY: u32 = 4;
 /// Stands for a wait that never ends.
 const NEVER: f64 = -1.0;
 /// Bits of an integer that is positive in an `Int32Array`.
@@ -36,7 +38,8 @@ pub(crate) fn write(decision: &Decision, to: &mut [f64; DECISION_LENGTH]) -> f64
     let is_plain = kind == 0 && !degraded && (u64::from(limit | remaining | cost) | reset_after_ms) >> PLAIN_BITS == 0;
     to[0] = pair(kind, apart(decision.policy).into());
     to[1] = pair(limit, remaining);
-    to[2] = pair(cost, u32::from(degraded) * DEGRADED + u32::from(decision.timed_out) * TIMED_OUT);
+    let degradation = if degraded { DEGRADED + decision.decided_by as u32 * DECIDED_BY } else { 0 };
+    to[2] = pair(cost, degradation + u32::from(decision.timed_out) * TIMED_OUT);
     to[3] = pair(reset_after_ms as u32, is_plain.into());
     to[4] = shown(reset_after_ms);
     to[5] = decision.retry_after_ms.map_or(NEVER, shown);
@@ -67,10 +70,13 @@ pub(crate) fn given(slots: &Slots) -> Result<Decision, Box<Failure>> {
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the casts saturate")]
 pub(crate) fn read(from: &[f64; DECISION_LENGTH]) -> Result<Decision, Box<Failure>> {
     let mut decision = Decision::default();
-    // A degraded decision has a higher kind.
+    // A degraded decision has a higher kind, which also says who made it.
     let kind = index(from[0]);
-    decision.degraded = kind >= KINDS.len();
-    decision.kind = *KINDS.iter().chain(&KINDS).nth(kind).ok_or_else(|| Failure::bug("a decision's kind is none"))?;
+    decision.kind = KINDS[kind % KINDS.len()];
+    if let Some(by) = (kind / KINDS.len()).checked_sub(1) {
+        decision.degraded = true;
+        decision.decided_by = *DecidedBy::ALL.get(by).ok_or_else(|| Failure::bug("a decision's kind is none"))?;
+    }
     [decision.limit, decision.remaining] = [from[2], from[3]].map(|number| number as u32);
     decision.policy = from[1] as u8;
     let cost = whole(Field::Cost, from[4])?;

@@ -184,7 +184,7 @@ impl Engine {
                 let remotes = self.remotes.get_or_insert_default();
                 remotes.open(limiter(&self.limiters, slots)?, bytes, slots)
             }
-            Verb::Ask => {
+            Verb::Ask | Verb::Ready => {
                 let mut joined = None;
                 self.remotes.get_or_insert_default().ask(key(bytes, slots, &mut joined)?, slots)
             }

@@ -80,6 +80,8 @@ impl Failure {
                 (0, word, field, None)
             }
             #[cfg(feature = "std")]
+            Failure::Call(ratelimit_shared::CallError::NotReady(_)) => (0, "not_ready", "store", None),
+            #[cfg(feature = "std")]
             Failure::Call(_) => (0, "unsupported", "store", None),
             #[cfg(feature = "std")]
             Failure::Shared => (0, "unsupported", "", None),

@@ -1,4 +1,4 @@
-//! Limiters whose store is behind a network. JavaScript starts a call, and reads its answer later.
+//! Limiters in a store at an address, or in a cluster. JavaScript starts a call, and reads its answer later.
 
 use crate::call::{answer, max_waiters, utf8, write_stats};
 use crate::decision;
@@ -11,10 +11,9 @@ use crate::slots::{COST, COUNT, LIMITER, LIST, NOW, Slots};
 use crate::verb::Verb;
 use crate::waiting::{Listener, timeout};
 use log::{Level, LevelFilter, Log, Metadata, Record};
+use ratelimit_any::{CallError, Handle, OpenError, Options, Pending, runtime};
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::{Decision, Field, KeyRef};
-use ratelimit_network::{connect, runtime};
-use ratelimit_shared::{CallError, OpenError, Shared, SharedOptions, Store};
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::future::Future;
@@ -33,7 +32,7 @@ const WARNING: f64 = 3.0;
 /// The limiters of one JavaScript thread over a network, and their calls.
 #[derive(Default)]
 pub(crate) struct Remotes {
-    limiters: Registry<Arc<Shared>>,
+    limiters: Registry<Handle>,
     clusters: Registry<Cluster>,
     /// The number of the last call.
     last: u64,
@@ -66,7 +65,7 @@ enum Event {
 /// A call that was made, with what is needed to give its permits back.
 struct Call {
     number: u64,
-    limiter: Arc<Shared>,
+    limiter: Handle,
     key: Box<[u8]>,
     is_parts: bool,
     /// Whether its caller has gone. Changes with the lock of the answers only.
@@ -85,18 +84,17 @@ impl Call {
 
     async fn run(&self, request: Request) -> Result<Reply, CallError> {
         let (limiter, key, Request { verb, cost, now_ms, timeout, given }) = (&self.limiter, self.key(), request);
-        Ok(match (verb, now_ms) {
-            (Verb::Check, None) => Reply::Decision(limiter.check_cost(key, cost).await?),
-            (Verb::Check, Some(now_ms)) => Reply::Decision(limiter.check_at(key, now_ms, cost).await?),
-            (Verb::Peek, _) => Reply::Decision(limiter.peek_cost(key, cost).await?),
-            (Verb::Remaining, _) => Reply::Number(limiter.remaining(key).await?.into()),
-            (Verb::Refund, _) => Reply::Number(limiter.refund(key, &given).await?.into()),
-            (Verb::Reset, _) => Reply::Number(u8::from(limiter.reset(key).await?).into()),
-            (Verb::Wait, _) => Reply::Decision(limiter.consume(key, cost, timeout).await?),
-            _ => {
-                limiter.clear().await?;
-                Reply::Number(0.0)
-            }
+        let done = |()| Reply::Number(0.0);
+        Ok(match verb {
+            Verb::Check => Reply::Decision(Pending::from(limiter.decide(key, cost, true, now_ms)).await?),
+            Verb::Peek => Reply::Decision(limiter.peek_cost(key, cost).await?),
+            Verb::Remaining => Reply::Number(limiter.remaining(key).await?.into()),
+            Verb::Refund => Reply::Number(limiter.refund(key, &given).await?.into()),
+            Verb::Reset => Reply::Number(u8::from(limiter.reset(key).await?).into()),
+            Verb::Wait => Reply::Decision(limiter.consume(key, cost, timeout).await?),
+            Verb::Clear => limiter.clear().await.map(done)?,
+            Verb::Ready => Pending::from(limiter.start_ready(timeout)).await.map(done)?,
+            _ => return Err(CallError::Unsupported("a store has no such operation")),
         })
     }
 
@@ -196,7 +194,8 @@ impl Remotes {
         let [address, name, on_store_error] = runs[..] else { return Err(Failure::bug("a store has three texts")) };
         let failed = |error| Box::new(Failure::Store(error));
         let answers = Arc::clone(&self.answers);
-        let mut options = SharedOptions::new()
+        let mut options = Options::new()
+            .name(utf8(name)?)
             .max_identities(like.max_identities())
             .on_store_error(utf8(on_store_error)?.parse().map_err(failed)?)
             .on_warning(move |text| answers.add(Event::Warning(text.to_owned())));
@@ -209,17 +208,18 @@ impl Remotes {
         if let Some(max_waiters) = max_waiters(slots) {
             options = options.max_waiters(max_waiters);
         }
-        let store: Arc<dyn Store> = match self.clusters.get(index(slots[LIST])) {
-            Some(cluster) => Arc::new(cluster.clone()),
-            None => connect(utf8(address)?).map_err(failed)?,
+        let options = match self.clusters.get(index(slots[LIST])) {
+            Some(cluster) => options.store(Arc::new(cluster.clone())),
+            None => options.address(utf8(address)?),
         };
-        let limiter = options.open(like.policies(), utf8(name)?, &*store).map_err(failed)?;
-        Ok(shown(self.limiters.add(Arc::new(limiter)) as u64))
+        // The address can be that of a cluster.
+        forward(&self.answers);
+        Ok(shown(self.limiters.add(options.open(like.policies()).map_err(failed)?) as u64))
     }
 
     /// Starts a call, and returns its number. The list has the verb and the timeout.
     pub(crate) fn ask(&mut self, key: KeyRef<'_>, slots: &Slots) -> Result<f64, Box<Failure>> {
-        let limiter = Arc::clone(self.get(slots)?);
+        let limiter = self.get(slots)?.clone();
         let verb = *Verb::ALL.get(index(slots[LIST])).ok_or_else(|| Failure::bug("a verb is unknown"))?;
         let given = if verb == Verb::Refund { decision::given(slots)? } else { Decision::default() };
         let now_ms = if slots[NOW].is_nan() { None } else { Some(checked(Field::NowMs, slots[NOW])?) };
@@ -237,10 +237,8 @@ impl Remotes {
             }
         });
         // It starts here, because the threads of the runtime do not keep the order of calls.
-        let runtime = runtime();
-        let _context = runtime.enter();
         if task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-            let task = runtime.spawn(task);
+            let task = runtime().spawn(task);
             if verb == Verb::Wait {
                 self.running.insert(number, (is_gone, task.abort_handle()));
             }
@@ -339,7 +337,7 @@ impl Remotes {
         Ok(shown(call))
     }
 
-    fn get(&self, slots: &Slots) -> Result<&Arc<Shared>, Box<Failure>> {
+    fn get(&self, slots: &Slots) -> Result<&Handle, Box<Failure>> {
         self.limiters.get(index(slots[LIMITER])).ok_or_else(Failure::disposed)
     }
 }

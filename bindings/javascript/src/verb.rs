@@ -97,11 +97,13 @@ pub enum Verb {
     Join,
     /// Leaves a cluster.
     LeaveCluster,
+    /// Waits until a store works. It is only used in the list of `Ask`.
+    Ready,
 }
 
 impl Verb {
     /// All verbs, in the order of their numbers.
-    pub const ALL: [Verb; 47] = [
+    pub const ALL: [Verb; 48] = [
         Verb::Check,
         Verb::Peek,
         Verb::Remaining,
@@ -149,5 +151,6 @@ impl Verb {
         Verb::RunRemote,
         Verb::Join,
         Verb::LeaveCluster,
+        Verb::Ready,
     ];
 }

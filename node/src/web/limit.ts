@@ -45,7 +45,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.#onlyCounts = onlyCounts(limiter, options, warn);
     this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
     this.#usage = usageOf(limiter);
-    if (platform.isWorker && options.enabled !== false && isInMemory(limiter)) {
+    if (platform.isWorker && options.enabled !== false && (isInMemory(limiter) || options.store === "memory://")) {
       const effect = "each worker process counts for itself, so a client can use a limit in each";
       warnProcess("split_over_workers", `${effect}. Write store: "redis://…", or give the limiter a path`);
     }
