@@ -23,13 +23,12 @@ const TIME_MODULE: &str = "clock";
 
 /// The crates of the workspace from the bottom up, by path. A crate may depend on those below its own. The command is
 /// also a library that other bindings use. The stores share a crate, and so do the bindings.
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 7] = [
     "core/Cargo.toml",
     "stores/shared/",
     "stores/",
     "stores/any/",
     "bindings/cli/",
-    "bindings/network/",
     "bindings/javascript/",
     "bindings/",
 ];
