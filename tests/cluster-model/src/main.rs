@@ -8,7 +8,7 @@ use cluster_model::{Health, Mode, Search, State, Step};
 use std::process::ExitCode;
 
 /// Searches in which everything has to hold: no fault, and one of each kind.
-const HOLD: [&str; 9] = [
+const HOLD: [&str; 10] = [
     "",
     "cuts=1",
     "splits=1 messages=2",
@@ -18,6 +18,7 @@ const HOLD: [&str; 9] = [
     "leaves=1",
     "large leaves=1 messages=2",
     "large resets=1 messages=2",
+    "large crashes=1 messages=2",
 ];
 
 /// Searches that leave out a rule and have to fail. There is none without `round`: no search needed it.

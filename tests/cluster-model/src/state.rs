@@ -260,13 +260,16 @@ impl State {
         (0..PROCESSES).filter(|&process| self.runs(process)).all(|process| {
             let is_only_decider =
                 |other| other == process || !self.reaches(process, other, &Without::default()) || !self.decides(other);
+            let owes_slices = |other: usize| {
+                self.processes[process].entries[other].is_awaited() && self.reaches(process, other, without)
+            };
             !self.processes[process].is_leaving
                 && match self.processes[process].mode {
                     Mode::Waiting => false,
                     Mode::Following { .. } => self.followed(process).is_some_and(|decider| {
                         self.processes[decider].mode == Mode::Deciding && self.reaches(process, decider, without)
                     }),
-                    Mode::Deciding => (0..PROCESSES).all(is_only_decider) && self.has_fetched(process, without),
+                    Mode::Deciding => (0..PROCESSES).all(is_only_decider) && !(0..PROCESSES).any(owes_slices),
                 }
         })
     }
