@@ -118,7 +118,7 @@ fn a_child_has_threads_of_its_own_and_shares_the_store() {
     let limiter = limiter_with(Some(warn), &warnings, &options);
     // SAFETY: each process frees it once.
     let free = || unsafe { ratelimit_free(limiter) } == RATELIMIT_OK;
-    let is_warned = || warnings.lock().unwrap().iter().any(|(warning, _)| *warning == 1);
+    let is_warned = || warnings.lock().expect("no test panics with it").iter().any(|(warning, _)| *warning == 1);
     assert_eq!(started(limiter), Some(1));
     assert!(in_child(|| started(limiter) == Some(0) && !is_warned() && free()));
     assert!(free());
@@ -126,13 +126,13 @@ fn a_child_has_threads_of_its_own_and_shares_the_store() {
 
 fn a_child_is_warned_once_of_each_limiter_that_is_older_than_it() {
     let warnings = Warnings::default();
-    let warned = || warnings.lock().unwrap().len();
+    let warned = || warnings.lock().expect("no test panics with it").len();
     let (old, silent) = (limiter(Some(warn), &warnings), limiter(None, &warnings));
     assert_eq!((check(old), check(silent), warned()), (1, 1, 0));
     let told = in_child(|| {
         let once = (check(old), warned()) == (0, 1) && (check(old), warned()) == (0, 1);
         let expected = "the process has forked since the limiter was made: parent and child count separately";
-        let said = *warnings.lock().unwrap() == [(1, expected.to_owned())];
+        let said = *warnings.lock().expect("no test panics with it") == [(1, expected.to_owned())];
         let young = limiter(Some(warn), &warnings);
         let quiet = (check(young), check(silent), warned()) == (1, 0, 1);
         let again = in_child(|| (check(young), warned()) == (0, 2) && (check(old), warned()) == (0, 3));

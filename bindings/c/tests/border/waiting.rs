@@ -78,7 +78,7 @@ pub(crate) fn expect_order(limiter: *mut ratelimit_limiter) {
     let (sender, answers) = channel();
     for number in 0..20 {
         let sender = sender.clone();
-        start(limiter, RATELIMIT_FOREVER, move |(_, decision)| sender.send((number, decision)).unwrap());
+        start(limiter, RATELIMIT_FOREVER, move |(_, decision)| sender.send((number, decision)).expect("it is read"));
     }
     let mut last_ms = 0;
     for expected in 0..20 {
