@@ -7,6 +7,7 @@ use crate::key::{self, key, ratelimit_key};
 use crate::limiter::{live, quiet, ratelimit_limiter};
 use crate::memory::{self, Answer, Items};
 use crate::status::ratelimit_status;
+use crate::store::Store;
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{Decision, Field, KeyRef};
 
@@ -60,7 +61,7 @@ unsafe fn check(
 ) -> Result<(), Failure> {
     // SAFETY: the caller promises a limiter, a key, and memory for a decision.
     let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-    put(answer, limiter.decide(key, cost, true, now_ms))
+    decide(limiter, key, cost, true, now_ms, answer)
 }
 
 /// Checks several keys in order, like one ratelimit_check for each. A key may be there more than once.
@@ -121,10 +122,27 @@ pub unsafe extern "C" fn ratelimit_check_many(
     })
 }
 
-/// Writes a decision for the caller.
+/// Checks, or without `take` peeks, and writes the decision for the caller.
 #[inline(always)]
-fn put(answer: Answer<ratelimit_decision>, decided: Result<Decision, Failure>) -> Result<(), Failure> {
-    answer.put((&decided?).into());
+fn decide(
+    store: &Store,
+    key: KeyRef<'_>,
+    cost: u64,
+    take: bool,
+    now_ms: u64,
+    answer: Answer<ratelimit_decision>,
+) -> Result<(), Failure> {
+    let Some(limiter) = store.handle.memory() else {
+        answer.put((&store.block(move |handle| handle.decide(key, cost, take, given_time(now_ms)))?).into());
+        return Ok(());
+    };
+    let decided = match (take, now_ms) {
+        // Core reads the clock itself, at the best moment.
+        (true, RATELIMIT_NOW) => limiter.check_cost(key, cost),
+        (true, _) => limiter.check_at(key, now_ms, cost),
+        (false, _) => limiter.peek_at(key, time(limiter, now_ms), cost),
+    };
+    answer.put(ratelimit_decision::without_flags(&decided?));
     Ok(())
 }
 
@@ -146,7 +164,7 @@ pub unsafe extern "C" fn ratelimit_peek(
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        put(answer, limiter.decide(key, cost, false, now_ms))
+        decide(limiter, key, cost, false, now_ms, answer)
     })
 }
 

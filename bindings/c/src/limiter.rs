@@ -15,8 +15,8 @@ use core::ffi::c_char;
 use core::mem::MaybeUninit;
 use core::ptr;
 use core::sync::atomic::{AtomicU64, Ordering};
-use ratelimit_any::{Options, PerProcess};
-use ratelimit_core::Limiter;
+use ratelimit_any::PerProcess;
+use ratelimit_core::{Config, Limiter};
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -241,8 +241,8 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
     guarded(|| {
         // SAFETY: the header requires `length` bytes and memory for a pointer.
         let (answer, stack) = unsafe { (Answer::new(limiter, "limiter")?, stack(text, length)?) };
-        let store = Options::new().open(&stack)?.into();
-        answer.put(Handle::make(Inside::new(store)));
+        // Not with `Options`, so that a program that links statically gets no code of the stores from here.
+        answer.put(Handle::make(Inside::new(Limiter::from_config(Config::stack(stack))?.into())));
         Ok(())
     })
 }
@@ -280,8 +280,9 @@ mod tests {
 
     /// Makes a limiter whose clock panics. A clock in C cannot do that.
     fn panicking() -> *mut ratelimit_limiter {
-        let options = Options::new().clock(Clock::from_fn(|| panic!("the clock is broken")));
-        Handle::make(Inside::new(options.open(&Policy::parse_stack("5/minute").unwrap()).unwrap().into()))
+        let config = Config::stack(Policy::parse_stack("5/minute").unwrap());
+        let clock = Clock::from_fn(|| panic!("the clock is broken"));
+        Handle::make(Inside::new(Limiter::from_config(config.clock(clock)).unwrap().into()))
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::increment::Increment;
 use crate::warning::{Receiver, reported};
 use ratelimit_any::{CallError, Handle};
 use ratelimit_core::driver::{Call, Operation, Reply, Step};
-use ratelimit_core::{Decision, KeyRef, Limiter};
+use ratelimit_core::{KeyRef, Limiter};
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::task::{Wake, Waker};
@@ -22,16 +22,6 @@ impl Store {
     /// Returns the limiter if it has no store. Others cannot be saved or restored.
     pub(crate) fn in_memory(&self) -> Result<&Limiter, Failure> {
         self.handle.memory().ok_or(Failure::NotInMemory)
-    }
-
-    /// Checks, or without `take` peeks. `now_ms` is a time or RATELIMIT_NOW.
-    #[inline(always)]
-    pub(crate) fn decide(&self, key: KeyRef<'_>, cost: u64, take: bool, now_ms: u64) -> Result<Decision, Failure> {
-        match (self.handle.memory(), take, given_time(now_ms)) {
-            (Some(limiter), true, None) => Ok(limiter.check_cost(key, cost)?),
-            (Some(limiter), true, Some(now_ms)) => Ok(limiter.check_at(key, now_ms, cost)?),
-            (.., at_ms) => self.block(move |handle| handle.decide(key, cost, take, at_ms)),
-        }
     }
 
     /// Runs an operation. `now_ms` is a time or RATELIMIT_NOW.
@@ -67,9 +57,9 @@ impl Store {
     }
 }
 
-impl From<Handle> for Store {
-    fn from(handle: Handle) -> Store {
-        Store { handle, increment: Increment::NONE, receiver: Receiver::NONE }
+impl From<Limiter> for Store {
+    fn from(limiter: Limiter) -> Store {
+        Store { handle: Arc::new(limiter).into(), increment: Increment::NONE, receiver: Receiver::NONE }
     }
 }
 
