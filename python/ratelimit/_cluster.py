@@ -1,6 +1,5 @@
 """Connected processes that share limits without a server."""
 
-import atexit
 import os
 from collections.abc import Iterable
 
@@ -72,6 +71,3 @@ class Cluster(_ratelimit.Cluster):
     async def aleave(self, *, timeout: float = 5) -> bool:
         """Does the same as `leave`, while the event loop goes on."""
         return await finish_in_loop(self._leave(timeout))
-
-
-atexit.register(Cluster._leave_all, 5)

@@ -5,7 +5,7 @@ import logging
 import os
 from pathlib import Path
 
-from ._ratelimit import _detach, _forked
+from ._ratelimit import Cluster, _detach, _forked
 
 logger = logging.getLogger("ratelimit")
 
@@ -17,8 +17,10 @@ def count_forks() -> None:
 
 
 def keep_threads_away_from_the_end() -> None:
-    """Has the threads of shared limiters leave the interpreter before it ends."""
+    """Has the process leave its clusters, and their threads leave the interpreter, before it ends."""
     atexit.register(_detach)
+    # This runs first, so its warnings are still logged.
+    atexit.register(Cluster._leave_all, 5)
 
 
 def look_for_the_older_package(site: Path = Path(__file__).parents[1]) -> None:
