@@ -34,6 +34,8 @@ struct Stored {
     source: Option<Source>,
     /// Replaces the supervisor after a fork. Other threads may have held its locks, and its connections are the parent's.
     in_child: PerProcess<Supervisor>,
+    /// A pointer, so that the linker can leave the stores out of a program that opens none.
+    open_again: fn(&Stored, &Source) -> Supervisor,
 }
 
 #[doc(hidden)]
@@ -44,6 +46,7 @@ impl Handle {
             process: process_id(),
             source,
             in_child: PerProcess::new(),
+            open_again: Stored::open_again,
         })))
     }
 
@@ -190,7 +193,7 @@ impl Stored {
     #[inline]
     fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
         match &self.source {
-            Some(source) if self.process != process_id() => run(&self.in_child.get(|| self.open_again(source))),
+            Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.open_again)(self, source))),
             _ => run(&self.supervisor),
         }
     }
