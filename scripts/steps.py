@@ -5,6 +5,7 @@ Only builds make the product. The tests of all languages use the files of `build
 
 import os
 import re
+import runpy
 import sys
 from dataclasses import dataclass
 
@@ -115,7 +116,10 @@ OTHER_SERVERS = ["valkey", "behind_a_proxy"]
 LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
-FRAMEWORKS = "axum starlette flask django-wsgi django-asgi drf express fastify hono"
+OVER_C = ["go", "tomcat"]
+FRAMEWORKS = " ".join(
+    name for name in runpy.run_path(f"{ROOT}/tests/web/frameworks.py")["FRAMEWORKS"] if name not in OVER_C
+)
 
 # A new file in node/test runs without being named here.
 JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
@@ -180,7 +184,7 @@ TEST = {
         """cd python/tests
         "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
         cd ../../tests/released/python
-        "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py
+        "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
         for program in *.py; do "$BIN/python" $program; done""",
         "build-wheel",
     ),
@@ -223,7 +227,9 @@ REST = {
     ),
     "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server"),
     "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server"),
-    "test-web-languages": over_c(f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} go tomcat', "go pkg-config javac maven"),
+    "test-web-languages": over_c(
+        f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} {" ".join(OVER_C)}', "go pkg-config javac maven"
+    ),
     "test-ruby": scripting("ruby", "ruby -w", "rb"),
     "test-php": scripting("php", "php -d ffi.enable=1", "php"),
     "test-luajit": scripting("luajit", "luajit", "lua"),
@@ -245,7 +251,7 @@ CHECK = {
         needs="cargo cc rustfmt clippy",
     ),
     "check-python": Step(
-        f""""$BIN/ruff" check --quiet scripts tests/released tests/docs tests/web
+        f""""$BIN/ruff" check --quiet scripts tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}

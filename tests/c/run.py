@@ -12,6 +12,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -43,6 +44,8 @@ LIBRARY = {
     "static": [f"{PREFIX}/lib/libratelimit.a"],
 }
 SYSTEM = ["-lpthread", "-ldl", "-lm", "-Wl,--gc-sections"]
+# It links the static library in half the time. test_install.py uses the usual linker.
+SYSTEM += ["-fuse-ld=gold"] if shutil.which("ld.gold") else []
 # Reachable memory is not a leak: the library keeps freed limiters to detect their use.
 LEAKS = "definite,indirect,possible"
 VALGRIND = ["valgrind", "--quiet", "--error-exitcode=9", "--leak-check=full"]
