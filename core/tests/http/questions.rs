@@ -96,6 +96,7 @@ fn answer_to(limits: &[asked::Limit], accept: &[asked::Bytes]) -> Result<asked::
 }
 
 #[test]
+#[cfg(feature = "std")]
 fn a_local_refusal_for_exactly_one_second_is_about_the_quota() -> Result<(), Error> {
     let limiter: ratelimit_core::Limiter = "sliding 1/second".parse()?;
     let terms = Terms::new(limiter.policies(), &TermsOptions::default())?;
