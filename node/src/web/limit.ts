@@ -54,7 +54,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   /** Checks options at start, although a plan function chooses the limiter later. */
   static checkOptions<R, C>(platform: Platform<R, C>, options: Options<R, C>, warn: Warn): void {
     const { fields, saturatedStatus, store, name } = options;
-    const limiter = makeLimiter("1/second", store === undefined ? {} : options);
+    // Under another name, because a folder warns about other policies with the same name.
+    const limiter = makeLimiter("1/second", store === undefined ? {} : { ...options, name: name && "ratelimit-start" });
     keyReader(options, platform, warn);
     termsOf(limiter, limiter.policies, { names: namesOf(limiter, { name }), fields, saturatedStatus });
     onlyCounts(limiter, options, warn);
