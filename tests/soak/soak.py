@@ -98,7 +98,7 @@ def programs_of(store: str, folder: Path) -> list[Program]:
     elif store == "redis":
         port = free_port()
         # It writes each change to its file before it answers, so a restart must cost no count.
-        options = f"--bind 127.0.0.1 --port {port} --appendonly yes --appendfsync no"
+        options = f"--bind 127.0.0.1 --port {port} --appendonly yes --appendfsync no --auto-aof-rewrite-min-size 256kb"
         servers = [Program("server", folder, ["redis-server", *options.split()])]
         addresses = [f"redis://127.0.0.1:{port}"] * WORKERS
     else:

@@ -6,6 +6,8 @@ use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_core::driver::Operation;
 use ratelimit_shared::{StoreError, Times, now_ms};
+use std::time::Duration;
+use tokio::time::timeout;
 
 #[tokio::test]
 async fn limits_hold_behind_a_proxy_that_shards() {
@@ -66,7 +68,7 @@ async fn a_backlog_stays_in_the_process_and_is_not_sent_after_its_time() {
         counts.apply(Operation::Decide { key: key.to_string().as_key(), cost: 1, take: true }, times)
     };
     let answers: Vec<_> = (0..10_000).map(start).collect();
-    assert_eq!(start(10_000).await, Err(StoreError::not_sent()));
+    assert_eq!(timeout(Duration::from_secs(20), start(10_000)).await, Ok(Err(StoreError::not_sent())));
     server.signal("CONT");
     let answers = join_all(answers).await;
     let sent = answers.iter().filter(|answer| **answer != Err(StoreError::not_sent())).count();
