@@ -25,6 +25,8 @@ async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
     assert_eq!(take(&counts, "ada").await, Ok(99));
     new.wait_for("INFO keyspace", "db2:keys=1").await;
     sentinel.wait_for("SENTINEL FAILOVER main", "+OK").await;
+    // The promotion ends all connections of the replica, also those of this test.
+    sentinel.wait_for("SENTINEL GET-MASTER-ADDR-BY-NAME main", &new.port.to_string()).await;
     until("the new primary is asked", async || {
         counts.decide("ada".as_key(), None, 1, false).await.unwrap();
         new.number("cmdstat_hget:calls=") > 0
