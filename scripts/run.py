@@ -21,9 +21,9 @@ import steps
 import tools
 from steps import Step
 
-# How cargo and pytest, unittest, Node.js and Maven report the number of their tests.
-PASSED = re.compile(r"\b(\d+) passed|^Ran (\d+) tests? in|^\S pass (\d+)$|^Tests run: (\d+)", re.MULTILINE)
-FAILED = re.compile(r"\b(\d+) failed|^\S fail (\d+)$", re.MULTILINE)
+# How cargo, tests/c and pytest, unittest, Node.js and Maven report the number of their tests.
+PASSED = re.compile(r"(?m)^(?:(?:test result: ok\. |C: )?(\d+) passed|Ran (\d+) test|\S pass (\d+)$|Tests run: (\d+))")
+FAILED = re.compile(r"(?m)^(?:(?:test result: .*; |C: .*, )?(\d+) failed|\S fail (\d+)$)")
 # A test that lacks something prints this, and the summary repeats it.
 NOT_RUN = re.compile(r"NOT RUN: (.*)")
 OTHER_SYSTEM = "needs Linux"
