@@ -2,7 +2,8 @@
 
 use crate::key::KeySpec;
 use crate::limit::Limit;
-use crate::log::{Choice, List};
+use crate::log::{Choice, Dates, List};
+use crate::order::Order;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
@@ -76,6 +77,14 @@ pub(crate) struct ReplayArgs {
     ))]
     pub(crate) format: Option<Choice>,
 
+    /// How to read dates such as 03/04/2024 in CSV and TSV
+    #[arg(long = "date-format", value_name = "FORM")]
+    pub(crate) dates: Option<Dates>,
+
+    /// The order in which requests are decided [default: time; file with --decisions or --digest]
+    #[arg(long, value_name = "ORDER")]
+    pub(crate) order: Option<Order>,
+
     /// How many identities each limit can track at one time
     #[arg(long, value_name = "N", default_value_t = DEFAULT_MAX_IDENTITIES, value_parser = rows)]
     pub(crate) max_identities: u64,
@@ -95,6 +104,18 @@ pub(crate) struct ReplayArgs {
     /// Print the SHA-256 of the decisions
     #[arg(long)]
     pub(crate) digest: bool,
+}
+
+impl ReplayArgs {
+    /// Returns whether each decision is written or hashed.
+    pub(crate) fn logs_decisions(&self) -> bool {
+        self.digest || self.decisions.is_some()
+    }
+
+    /// Returns the order of the decisions. Other programs compare logged ones with the lines of the file.
+    pub(crate) fn order(&self) -> Order {
+        self.order.unwrap_or(if self.logs_decisions() { Order::File } else { Order::Time })
+    }
 }
 
 /// Explain a limit in words and numbers

@@ -20,6 +20,7 @@ mod lines;
 mod log;
 mod merge;
 mod neighbours;
+mod order;
 mod plot;
 mod progress;
 mod replay;

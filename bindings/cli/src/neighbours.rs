@@ -44,6 +44,14 @@ fn apart(time_ms: u64, others_ms: &[u64]) -> bool {
     first.zip(last).is_some_and(|(first, last)| others_ms.len() > 2 && time_ms - last > last - first)
 }
 
+/// Returns whether requests run backwards or jump far back even without those at the indexes `far_ahead`. Then the log
+/// has another order than that of time, and being ahead is no sign of a wrong clock.
+pub(crate) fn are_unsorted(times_ms: impl Iterator<Item = u64>, far_ahead: &[usize]) -> bool {
+    let others = times_ms.enumerate().filter(|(at, _)| far_ahead.binary_search(at).is_err());
+    let others_ms: Vec<u64> = others.map(|(_, time_ms)| time_ms).collect();
+    others_ms.first() > others_ms.last() || others_ms.windows(2).any(|pair| pair[0] > pair[1] + FAR_MS)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,15 +6,13 @@ use crate::decisions::DecisionLog;
 use crate::failure::Failure;
 use crate::identity::Identities;
 use crate::merge::Merge;
+use crate::order::{Disorder, Held, Queue};
 use crate::progress;
 use crate::requests::{Query, ReadLog, Request};
 use crate::simulation::{Outcome, Simulation};
 use crate::source::Source;
 use crate::timeline::Timeline;
 use std::time::{Duration, Instant};
-
-/// Requests that are later than this in their log are late. Servers log long requests when they are done.
-const LATE_MS: u64 = 60_000;
 
 /// The results of a replay.
 #[derive(Debug)]
@@ -35,12 +33,12 @@ pub(crate) struct Tally {
     pub(crate) requests: u64,
     /// The earliest and the latest time of these requests.
     pub(crate) span_ms: Option<(u64, u64)>,
-    /// Requests that are earlier than one before them.
-    pub(crate) backward: u64,
-    /// The greatest such difference.
-    pub(crate) backward_ms: u64,
-    /// Requests that are more than a minute earlier than one before them.
-    pub(crate) late: u64,
+    /// Requests that were read after a later one.
+    pub(crate) read: Disorder,
+    /// Requests that were decided after a later one.
+    pub(crate) decided: Disorder,
+    /// Some time is not a whole minute.
+    pub(crate) has_seconds: bool,
 }
 
 /// Replays logs as the command line asks.
@@ -54,15 +52,17 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<Replayed, Failure> {
         cost: args.cost.as_deref(),
         time_field: args.time_field.as_deref(),
         format: args.format.as_ref(),
+        dates: args.dates,
+        order: args.order(),
     };
     let began = Instant::now();
     let progress = progress::bar(&sources);
     let mut merge = Merge::new(sources, &query, &progress)?;
-    while merge.next(|log, key, request| run.add(log, key, request))? {
-        if run.batch.is_full() {
-            run.decide()?;
-        }
+    let mut queue = Queue::new(query.order);
+    while merge.next(|log, key, request| queue.push(run.count(log, key, request)))? {
+        queue.due(false).try_for_each(|request| run.add(request))?;
     }
+    queue.due(true).try_for_each(|request| run.add(request))?;
     run.decide()?;
     progress.finish_and_clear();
     run.finish(merge.finish(), began)
@@ -101,8 +101,7 @@ impl<'a> Run<'a> {
             return Err(Failure::Usage(text));
         }
         let simulation = |limit: &_| {
-            let is_logged = args.digest || args.decisions.is_some();
-            let log = is_logged.then(|| DecisionLog::new(args.decisions.as_deref())).transpose()?;
+            let log = args.logs_decisions().then(|| DecisionLog::new(args.decisions.as_deref())).transpose()?;
             Simulation::new(Clone::clone(limit), args.max_identities, log, args.plot.is_some())
         };
         Ok(Run {
@@ -115,16 +114,22 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Adds a request of the log with this index.
-    fn add(&mut self, log: usize, text: &[u8], request: &Request) {
+    /// Counts a request of the log with this index.
+    fn count(&mut self, log: usize, text: &[u8], request: &Request) -> Held {
         let normalize = |key: &mut Vec<u8>| self.args.key.normalize(text, self.args.ipv6_prefix, key);
         let identity = self.identities.count_text(text, normalize);
-        let place = Place { log, line: request.line };
-        self.batch.push(self.identities.get(identity).0, identity, request.time_ms, request.cost, place);
         self.tally.count(request.time_ms);
         if let Some(timeline) = &mut self.timeline {
             timeline.count(request.time_ms);
         }
+        Held { identity, time_ms: request.time_ms, cost: request.cost, place: Place { log, line: request.line } }
+    }
+
+    /// Adds a request whose turn has come.
+    fn add(&mut self, Held { identity, time_ms, cost, place }: Held) -> Result<(), Failure> {
+        self.tally.decided.count(time_ms);
+        self.batch.push(self.identities.get(identity).0, identity, time_ms, cost, place);
+        if self.batch.is_full() { self.decide() } else { Ok(()) }
     }
 
     /// Checks the requests of the batch against each limit.
@@ -157,10 +162,8 @@ impl Tally {
     fn count(&mut self, time_ms: u64) {
         self.requests += 1;
         let (from, to) = self.span_ms.unwrap_or((time_ms, time_ms));
-        let backward_ms = to.saturating_sub(time_ms);
-        self.backward += u64::from(backward_ms > 0);
-        self.late += u64::from(backward_ms > LATE_MS);
-        self.backward_ms = self.backward_ms.max(backward_ms);
+        self.read.count(time_ms);
+        self.has_seconds = self.has_seconds || !time_ms.is_multiple_of(60_000);
         self.span_ms = Some((from.min(time_ms), to.max(time_ms)));
     }
 }

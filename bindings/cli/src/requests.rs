@@ -5,8 +5,9 @@ use crate::failure::Failure;
 use crate::field::Field;
 use crate::key::KeySpec;
 use crate::lines::{LONGEST_LINE, Line, Lines};
-use crate::log::{self, Choice, Fault, Layout, LineReader, List, Read, Record};
-use crate::neighbours::{NEIGHBOURS, Neighbours};
+use crate::log::{self, Choice, Dates, Fault, Format, Layout, LineReader, List, Read, Record, Table};
+use crate::neighbours::{self, NEIGHBOURS, Neighbours};
+use crate::order::Order;
 use crate::source::Source;
 use crate::text;
 use indicatif::ProgressBar;
@@ -26,6 +27,8 @@ pub(crate) struct Query<'a> {
     pub(crate) cost: Option<&'a str>,
     pub(crate) time_field: Option<&'a str>,
     pub(crate) format: Option<&'a Choice>,
+    pub(crate) dates: Option<Dates>,
+    pub(crate) order: Order,
 }
 
 /// A request of a log.
@@ -77,7 +80,10 @@ pub(crate) struct Requests<'a> {
 #[derive(Debug)]
 struct Parser<'a> {
     query: &'a Query<'a>,
+    fields: Vec<Field>,
     reader: LineReader,
+    /// The reader of rows, once a header was found.
+    table: Option<Table>,
     record: Record,
     /// The texts of the keys, one after the other.
     keys: Vec<u8>,
@@ -105,6 +111,8 @@ impl<'a> Requests<'a> {
         let parser = Parser {
             query,
             reader: LineReader::new(&fields, query.time_field, query.format),
+            fields,
+            table: None,
             record: Record::default(),
             keys: Vec::new(),
             requests: Vec::new(),
@@ -146,11 +154,14 @@ impl<'a> Requests<'a> {
                 match self.lines.next().map_err(|error| self.parser.log.source.failed(error))? {
                     Some((number, line)) => {
                         self.parser.log.lines = number;
-                        self.parser.line(&line, number);
+                        self.parser.line(&line, number)?;
                     }
-                    None => self.ended = true,
+                    None => {
+                        self.ended = true;
+                        self.parser.end()?;
+                    }
                 }
-                self.parser.log.check(self.ended)?;
+                self.parser.log.check(self.ended, self.parser.query.format.is_some(), self.parser.table.is_some())?;
             }
             let unsure = if self.ended { 0 } else { NEIGHBOURS };
             (self.next, self.ready) = (0, self.parser.requests.len() - unsure);
@@ -169,7 +180,14 @@ impl<'a> Requests<'a> {
                 far_ahead.push(at);
             }
         }
-        if far_ahead.is_empty() {
+        let are_kept = || match self.parser.query.order {
+            Order::File => false,
+            Order::Time => {
+                neighbours::are_unsorted(requests[..self.ready].iter().map(|request| request.time_ms), &far_ahead)
+            }
+            Order::Sort => true,
+        };
+        if far_ahead.is_empty() || are_kept() {
             return;
         }
         self.ready -= far_ahead.len();
@@ -200,35 +218,82 @@ impl Parser<'_> {
     }
 
     /// Reads a line. Usually it is one request.
-    fn line(&mut self, line: &Line<'_>, number: u64) {
-        let bytes = match line {
-            Line::Bytes(bytes) => bytes,
-            Line::TooLong => return self.log.add_bad(number, || Fault::TooLong(LONGEST_LINE).to_string()),
-        };
+    fn line(&mut self, line: &Line<'_>, number: u64) -> Result<(), Failure> {
+        let Line::Bytes(bytes) = line else { return self.log.refuse(number, &Fault::TooLong(LONGEST_LINE), b"") };
         // A file can consist of several, each with a byte order mark.
-        let mut rest = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii();
-        while !rest.is_empty() {
-            let after = match self.reader.read(rest, &mut self.record) {
-                Ok(Read::Request(after)) => self.request(number, rest).map(|()| after),
-                Ok(Read::Nothing) => return,
-                Err(fault) => Err(fault),
+        let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
+        let Some(table) = &mut self.table else {
+            return match self.log_line(bytes, number) {
+                Ok(()) => Ok(()),
+                Err((fault, rest)) if self.log.layout.is_some() => self.log.refuse(number, &fault, rest),
+                Err((fault, rest)) => match self.header(bytes) {
+                    Some(Ok(())) => Ok(()),
+                    Some(Err(fault)) => self.log.refuse(number, &fault, rest),
+                    None => self.log.refuse(number, &fault, rest),
+                },
             };
-            match after {
-                Ok(after) => rest = rest[rest.len() - after..].trim_ascii_start(),
-                Err(fault) => return self.log.add_bad(number, || reason(&fault, rest)),
-            }
+        };
+        let (read, number) = (table.read(bytes, number, &mut self.record), table.row_line());
+        match read.and_then(|read| if read == Read::Nothing { Ok(()) } else { self.request(number, bytes) }) {
+            Ok(()) => Ok(()),
+            Err(_) if matches!(self.header(bytes), Some(Ok(()))) || self.is_log_after_all(bytes, number) => Ok(()),
+            Err(fault) => self.log.refuse(number, &fault, bytes),
         }
+    }
+
+    /// Reads the requests of a line that is not a row of a table. Fails with the part that is not one.
+    fn log_line<'l>(&mut self, line: &'l [u8], number: u64) -> Result<(), (Fault, &'l [u8])> {
+        let mut rest = line.trim_ascii();
+        while !rest.is_empty() {
+            let read = self.reader.read(rest, &mut self.record).map_err(|fault| (fault, rest))?;
+            let Read::Request(after) = read else { break };
+            self.request(number, rest).map_err(|fault| (fault, rest))?;
+            rest = rest[rest.len() - after..].trim_ascii_start();
+        }
+        Ok(())
+    }
+
+    /// Begins a table if the line is a header. What stands above the first table is its title, and no bad line.
+    fn header(&mut self, line: &[u8]) -> Option<Result<(), Fault>> {
+        if !matches!(self.query.format, None | Some(Choice::Known(Format::Csv))) {
+            return None;
+        }
+        let table = Table::of_header(line, &self.fields, self.query.time_field, self.query.dates)?;
+        Some(table.map(|table| {
+            self.table = Some(table);
+            if self.log.layout.is_none() {
+                (self.log.bad, self.log.first_bad) = (0, Vec::new());
+            }
+        }))
+    }
+
+    /// Reads a line as that of a log, and drops a table without rows if it is one: its header only looked like one.
+    fn is_log_after_all(&mut self, line: &[u8], number: u64) -> bool {
+        let Some(table) = self.table.take_if(|_| self.log.layout.is_none()) else { return false };
+        let is_read = self.log_line(line, number).is_ok();
+        self.table = self.log.layout.is_none().then_some(table);
+        is_read
+    }
+
+    /// Reports a row that is not complete at the end of the log.
+    fn end(&mut self) -> Result<(), Failure> {
+        let Some(table) = &self.table else { return Ok(()) };
+        table.end(self.log.lines).or_else(|fault| self.log.refuse(table.row_line(), &fault, b""))
     }
 
     /// Adds the request in the record, if it has a key and a cost.
     fn request(&mut self, line: u64, text: &[u8]) -> Result<(), Fault> {
         let cost = match self.query.cost {
-            Some(_) => cost(self.record.value(self.query.keys.fields().len()))?,
+            Some(_) => cost(self.record.value(self.query.keys.fields().len()), self.table.is_some())?,
             None => 1,
         };
         if self.log.layout.is_none() {
-            self.log.layout = self.reader.layout().cloned();
-            self.log.names = self.reader.names(text);
+            (self.log.layout, self.log.names) = match &self.table {
+                Some(table) => {
+                    (Some(Layout { headers: Vec::new(), format: Format::Csv, client_word: 1 }), table.names().to_vec())
+                }
+                None => (self.reader.layout().cloned(), self.reader.names(text)),
+            };
         }
         self.log.forwarded += u64::from(self.record.is_forwarded);
         let key_start = self.keys.len();
@@ -245,6 +310,15 @@ impl Parser<'_> {
 }
 
 impl ReadLog {
+    /// Counts a line with a fault, or fails if the rest of the log cannot be trusted.
+    fn refuse(&mut self, line: u64, fault: &Fault, text: &[u8]) -> Result<(), Failure> {
+        if let Fault::Fatal(reason) = fault {
+            return Err(Failure::NoLog(format!("{}: line {line}: {reason}", self.source)));
+        }
+        self.add_bad(line, || reason(fault, text));
+        Ok(())
+    }
+
     /// Counts a line that is not read as a request.
     fn add_bad(&mut self, line: u64, reason: impl FnOnce() -> String) {
         self.bad += 1;
@@ -257,11 +331,15 @@ impl ReadLog {
     }
 
     /// Fails if this is not an access log: none of its first lines is a request.
-    fn check(&self, ended: bool) -> Result<(), Failure> {
+    fn check(&self, ended: bool, has_format: bool, has_header: bool) -> Result<(), Failure> {
         if self.layout.is_some() || self.bad == 0 || (self.bad < PROBED && !ended) {
             return Ok(());
         }
         let (line, reason) = self.first_bad.first().map_or((1, ""), |(line, reason)| (*line, &reason[..]));
+        if has_format || has_header {
+            let what = if has_header { "no row is a request" } else { "no line fits --format" };
+            return Err(Failure::NoLog(format!("{}: {what}. Line {line}: {reason}", self.source)));
+        }
         Err(Failure::NoLog(format!(
             "{}: the format is not known. Line {line}: {reason}.\nKnown formats:\n{List}\
              Describe others with --format, in the syntax of nginx's log_format.",
@@ -281,9 +359,13 @@ fn reason(fault: &Fault, line: &[u8]) -> String {
     format!("{fault}. Its fields: {}. Name it with --time-field {field}", text::list(&names))
 }
 
-/// Reads a cost. A missing one is 0.
-fn cost(text: Option<&[u8]>) -> Result<u32, Fault> {
+/// Reads a cost. A missing one is 0. In a table a whole number can be written as `12.0` or `12,00`.
+fn cost(text: Option<&[u8]>, is_cell: bool) -> Result<u32, Fault> {
     let Some(text) = text else { return Ok(0) };
+    let text = match text {
+        [whole @ .., b'.' | b',', b'0'] | [whole @ .., b'.' | b',', b'0', b'0'] if is_cell => whole,
+        _ => text,
+    };
     let digits = std::str::from_utf8(text).ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
     digits.and_then(|digits| digits.parse().ok()).ok_or_else(|| Fault::Cost(text::printable(text)))
 }

@@ -21,7 +21,15 @@ pub(super) struct Columns {
 impl Columns {
     /// Finds the columns by their names.
     pub(super) fn new(names: &[String], fields: &[Field], time_field: Option<&str>) -> Columns {
-        let position = |wanted: &str| names.iter().position(|name| name == wanted);
+        Columns::found_by(|wanted| names.iter().position(|name| name == wanted), fields, time_field)
+    }
+
+    /// Finds the columns with a function that returns the place of a name.
+    pub(super) fn found_by(
+        position: impl Fn(&str) -> Option<usize>,
+        fields: &[Field],
+        time_field: Option<&str>,
+    ) -> Columns {
         let date_and_time = position("date").zip(position("time")).filter(|_| time_field.is_none());
         let times = time_field.as_ref().map_or(TIMES, std::slice::from_ref);
         let columns = |field: &Field| {
@@ -41,12 +49,41 @@ impl Columns {
         self.date_and_time.is_some() || !self.times.is_empty()
     }
 
+    /// Returns the first column that the time is read from.
+    pub(super) fn time_column(&self) -> Option<usize> {
+        self.date_and_time.map(|(date, _)| date).or(self.times.first().copied())
+    }
+
+    /// Reads the time of a table's row. There a column `date` or `time` can hold all of it, though both exist.
+    pub(super) fn time_in_cells(
+        &self,
+        values: &[&[u8]],
+        mut read: impl FnMut(&[u8]) -> Result<u64, Fault>,
+    ) -> Result<u64, Fault> {
+        let joined = self.date_and_time.map(|(date, time)| [values[date], b" ", values[time]].concat());
+        let mut best = Err(Fault::NoTime);
+        for text in joined.as_deref().into_iter().chain(self.times.iter().map(|&column| values[column])) {
+            match (read(text), &best) {
+                (Ok(unix_ms), _) if time::is_likely(unix_ms) => return Ok(unix_ms),
+                (next @ Err(Fault::Fatal(_)), _) | (next, Err(Fault::NoTime)) => best = next,
+                _ => {}
+            }
+        }
+        best
+    }
+
     /// Fills a record from the values of a line, which are in the order of the names.
     pub(super) fn read(&self, values: &[&[u8]], record: &mut Record) -> Result<(), Fault> {
         record.start(match self.date_and_time {
             Some((date, time)) => time::any(&[values[date], b" ", values[time]].concat())?,
             None => time::first(self.times.iter().map(|&column| time::any(values[column])))?,
         });
+        self.push_fields(values, record);
+        Ok(())
+    }
+
+    /// Adds the asked fields to a record that has its time.
+    pub(super) fn push_fields(&self, values: &[&[u8]], record: &mut Record) {
         for (places, is_client) in &self.places {
             let mut found = places.iter().filter_map(|&(column, part)| part.of(values[column]));
             let value = found.find(|value| super::is_value(value));
@@ -56,6 +93,5 @@ impl Columns {
                 record.push(value);
             }
         }
-        Ok(())
     }
 }

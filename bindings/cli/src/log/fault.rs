@@ -2,11 +2,15 @@
 
 use std::fmt;
 
-/// What is wrong with a line. Creating one is cheap. The text is only written for the lines that are shown.
+/// What is wrong with a line. Most are cheap to create: their text is only written for the lines that are shown.
 #[derive(Debug)]
 pub(crate) enum Fault {
     /// The line breaks a rule of its format.
     Rule(&'static str),
+    /// The same, in words that name the place or the value.
+    Said(String),
+    /// Going on would give wrong figures, so the replay stops.
+    Fatal(String),
     /// The line begins like JSON but is not JSON.
     Json(serde_json::Error),
     /// A JSON object has no field that holds the time.
@@ -21,6 +25,7 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fault::Rule(rule) => f.write_str(rule),
+            Fault::Said(text) | Fault::Fatal(text) => f.write_str(text),
             Fault::Json(error) if error.is_eof() => f.write_str(
                 "the JSON object does not end on this line. Write each on its own line, as `jq -c '.[]'` does",
             ),

@@ -16,6 +16,9 @@ pub(crate) enum Format {
     Haproxy,
     Envoy,
     Istio,
+    Gin,
+    Squid,
+    Csv,
     /// The template of `--format`.
     Custom,
 }
@@ -35,7 +38,7 @@ pub(crate) struct Known {
 }
 
 /// All formats that have a name.
-pub(crate) const KNOWN: [Known; 10] = [
+pub(crate) const KNOWN: [Known; 13] = [
     Known {
         format: Format::Combined,
         names: &["combined", "vhost_combined"],
@@ -127,6 +130,30 @@ pub(crate) const KNOWN: [Known; 10] = [
              \"$upstream_failure\" $request_length $bytes_sent $duration $upstream_time \"$http_x_forwarded_for\" \
              \"$http_user_agent\" \"$request_id\" \"$host\" \"$upstream_host\"",
         ),
+    },
+    Known {
+        format: Format::Gin,
+        names: &["gin"],
+        title: "Gin log",
+        writers: "Gin's default logger",
+        template: Some("[GIN] $date - $time |$status|$duration|$remote_addr|$request_method\"$request_uri\""),
+    },
+    Known {
+        format: Format::Squid,
+        names: &["squid"],
+        title: "Squid log",
+        writers: "Squid's native format",
+        template: Some(
+            "$msec $duration $remote_addr $result/$status $bytes_sent $request_method $request_uri $remote_user \
+             $hierarchy/$peer $content_type",
+        ),
+    },
+    Known {
+        format: Format::Csv,
+        names: &["csv", "tsv"],
+        title: "table",
+        writers: "CSV and TSV exports; the header must name the time, see --time-field",
+        template: None,
     },
 ];
 

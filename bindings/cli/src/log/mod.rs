@@ -3,6 +3,7 @@
 mod client;
 mod columns;
 mod combined;
+mod dates;
 mod fault;
 mod formats;
 mod header;
@@ -10,15 +11,18 @@ mod json;
 mod names;
 mod reader;
 mod request;
+mod table;
 mod template;
 mod time;
 mod w3c;
 
+pub(crate) use dates::Dates;
 pub(crate) use fault::Fault;
 pub(crate) use formats::{Format, List};
 pub(crate) use header::Header;
 pub(crate) use json::{names_of, time_name};
 pub(crate) use reader::{Layout, LineReader, Read};
+pub(crate) use table::Table;
 pub(crate) use template::Template;
 
 use std::ops::Range;

@@ -46,6 +46,9 @@ pub(super) const IPS: &[&str] = &[
     "c-ip",
     "x_forwarded_for",
     "http_x_forwarded_for",
+    "req.remoteAddress",
+    "req.ip",
+    "remoteAddress",
 ];
 
 /// Names of the addresses that proxies passed on.
@@ -56,6 +59,7 @@ pub(super) const FORWARDED: &[&str] = &[
     "x-forwarded-for",
     "xff",
     "request_X-Forwarded-For",
+    "req.headers.x-forwarded-for",
 ];
 
 /// Names of the path, of a URL or of a whole request line.
@@ -75,6 +79,7 @@ pub(super) const PATHS: &[&str] = &[
     "properties.requestUri",
     "requestUri",
     "cs-uri-stem",
+    "req.url",
 ];
 
 /// Names of the user.

@@ -71,7 +71,7 @@ impl LineReader {
             json: JsonReader::new(fields, time_field),
             w3c: W3cReader::new(fields, time_field),
             templates: wanted
-                .map(|(format, template)| (format, TemplateReader::new(template, fields, time_field)))
+                .map(|(format, template)| (format, TemplateReader::new(format, template, fields, time_field)))
                 .collect(),
             only,
             layout: None,
@@ -169,7 +169,9 @@ impl LineReader {
     /// Reads a line without headers in the first format that fits.
     fn read_any(&mut self, line: &[u8], record: &mut Record) -> Result<Found, Fault> {
         if let Some(only) = self.only {
-            return self.read_as(only, line, record);
+            let found = self.read_as(only, line, record);
+            return found
+                .map_err(|fault| self.template(only).and_then(|reader| reader.explain(line, &fault)).unwrap_or(fault));
         }
         if json::trim_array(line).starts_with(b"{") {
             return self.read_as(Format::JsonLines, line, record);
@@ -195,6 +197,9 @@ impl LineReader {
         let rest = match format {
             Format::Common | Format::Combined => return self.combined.read(line, record),
             Format::JsonLines => self.json.read(line, record)?,
+            Format::Csv => {
+                return Err(Fault::Rule("there is no header with a time column above it. Name that with --time-field"));
+            }
             Format::W3c => self.w3c.read(line, record).map(|()| 0)?,
             _ => self.template(format).ok_or(Fault::Rule("unknown format"))?.read(line, record)?,
         };

@@ -3,8 +3,9 @@
 use super::columns::Columns;
 use super::combined::quote;
 use super::names::TIMES;
-use super::{Fault, Record, time};
+use super::{Fault, Format, Record, time};
 use crate::field::Field;
+use crate::text::printable;
 use memchr::{memchr, memmem, memrchr};
 
 /// The most places at which another request is looked for in the rest of a line.
@@ -13,13 +14,22 @@ const MOST_TRIES: usize = 64;
 /// A time and the text after it are not longer than this.
 const LONGEST_TIME: usize = 64;
 
+const MISMATCH: &str = "the line does not match the format";
+/// How many bytes of a line are shown in a message.
+const SHOWN: usize = 40;
+
 /// Text and variables in turn, as in `$remote_addr - [$time_local] "$request"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Template {
     /// The text before the first variable.
     start: Vec<u8>,
     variables: Vec<Variable>,
+    /// Blanks around the values line them up.
+    is_padded: bool,
 }
+
+/// Where a line leaves its template: the index of the variable that does not end, if one began, and the rest of the line.
+type Mismatch<'a> = (Option<usize>, &'a [u8]);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Variable {
@@ -35,7 +45,8 @@ impl Template {
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
         let text = unquoted(text)?;
         let mut pieces = text.split('$');
-        let mut template = Template { start: pieces.next().unwrap_or_default().into(), variables: Vec::new() };
+        let mut template =
+            Template { start: pieces.next().unwrap_or_default().into(), variables: Vec::new(), is_padded: false };
         for piece in pieces {
             let (name, until) = match piece.strip_prefix('{').and_then(|piece| piece.split_once('}')) {
                 Some(both) => both,
@@ -65,15 +76,18 @@ impl Template {
     }
 
     /// Splits a line into the values of the variables, and returns them with the length of the rest.
-    fn split<'a>(&self, line: &'a [u8]) -> Result<(Vec<&'a [u8]>, usize), Fault> {
-        let mut rest = line.strip_prefix(&self.start[..]).ok_or(Fault::Rule("the line does not match the format"))?;
+    fn split<'a>(&self, line: &'a [u8]) -> Result<(Vec<&'a [u8]>, usize), Mismatch<'a>> {
+        let mut rest = line.strip_prefix(&self.start[..]).ok_or((None, line))?;
         let mut values = Vec::with_capacity(self.variables.len());
         for (index, variable) in self.variables.iter().enumerate() {
+            if self.is_padded {
+                rest = rest.trim_ascii_start();
+            }
             // Servers escape the quotes in values, so a quote begins or ends one.
             let end =
                 self.value_end(index, rest).filter(|&end| variable.is_quoted || memchr(b'"', &rest[..end]).is_none());
-            let end = end.ok_or(Fault::Rule("the line does not match the format"))?;
-            values.push(&rest[..end]);
+            let end = end.ok_or((Some(index), rest))?;
+            values.push(if self.is_padded { rest[..end].trim_ascii_end() } else { &rest[..end] });
             rest = &rest[end + variable.until.len()..];
         }
         Ok((values, rest.len()))
@@ -96,12 +110,15 @@ impl Template {
         let mut ends = memmem::find_iter(text, until);
         match self.variables.get(index + 1) {
             // A user name can contain the text that follows it. Then no time follows.
-            Some(next) if TIMES.contains(&&next.name[..]) => ends.find(|&end| {
-                let after = &text[end + until.len()..];
-                let start = &after[..after.len().min(LONGEST_TIME)];
-                let length = if next.until.is_empty() { Some(after.len()) } else { memmem::find(start, &next.until) };
-                length.is_some_and(|length| time::any(&after[..length]).is_ok())
-            }),
+            Some(next) if TIMES.contains(&&next.name[..]) => ends
+                .find(|&end| {
+                    let after = &text[end + until.len()..];
+                    let start = &after[..after.len().min(LONGEST_TIME)];
+                    let length =
+                        if next.until.is_empty() { Some(after.len()) } else { memmem::find(start, &next.until) };
+                    length.is_some_and(|length| time::any(&after[..length]).is_ok())
+                })
+                .or_else(|| memmem::find(text, until)),
             _ => ends.next(),
         }
     }
@@ -134,11 +151,18 @@ fn unquoted(text: &str) -> Result<String, String> {
 pub(super) struct TemplateReader {
     template: Template,
     columns: Columns,
+    format: Format,
 }
 
 impl TemplateReader {
-    pub(super) fn new(template: Template, fields: &[Field], time_field: Option<&str>) -> TemplateReader {
-        TemplateReader { columns: Columns::new(&template.names(), fields, time_field), template }
+    pub(super) fn new(
+        format: Format,
+        mut template: Template,
+        fields: &[Field],
+        time_field: Option<&str>,
+    ) -> TemplateReader {
+        template.is_padded = matches!(format, Format::Gin | Format::Squid);
+        TemplateReader { columns: Columns::new(&template.names(), fields, time_field), template, format }
     }
 
     /// Returns the names of the variables.
@@ -148,9 +172,37 @@ impl TemplateReader {
 
     /// Reads a line, and returns how many bytes at its end begin with another request.
     pub(super) fn read(&self, line: &[u8], record: &mut Record) -> Result<usize, Fault> {
-        let (values, rest) = self.template.split(line)?;
+        let (values, rest) = self.template.split(line).map_err(|_| Fault::Rule(MISMATCH))?;
+        // Squid's template is little more than blanks, which other logs have too. Its duration and status are numbers.
+        if self.format == Format::Squid && !values[1].iter().chain(values[4]).all(u8::is_ascii_digit) {
+            return Err(Fault::Rule(MISMATCH));
+        }
         self.columns.read(&values, record)?;
         Ok(if rest == 0 { 0 } else { self.next_request(&line[line.len() - rest..]) })
+    }
+
+    /// Adds the column and the variable to the fault of a line.
+    pub(super) fn explain(&self, line: &[u8], fault: &Fault) -> Option<Fault> {
+        let Template { start, variables, .. } = &self.template;
+        let (found, reason) = match self.template.split(line) {
+            Err((None, rest)) => (rest, format!("the line must begin with '{}'", printable(start))),
+            Err((Some(index), rest)) => {
+                let Variable { name, until, .. } = &variables[index];
+                match self.template.value_end(index, rest) {
+                    Some(_) => (rest, format!("${name} would hold a quote that the format does not have")),
+                    None => (rest, format!("${name} is not followed by '{}'", printable(until))),
+                }
+            }
+            Ok((values, _)) => {
+                self.columns.read(&values, &mut Record::default()).err()?;
+                let index = self.columns.time_column()?;
+                (values[index], format!("in ${} {fault}", variables[index].name))
+            }
+        };
+        let before = &line[..found.as_ptr().addr() - line.as_ptr().addr()];
+        let column = String::from_utf8_lossy(before).chars().count() + 1;
+        let found = printable(&found[..found.len().min(SHOWN)]);
+        Some(Fault::Said(format!("{MISMATCH} at column {column}, '{found}': {reason}")))
     }
 
     /// Looks for another request at each word that is not between quotes.

@@ -1,6 +1,6 @@
 //! Reads times as logs write them.
 
-use super::Fault;
+use super::{Fault, dates};
 use crate::calendar::DateTime;
 use memchr::memchr;
 
@@ -76,15 +76,15 @@ pub(super) fn is_likely(unix_ms: u64) -> bool {
     unix_ms >= SMALL_MS
 }
 
-/// Reads a time in any known form: RFC 3339 and similar ones, a common log's, or a number since 1970. Without a zone it
-/// is UTC.
+/// Reads a time in any known form: RFC 3339 and similar ones, one with the name of its month, or a number since 1970.
+/// Without a zone it is UTC.
 pub(super) fn any(text: &[u8]) -> Result<u64, Fault> {
     let read = match text {
         [b'0'..=b'9', b'0'..=b'9', b'/', ..] => common(text),
         [_, _, _, _, b'-' | b'/', ..] => rfc3339(text),
         _ => since_1970(text),
     };
-    read.filter(|&ms| ms <= LAST_MS).ok_or(NO_TIME)
+    read.or_else(|| dates::with_month_name(text)).filter(|&ms| ms <= LAST_MS).ok_or(NO_TIME)
 }
 
 /// Reads `17/May/2015:10:05:03 +0000`. HAProxy adds decimals and leaves out the zone.
@@ -116,7 +116,7 @@ fn rfc3339(text: &[u8]) -> Option<u64> {
 }
 
 /// Reads what follows the seconds: decimals, cut to milliseconds, and the zone.
-fn decimals_and_zone(text: &[u8]) -> Option<(u32, i32)> {
+pub(super) fn decimals_and_zone(text: &[u8]) -> Option<(u32, i32)> {
     let (ms, rest) = match text {
         [b'.' | b',', rest @ ..] => {
             let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -168,7 +168,7 @@ fn thousandths(decimals: &[u8]) -> Option<u32> {
 }
 
 /// Reads a text of a few digits.
-fn number(text: &[u8]) -> Option<u32> {
+pub(super) fn number(text: &[u8]) -> Option<u32> {
     digits(text).and_then(|value| value.try_into().ok())
 }
 
@@ -230,7 +230,7 @@ mod tests {
             "17/Mai/2015:10:05:03 +0000",
             "32/May/2015:10:05:03 +0000",
             "17/May/2015:25:05:03 +0000",
-            "17/May/2015 10:05:03 +0000",
+            "17/May/2015_10:05:03 +0000",
             "1x/May/2015:10:05:03 +0000",
             "17/May/1969:10:05:03 +0000",
             "17/May/2015:10:05:03 *0000",

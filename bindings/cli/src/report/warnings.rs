@@ -5,6 +5,8 @@ use crate::args::ReplayArgs;
 use crate::calendar;
 use crate::field::Field;
 use crate::key;
+use crate::log::Format;
+use crate::order::{Order, WINDOW_MS};
 use crate::replay::Replayed;
 use crate::text::{counted, grouped, list, printable, span};
 
@@ -16,10 +18,17 @@ const FIRST_MS: u64 = 315_532_800_000;
 
 /// Returns a sentence for each sign that was found.
 pub(super) fn find(args: &ReplayArgs, replayed: &Replayed) -> Vec<String> {
-    [missing_value(args, replayed), not_addresses(args, replayed), not_sorted(replayed), in_1970(replayed), plot(args)]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        missing_value(args, replayed),
+        not_addresses(args, replayed),
+        not_sorted(args, replayed),
+        no_seconds(replayed),
+        in_1970(replayed),
+        plot(args),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// No request has the key or the cost.
@@ -50,25 +59,42 @@ fn not_addresses(args: &ReplayArgs, replayed: &Replayed) -> Option<String> {
     })
 }
 
-/// Many requests are earlier than those before them, so they are checked at a later time than their own.
-fn not_sorted(replayed: &Replayed) -> Option<String> {
-    let tally = &replayed.tally;
-    (tally.late * 10 > tally.requests).then(|| {
-        format!(
-            "the log is not sorted by time: {} of {} are earlier than a line above, by up to {}. The figures are \
-             wrong. Sort the log first",
-            grouped(tally.late),
-            counted(tally.requests, "request"),
-            span(tally.backward_ms)
-        )
+/// Requests were decided after later ones, and so not at their own time.
+fn not_sorted(args: &ReplayArgs, replayed: &Replayed) -> Option<String> {
+    let late = &replayed.tally.decided;
+    let advice = match (args.order(), args.order) {
+        _ if late.requests == 0 => return None,
+        (Order::File, None) => "--decisions and --digest keep the order of the file: add --order time",
+        // A little disorder is what the user asked for.
+        (Order::File, Some(_)) if late.most_ms <= WINDOW_MS => return None,
+        _ => "Use --order sort, which holds all requests in memory",
+    };
+    Some(format!(
+        "the log is not sorted by time: {} of {} came after a later one, by up to {}, so the figures can be wrong. {advice}",
+        grouped(late.requests),
+        counted(replayed.tally.requests, "request"),
+        span(late.most_ms)
+    ))
+}
+
+fn has_table(replayed: &Replayed) -> bool {
+    replayed.logs.iter().filter_map(|log| log.layout.as_ref()).any(|layout| layout.format == Format::Csv)
+}
+
+/// A spreadsheet saves times as it shows them, often without seconds.
+fn no_seconds(replayed: &Replayed) -> Option<String> {
+    (has_table(replayed) && replayed.tally.requests > 1 && !replayed.tally.has_seconds).then(|| {
+        "all times are whole minutes, so the requests of a minute come at once. Export the times with seconds"
+            .to_owned()
     })
 }
 
 /// All requests are from the first years of Unix time.
 fn in_1970(replayed: &Replayed) -> Option<String> {
     let (_, to_ms) = replayed.tally.span_ms.filter(|(_, to_ms)| *to_ms < FIRST_MS)?;
+    let days = if has_table(replayed) { ". If it is a count of days, add --date-format days" } else { "" };
     Some(format!(
-        "the last request is dated {}. If the time is in another field, name it with --time-field",
+        "the last request is dated {}. If the time is in another field, name it with --time-field{days}",
         calendar::text(to_ms)
     ))
 }

@@ -143,9 +143,9 @@ fn logs_of_several_servers_are_merged_by_time() {
 }
 
 #[test]
-fn times_that_go_back_are_replayed_in_the_order_of_the_lines() {
+fn times_that_go_back_can_be_replayed_in_the_order_of_the_lines() {
     let log = file("files-back.log", [59, 61, 60, 62].map(|second| common("192.0.2.1", second)).concat());
-    let report = replay(&["--limit", "2/minute", &log]);
+    let report = replay(&["--limit", "2/minute", "--order", "file", &log]);
     // The third request is decided at the time of the second one, in the new minute, and is the last that fits.
     assert_eq!(counts(&report), json!([4, 3, 1]));
     assert_eq!(report["limits"][0]["first_refusals"][0]["line"], json!(4));

@@ -196,3 +196,34 @@ fn help_and_documentation_name_every_format() {
         assert!(page.contains(&format!("| `{name}` |")), "{name}");
     }
 }
+
+#[test]
+fn the_default_logs_of_frameworks_and_of_squid_are_read() {
+    for line in [
+        r#"203.0.113.7 - - [17/May/2026 10:05:01] "GET /p?q HTTP/1.1" 200 -"#,
+        r#"203.0.113.7 - - [Sun, 17 May 2026 10:05:01 GMT] "GET /p HTTP/1.1" 200 5"#,
+        r#"[GIN] 2026/05/17 - 10:05:01 | 404 |      31.5µs |     203.0.113.7 | POST     "/p?q""#,
+        r#"{"time":1779012301000,"req":{"url":"/p","remoteAddress":"203.0.113.7"},"msg":"request completed"}"#,
+        "1779012301.000      7 203.0.113.7 TCP_HIT/200 512 GET http://example.org/p - HIER_NONE/- text/css",
+    ] {
+        let report = replay(&["-l", "1/s", "-k", "ip,path", &file("formats-default.log", [line; 2].join("\n"))]);
+        let refusal = &report["limits"][0]["first_refusals"][0];
+        assert_eq!(refusal["key"], json!(["203.0.113.7", "/p"]), "{line}");
+        assert_eq!(refusal["time_ms"], 1_779_012_301_000_u64, "{line}");
+    }
+}
+
+#[test]
+fn a_format_that_does_not_fit_names_the_column() {
+    let log = file("formats-column.log", "192.0.2.1 2026-05-17 10:05:01 \"GET\"\n");
+    for (format, reason) in [
+        ("[$msec]", "column 1, '192.0.2.1 2026-05-17 10:05:01 \"GET\"': the line must begin with '['"),
+        ("$ip $date $time|$a", "column 22, '10:05:01 \"GET\"': $time is not followed by '|'"),
+        ("$ip $date $time $a", "column 31, '\"GET\"': $a would hold a quote"),
+        ("$ip $msec $b \"$a\"", "column 11, '2026-05-17': in $msec the time is not like"),
+    ] {
+        let error = ratelimit(&["replay", "-l", "1/s", "--format", format, &log]).failed(2);
+        assert!(error.contains(reason), "{error}");
+    }
+    assert_eq!(replay(&["-l", "1/s", "--format", "$ip $date $time \"$a\"", &log])["requests"], 1);
+}

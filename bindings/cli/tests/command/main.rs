@@ -8,9 +8,11 @@ mod failures;
 mod files;
 mod formats;
 mod keys;
+mod order;
 mod plot;
 mod report;
 mod sample_log;
+mod tables;
 mod warnings;
 
 use serde_json::Value;

@@ -55,7 +55,7 @@ fn the_requests_of_a_day_are_decided_as_by_plain_counting() {
     for (limit, count, window_s) in
         [("5/minute", 5, 60), ("20/minute", 20, 60), ("50/hour", 50, 3600), ("3/10s", 3, 10)]
     {
-        let report = replay(&["--limit", limit, "--key", "field:host", &log]);
+        let report = replay(&["--limit", limit, "--key", "field:host", "--order", "file", &log]);
         let (allowed, refused) = fixed_window(&lines, count, window_s);
         let ours = &report["limits"][0];
         assert_eq!([&report["requests"], &report["bad_lines"]], [&json!(LINES), &json!(0)]);

@@ -37,13 +37,10 @@ fn a_value_that_no_line_has_is_named_with_those_that_it_has() {
 }
 
 #[test]
-fn a_log_that_begins_with_the_newest_request_is_not_sorted() {
-    let log = file("warnings-sorted.log", (0..300).rev().map(|second| common("192.0.2.1", second)).collect::<String>());
-    let text = warning(&[&log]);
-    assert!(
-        text.starts_with("the log is not sorted by time: 239 of 300 requests are earlier than a line above"),
-        "{text}"
-    );
+fn great_disorder_is_pointed_out_even_if_the_order_of_the_file_was_chosen() {
+    let log = file("warnings-sorted.log", (0..400).rev().map(|second| common("192.0.2.1", second)).collect::<String>());
+    let text = warning(&["--order", "file", &log]);
+    assert!(text.starts_with("the log is not sorted by time: 399 of 400 requests came after a later one"), "{text}");
 }
 
 #[test]
