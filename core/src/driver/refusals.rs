@@ -100,7 +100,7 @@ impl Refusals {
     }
 
     fn make_room(&mut self, now_ms: u64) -> bool {
-        if self.keys.len() >= MAX_KEYS && now_ms >= self.room_at_ms {
+        if now_ms >= self.room_at_ms {
             self.room_at_ms = now_ms + ROOM_MS;
             self.keys.retain(|_, refusal| refusal.holds(now_ms));
             if self.keys.len() >= MAX_KEYS {
