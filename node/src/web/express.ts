@@ -5,6 +5,7 @@ import type { KeyLike } from "../key.js";
 import type { SharedLimiter } from "../shared.js";
 import { Addresses } from "./address.js";
 import { attach } from "./attach.js";
+import { chargesOf } from "./charges.js";
 import { type CompatibleLimit, bySubnet, isCompatible } from "./compatible.js";
 import { type ExpressOptions, decided, translate } from "./express-options.js";
 import { byIp } from "./key.js";
@@ -56,9 +57,10 @@ export function rateLimit(
 
   function goOn(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
     if (response.headersSent) return; // Something else has answered while the key was looked for.
-    setFields(request, response);
+    const charges = chargesOf(request);
+    setFields(charges, response);
     if (denial !== null) return refuse(denial, request, response, next);
-    settleLater(request, response);
+    settleLater(charges, response);
     return next();
   }
 

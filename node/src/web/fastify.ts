@@ -81,11 +81,11 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
     if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
     const asked = then(limit.ask(request, reply), (denial) => {
       if (reply.sent) return; // Something else has answered while the key was looked for.
-      const { fields, stale, hasRefunds } = chargesOf(request.raw);
-      for (const name of stale) reply.removeHeader(name);
-      for (const [name, value] of fields) reply.header(name, value);
+      const charges = chargesOf(request.raw);
+      for (const name of charges.stale) reply.removeHeader(name);
+      for (const [name, value] of charges.fields) reply.header(name, value);
       if (denial !== null) return refuse(request, reply, denial, limit.warn);
-      if (hasRefunds) settleLater(request.raw, reply.raw);
+      settleLater(charges, reply.raw);
       return done();
     });
     if (isPromise(asked)) asked.then(undefined, (error) => done(errorOf(error)));

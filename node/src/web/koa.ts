@@ -37,12 +37,13 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
   return limit.mark<Middleware>(async function rateLimit(context, next) {
     const denial = await limit.ask(context, undefined);
-    setFields(context.req, context.res);
+    const charges = chargesOf(context.req);
+    setFields(charges, context.res);
     if (denial === null) {
-      settleLater(context.req, context.res);
+      settleLater(charges, context.res);
       return next().catch((error: unknown) => {
         // Koa answers an error without the fields that were set, but with those that the error has.
-        const { fields } = chargesOf(context.req);
+        const { fields } = charges;
         const given = (error as KoaError | null)?.headers;
         if (error instanceof Error) Object.assign(error, { headers: { ...Object.fromEntries(fields), ...given } });
         throw error;

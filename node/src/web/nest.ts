@@ -11,6 +11,7 @@ import type { Decision } from "../decision.js";
 import type { Refusal } from "../http.js";
 import { checkOptions, mistake, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach } from "./attach.js";
+import { chargesOf } from "./charges.js";
 import { node, routeName, sendRefusal, setFields, settleLater, trustsAll } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -104,9 +105,10 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
   const denial = await limit.ask(request, response);
-  setFields(raw<IncomingMessage>(request), raw(response));
+  const charges = chargesOf(raw<IncomingMessage>(request));
+  setFields(charges, raw(response));
   if (denial === null) {
-    settleLater(raw<IncomingMessage>(request), raw(response));
+    settleLater(charges, raw(response));
     return true;
   }
   const { refusal, decision, onDenied } = denial;

@@ -2,7 +2,7 @@
 import cluster from "node:cluster";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Refusal } from "../http.js";
-import { chargesOf } from "./charges.js";
+import type { Charges } from "./charges.js";
 import { linesOf } from "./lines.js";
 import type { Platform } from "./platform.js";
 
@@ -38,8 +38,7 @@ export const node = {
 } satisfies Omit<Platform<IncomingMessage, unknown>, "address">;
 
 /** Sets the fields of the request's limits, before anything of the response is sent. */
-export function setFields(request: IncomingMessage, response: ServerResponse): void {
-  const { fields, stale } = chargesOf(request);
+export function setFields({ fields, stale }: Charges, response: ServerResponse): void {
   for (const name of stale) response.removeHeader(name);
   for (const [name, value] of fields) response.setHeader(name, value);
 }
@@ -51,8 +50,7 @@ export function sendRefusal(response: ServerResponse, { status, contentType, bod
 }
 
 /** Gives permits back when the status of the response is known. */
-export function settleLater(request: IncomingMessage, response: ServerResponse): void {
-  const charges = chargesOf(request);
+export function settleLater(charges: Charges, response: ServerResponse): void {
   if (!charges.hasRefunds) return;
   charges.hasRefunds = false;
   response.once("close", () => {
