@@ -3,6 +3,7 @@
 import ast
 import functools
 import inspect
+import warnings
 import re
 from collections.abc import Callable
 from types import TracebackType
@@ -78,6 +79,11 @@ class Guard:
         self._cost = cost
         self._timeout = timeout
         """The argument `timeout` if the block waits for its permits, else nothing."""
+
+    def __bool__(self) -> bool:
+        advice = "write `with` before it, or test `check` or `consume`"
+        warnings.warn(f"a guard or slot in an `if` is always true and limits nothing: {advice}", RuntimeWarning, 2)
+        return True
 
     def __enter__(self) -> Decision:
         if self._timeout:

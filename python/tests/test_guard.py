@@ -221,3 +221,8 @@ def test_a_refusal_is_made_again_from_the_text_that_a_task_queue_stores(cost: in
     again = RateLimited(repr(refused.args[0]), refused.args[1])
     assert (again.decision, again.retry_after, str(again)) == (refused.decision, refused.retry_after, str(refused))
     assert str(RateLimited("other text", "ada")) == "other text"
+
+
+def test_a_guard_that_is_only_tested_warns() -> None:
+    with pytest.warns(RuntimeWarning, match="limits nothing: write `with`"):
+        assert ratelimit.Limiter("0/day").guard("ada")

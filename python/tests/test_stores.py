@@ -199,3 +199,14 @@ def test_calls_that_wait_ask_a_function_together_and_end_without_its_answer() ->
 
     assert [decision.timed_out for decision in asyncio.run(run())] == [True] * 9
     assert len(asked) == 9
+
+
+@pytest.mark.parametrize("watch", [LimiterCollector, observe])
+def test_metrics_refuse_what_is_no_limiter(watch: Any) -> None:
+    with pytest.raises(TypeError, match=r"limiters\['api'\] is str, must be a limiter"):
+        watch({"api": LIMIT})
+
+
+def test_an_option_of_the_limiter_in_an_address_is_reported(dead: str, caplog: pytest.LogCaptureFixture) -> None:
+    shared(LIMIT, name="misplaced", store=f"{dead}?join_keys=true&on_store_error=deny")
+    assert caplog.messages == ['on_store_error has no effect in the address of the limit "misplaced"; set it beside it']

@@ -5,6 +5,8 @@
 were made without the store. For memory and folders they also report the keys that it holds, and how many it may hold.
 """
 
+from collections.abc import Mapping
+
 DECISIONS = "ratelimit_decisions"
 DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
 DEGRADED = "ratelimit_degraded_decisions"
@@ -14,3 +16,11 @@ IDENTITIES = "ratelimit_identities"
 IDENTITIES_SAYS = "Keys that the limiter holds."
 MAX_IDENTITIES = "ratelimit_max_identities"
 MAX_IDENTITIES_SAYS = "Keys that the limiter may hold. When it is full, new keys are saturated."
+
+
+def _validate(limiters: Mapping[str, object]) -> None:
+    """Raises a TypeError now, because later it would end each collection of all metrics."""
+    for name, given in list(limiters.items()):
+        if not hasattr(given, "stats"):
+            kind = type(given).__name__
+            raise TypeError(f"limiters[{name!r}] is {kind}, must be a limiter; for a RateLimit write limit.limiter")

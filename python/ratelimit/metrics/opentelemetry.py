@@ -16,6 +16,7 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
+    _validate,
 )
 
 
@@ -37,6 +38,7 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     >>> [metric.name for metric in metrics]
     ['ratelimit_decisions', 'ratelimit_degraded_decisions', 'ratelimit_identities', 'ratelimit_max_identities']
     """
+    _validate(limiters)
     meter = meter or get_meter("ratelimit", _ratelimit.__version__)
 
     def decisions(_: CallbackOptions) -> Iterator[Observation]:

@@ -16,6 +16,7 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
+    _validate,
 )
 
 
@@ -35,6 +36,7 @@ class LimiterCollector(Collector):
     """
 
     def __init__(self, limiters: Mapping[str, Handle]) -> None:
+        _validate(limiters)
         self._limiters = limiters
 
     def collect(self) -> Iterator[Metric]:

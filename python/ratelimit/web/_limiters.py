@@ -33,7 +33,8 @@ class Limiters:
         self._by_policies: dict[tuple[Policy, ...], AnyLimiter] = {}
         if "store" not in self.options:
             if given := [name for name in STORE_OPTIONS if name in self.options]:
-                raise TypeError(f'{given[0]} is given without a store. Add one, such as store="memory://"')
+                advice = 'Add one, such as store="memory://". For a limiter from shared(...), give the option there'
+                raise TypeError(f"{given[0]} is given without a store. {advice}")
         elif not self._name:
             raise TypeError('store is given without a name, which tells limits in a store apart. Add name="api"')
         elif "clock" in self.options:

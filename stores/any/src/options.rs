@@ -177,6 +177,17 @@ impl Options {
     }
 }
 
+/// Warns of options of the limiter in the address of a server, which ignores those that it does not know.
+pub(crate) fn warn_of_misplaced(address: &str, request: &Request<'_>) {
+    let query = address.rsplit_once('?').map_or("", |(_, query)| query);
+    for (name, _) in query.split('&').filter_map(|pair| pair.split_once('=')).filter(|(name, _)| setter(name).is_ok()) {
+        let limit = request.name;
+        (request.settings.warn)(&format!(
+            "{name} has no effect in the address of the limit {limit:?}; set it beside it"
+        ));
+    }
+}
+
 fn setter(name: &str) -> Result<Setter, OpenError> {
     OPTIONS.iter().find(|(known, _)| *known == name).map(|(_, setter)| *setter).ok_or_else(|| {
         let names: Vec<_> = OPTIONS.iter().map(|(name, _)| *name).collect();

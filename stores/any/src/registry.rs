@@ -2,6 +2,7 @@
 //! call.
 
 use crate::address::Address;
+use crate::options::warn_of_misplaced;
 use crate::source::Request;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
@@ -59,6 +60,9 @@ pub(crate) fn open(text: &str, request: &Request<'_>) -> Result<Supervisor, Open
         Address::Memory => Counts::Memory(request.in_memory(None)?),
         Address::Folder(path) => Counts::Outside { backend: request.in_folder(&path)?, _store: None },
         address => {
+            if let Address::Redis = address {
+                warn_of_misplaced(text, request);
+            }
             let store = store(&address, text)?;
             Counts::Outside { backend: request.in_store(&*store)?, _store: Some(store) }
         }
