@@ -153,7 +153,8 @@ class Run:
                 failed += result.count(FAILED)
             elif not self.known[name].is_build:
                 passed += result.count(PASSED)
-            failed += sum(is_strict and not part.endswith(OTHER_SYSTEM) for part in left_out)
+            # No package of a system has Rust for WASI, so a machine that reaches only package mirrors cannot get it.
+            failed += sum(is_strict and not part.endswith((OTHER_SYSTEM, "wasi")) for part in left_out)
         return lines, passed, failed
 
 
