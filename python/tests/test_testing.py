@@ -81,7 +81,7 @@ def test_another_thread_may_add_a_limiter_during_collection() -> None:
 
     watched["first"] = Interrupted("5/minute")
     samples = [len(metric.samples) for metric in LimiterCollector(watched).collect()]
-    assert samples == [4, 2, 1, 1]
+    assert samples == [4, 1, 1, 2]
     reader = InMemoryMetricReader()
     observe(watched, MeterProvider([reader]).get_meter("test"))
     data: Any = reader.get_metrics_data()

@@ -54,13 +54,13 @@ class LimiterCollector(Collector):
             if size := limiter._size():
                 identities.add_metric([name], size[0])
                 most.add_metric([name], size[1])
-        yield from (decisions, degraded, identities, most)
+        yield from (decisions, identities, most, degraded)
 
     def describe(self) -> Iterable[Metric]:
         """Returns the names of the metrics, without reading the limiters."""
         return [
             CounterMetricFamily(DECISIONS, DECISIONS_SAYS),
-            CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
             GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS),
             GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS),
+            CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
         ]

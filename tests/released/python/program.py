@@ -196,7 +196,7 @@ def metrics() -> None:
     limiters = {"api": Limiter("5/minute")}
     collector = prometheus.LimiterCollector(limiters)
     names = [metric.name for metric in collector.collect()]
-    assert names == [DECISIONS, IDENTITIES, MAX_IDENTITIES]
+    assert names[:3] == [DECISIONS, IDENTITIES, MAX_IDENTITIES]
     assert names == ["ratelimit_decisions", "ratelimit_identities", "ratelimit_max_identities"]
     opentelemetry.observe(limiters, meter=get_meter("released"))
 
