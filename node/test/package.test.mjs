@@ -90,7 +90,7 @@ const TYPED = `
   const handle: Handle = limiter.share();
   onWarning((warning: Warning) => console.log(warning.code, kind, wait, many, stats, handle));
   // @ts-expect-error a key cannot be a number
-  limiter.check(5);
+  limiter.check(true);
   // @ts-expect-error the length of the window is missing
   fixedWindow({ limit: 1 });
   // @ts-expect-error a bucket has one rate
