@@ -48,19 +48,26 @@ async fn a_cluster_that_searches_is_busy_and_sends_no_late_call() {
 /// The file has all that a process of the first release sent to its decider. It took 3 permits of each limit, and left.
 #[tokio::test]
 async fn a_process_of_the_first_release_hands_over_its_counts() {
-    let recorded_ms = Some(1_798_164_631_711);
+    // Counts end by the real time, so the times of their grants are moved to now.
+    let (mut recorded, taken_ms) = (include_bytes!("../fixtures/protocol-1-connection.bin").to_vec(), now_ms());
+    let encode = |ms: u64| postcard::to_extend(&ms, Vec::new()).unwrap();
+    for then in [1_798_164_631_710, 1_798_164_631_711].map(encode) {
+        while let Some(at) = recorded.windows(then.len()).position(|bytes| bytes == then) {
+            recorded[at..at + then.len()].copy_from_slice(&encode(taken_ms));
+        }
+    }
     let cluster = join(None);
     let limiters = ["5/day", "sliding 5/hour", "bucket 5 + 1/hour"].map(|limit| open(&cluster, limit));
     for counts in &limiters {
-        assert_eq!(counts.decide("ada".as_key(), recorded_ms, 1, false).await.unwrap().remaining, 4);
+        assert_eq!(counts.decide("ada".as_key(), Some(taken_ms), 1, false).await.unwrap().remaining, 4);
     }
     let mut older = TcpStream::connect(cluster.address()).await.unwrap();
-    older.write_all(include_bytes!("../fixtures/protocol-1-connection.bin")).await.unwrap();
+    older.write_all(&recorded).await.unwrap();
     older.shutdown().await.unwrap();
     let mut answered = Vec::new();
     older.read_to_end(&mut answered).await.unwrap();
     assert!(answered[4..].starts_with(b"iratelimit-cluster\x01"));
     for counts in &limiters {
-        assert_eq!(counts.decide("ada".as_key(), recorded_ms, 1, false).await.unwrap().remaining, 1);
+        assert_eq!(counts.decide("ada".as_key(), Some(taken_ms), 1, false).await.unwrap().remaining, 1);
     }
 }
