@@ -24,8 +24,6 @@ from pathlib import Path
 
 EXAMPLES = Path(__file__).resolve().parents[1]
 LIMIT = 200
-# On a busy machine a process can wait longer than 50 ms for another one. Then it would allow a request too many.
-PATIENT = {"'page'": "'page', deadlineMs: 60000", '"page"': '"page", deadline_ms = 60000'}
 
 
 def copy(name: str, folder: Path, port: int) -> Path:
@@ -35,7 +33,7 @@ def copy(name: str, folder: Path, port: int) -> Path:
     for path in made.iterdir():
         text = path.read_text().replace("8080", str(port)).replace("5/minute", f"{LIMIT}/minute")
         text = re.sub(r"\B/dev/shm/[\w-]+", str(folder / "limits"), text)
-        path.write_text(re.sub("'page'|\"page\"", lambda name: PATIENT[name[0]], text))
+        path.write_text(text)
     # nginx changes the user of its workers.
     folder.chmod(0o777)
     return made

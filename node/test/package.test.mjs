@@ -89,7 +89,7 @@ const TYPED = `
   const stats: Stats = limiter.stats();
   const handle: Handle = limiter.share();
   onWarning((warning: Warning) => console.log(warning.code, kind, wait, many, stats, handle));
-  // @ts-expect-error a key cannot be a number
+  // @ts-expect-error a key cannot be a boolean
   limiter.check(true);
   // @ts-expect-error the length of the window is missing
   fixedWindow({ limit: 1 });

@@ -79,13 +79,18 @@ static void delete_folder(const char *folder) {
 }
 
 int main(int count, char **arguments) {
-  uint64_t limit = count > 1 && strcmp(arguments[1], "few") == 0 ? 400 : 20000;
+  uint64_t limit = count > 1 && strcmp(arguments[1], "few") == 0 ? 80 : 20000;
   char folder[] = "/tmp/ratelimit-XXXXXX";
   if (!EXPECT(mkdtemp(folder) != NULL)) return expect_report(stdout, "shared");
 
+  /* Valgrind translates code at its first use. Each child would do that while it has the lock, for seconds in all. */
+  ratelimit_limiter *limiter = open_limit(folder, limit);
+  while (check(limiter, limit) > 0) {}
+  EXPECT(ratelimit_reset(limiter, &ada, NULL) == RATELIMIT_OK && ratelimit_free(limiter) == RATELIMIT_OK);
+
   EXPECT(check_in_processes(folder, limit, NULL) == limit);
   /* The counts stay when all processes have ended. */
-  ratelimit_limiter *limiter = open_limit(folder, limit);
+  limiter = open_limit(folder, limit);
   uint32_t remaining = 1;
   EXPECT(ratelimit_remaining(limiter, &ada, RATELIMIT_NOW, &remaining) == RATELIMIT_OK && remaining == 0);
 

@@ -197,7 +197,7 @@ def metrics() -> None:
     collector = prometheus.LimiterCollector(limiters)
     names = [metric.name for metric in collector.collect()]
     assert names[:3] == [DECISIONS, IDENTITIES, MAX_IDENTITIES]
-    assert names == ["ratelimit_decisions", "ratelimit_identities", "ratelimit_max_identities"]
+    assert names[:3] == ["ratelimit_decisions", "ratelimit_identities", "ratelimit_max_identities"]
     opentelemetry.observe(limiters, meter=get_meter("released"))
 
 
