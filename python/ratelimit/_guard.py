@@ -3,8 +3,8 @@
 import ast
 import functools
 import inspect
-import warnings
 import re
+import warnings
 from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
