@@ -90,12 +90,14 @@ impl Limiter {
     /// (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
-        let Some(limiter) = self.limiter.memory() else { return Ok(self.decide(key, None, &cost, true)?.is_allowed()) };
         self.warner.look(key.py());
-        key::with(key, |given| match cost.is_left_out() {
-            true => Ok(limiter.allow(given)),
-            false => limiter.check_cost(given, cost.read()?).map(|made| made.is_allowed()).or_raise(key.py()),
-        })
+        match (self.limiter.memory(), cost.is_left_out()) {
+            (Some(limiter), true) => key::with(key, |given| Ok(limiter.allow(given))),
+            (Some(limiter), false) => key::with(key, |given| {
+                limiter.check_cost(given, cost.read()?).map(|made| made.is_allowed()).or_raise(key.py())
+            }),
+            (None, _) => self.allow_in_folder(key, cost),
+        }
     }
 
     /// Checks keys in their order, with one reading of the clock. A key that is there twice is checked twice.
@@ -273,6 +275,13 @@ impl Limiter {
 }
 
 impl Limiter {
+    /// A function of its own, so that `allow` in memory does not copy its result.
+    #[cold]
+    #[inline(never)]
+    fn allow_in_folder(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
+        Ok(self.decide(key, None, &cost, true)?.is_allowed())
+    }
+
     #[inline(never)]
     fn decide(
         &self,
