@@ -57,3 +57,28 @@ fn stores_are_opened_without_a_connection() -> Result<(), Box<dyn std::error::Er
     assert_eq!(limiter.name(), "login");
     Ok(())
 }
+
+#[test]
+fn a_handle_is_opened_by_an_address() -> Result<(), Box<dyn std::error::Error>> {
+    use ratelimit_any::{DecidedBy, Handle, Options, Pending};
+    let second = Duration::from_secs(1);
+    let options: Options = Options::new().name("api").address("memory://").set("max_waiters", "9")?;
+    let options = options.deadline(second).refusal_memory(second).max_identities(9).on_store_error(OnStoreError::Deny);
+    let _: Handle = options.open(&Policy::parse_stack("9/minute")?)?;
+    let handle: Handle = Handle::open("9/minute", "api", "memory://")?;
+    handle.ready(second).wait()?;
+    let pending: Pending<Decision> = handle.check("ada");
+    let decision = pending.wait();
+    assert_eq!((decision.decided_by, handle.stats().busy, handle.stats().failed), (DecidedBy::Store, 0, 0));
+    for call in
+        [handle.check_cost("ada", 2), handle.peek("ada"), handle.peek_cost("ada", 2), handle.consume("ada", 1, None)]
+    {
+        let _: Decision = call.wait()?;
+    }
+    let _: Vec<Decision> = handle.check_many(&["eve"], 1).wait()?;
+    let _: [u32; 2] = [handle.remaining("ada").wait()?, handle.refund("ada", &decision).wait()?];
+    let _: bool = handle.reset("ada").wait()?;
+    handle.clear().wait()?;
+    handle.close();
+    Ok(())
+}
