@@ -230,6 +230,61 @@ NESTED = [
     ),
 ]
 
+
+def plan(permits: int) -> list[str]:
+    return [f"x-plan: sliding {permits}/hour"]
+
+
+LOCKED = {"ratelimit-policy": '"default";q=1;w=600', "ratelimit": LAST["ratelimit"]} | WAIT
+# The wait of an hour can only come from the lockout.
+LOGIN: Limit = {"limit": "sliding 1/10m", "lockout_ms": 3_600_000, "key": "header"}
+
+QUOTAS = [
+    Row(
+        "quota-plan",
+        [hourly(1, name="api", plan="function")],
+        [
+            Step(200, fields=shown(("api", 1, 0))),
+            Step(200, plan(4), fields=shown(("api", 4, 2)), body="remaining=2"),
+            Step(429, plan(2), fields=shown(("api", 2, 0)) | WAIT, body=used_up("api")),
+            Step(429, fields=shown(("api", 1, 0)) | WAIT),
+            Step(429, plan(0), fields={"ratelimit-policy": '"api";q=0;w=3600', "ratelimit": '"api";a=0;r=0'}),
+            Step(500, ["x-plan: sliding 4/day"]),
+            Step(200, plan(4), fields=shown(("api", 4, 1))),
+        ],
+    ),
+    Row(
+        "quota-plan-nested",
+        [hourly(1, name="outer", plan="function", cost=2), hourly(1, name="inner", key="header")],
+        [
+            *once(*plan(4), "x-key: a"),
+            Step(200, [*plan(4), "x-key: b"], fields=shown(("outer", 4, 0), ("inner", 1, 0))),
+        ],
+    ),
+    Row(
+        "quota-lockout",
+        [LOGIN | {"refund_if": "success"}],
+        [
+            Step(200, ["x-key: a"]),
+            Step(401, ["x-key: a", "x-status: 401"]),
+            Step(429, ["x-key: a"], fields=LOCKED, body=used_up("default")),
+            Step(429, ["x-key: a"], fields=LOCKED),
+            Step(200, ["x-key: b"]),
+        ],
+    ),
+    Row(
+        "quota-lockout-outlasts-plan",
+        [LOGIN | {"plan": "function"}],
+        [*once("x-key: a", "x-plan: sliding 1/10m"), Step(429, ["x-key: a", "x-plan: sliding 9/10m"])],
+    ),
+    # What a fast bucket would lose depends on time. Each language tests that with a clock of its own.
+    Row(
+        "quota-nested-bucket",
+        [{"limit": "bucket 2 + 1/day", "name": "outer"}, hourly(1, name="inner", key="header")],
+        [*once("x-key: a"), Step(200, ["x-key: b"], body="remaining=0,0"), Step(429, ["x-key: c"])],
+    ),
+]
+
 STORES = [
     Row("store-down", [hourly(1, name="down", store=BROKEN_STORE)], [Step(200, fields=DOWN), Step(200, fields=DOWN)]),
     Row(
@@ -244,4 +299,4 @@ STORES = [
     ),
 ]
 
-ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *STORES]
+ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *STORES]
