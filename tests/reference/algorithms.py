@@ -5,12 +5,20 @@ returns when the stored state is no longer needed, and `cut` changes a state so 
 after `now`. The other methods take the state that `at` returned.
 Waits are counted from `now`; the limiter adds the time between the caller's time and `now`.
 
-`period` is the longest time that a state can be needed after a call.
+`period` is the longest time that a state can be needed after a check.
+
+A charge or a view with a higher limit can bring the use above the limit. A bucket's level is then negative.
 """
+
+from policy import MAX_BUCKET_UNITS, MAX_U32
 
 
 def ceil_div(a, b):
     return -(-a // b)
+
+
+def total(log: tuple) -> int:
+    return sum(permits for _, permits in log)
 
 
 class FixedWindow:
@@ -28,10 +36,10 @@ class FixedWindow:
         return count if now // self.window == clock // self.window else 0
 
     def remaining(self, count):
-        return self.limit - count
+        return max(0, self.limit - count)
 
     def take(self, count, now, cost):
-        return count + cost
+        return min(MAX_U32, count + cost)
 
     def retry_wait(self, count, now, cost):
         return (now // self.window + 1) * self.window - now
@@ -52,6 +60,8 @@ class FixedWindow:
         back = min(cost, count)
         return count - back, back
 
+    release = give_back
+
 
 class TokenBucket:
     """Holds a level that rises evenly. One permit is refill_period_ms units, one millisecond brings refill units."""
@@ -70,10 +80,10 @@ class TokenBucket:
         return min(self.full, level + (now - clock) * self.refill)
 
     def remaining(self, level):
-        return level // self.permit
+        return max(0, level // self.permit)
 
     def take(self, level, now, cost):
-        return level - cost * self.permit
+        return max(self.full - MAX_BUCKET_UNITS, level - cost * self.permit)
 
     def retry_wait(self, level, now, cost):
         return ceil_div(cost * self.permit - level, self.refill)
@@ -96,6 +106,10 @@ class TokenBucket:
         rise = min(unrefilled, self.full - self.at(level, clock, now))
         return level + rise, rise // self.permit
 
+    def release(self, level, clock, now, at_ms, cost):
+        """Gives back for a settlement: as if the permits had just been taken."""
+        return self.give_back(level, clock, now, now, cost)
+
 
 class SlidingWindow:
     """Keeps a log of (time, permits), oldest first. A state is a tuple of such pairs, no two of one time."""
@@ -112,15 +126,19 @@ class SlidingWindow:
         return tuple(entry for entry in log if now < entry[0] + self.window)
 
     def remaining(self, log):
-        return self.limit - sum(permits for _, permits in log)
+        return max(0, self.limit - total(log))
 
     def take(self, log, now, cost):
+        cost = min(cost, MAX_U32 - total(log))
+        if cost == 0:
+            return log
         if log and log[-1][0] == now:
             return log[:-1] + ((now, log[-1][1] + cost),)
-        return log + ((now, cost),)
+        kept = log[1:] if len(log) >= self.limit else log
+        return kept + ((now, cost),)
 
     def retry_wait(self, log, now, cost):
-        free = self.remaining(log)
+        free = self.limit - total(log)
         for time, permits in log:
             free += permits
             if free >= cost:
@@ -128,7 +146,7 @@ class SlidingWindow:
         raise AssertionError("a cost within the limit always fits an empty log")
 
     def reset_wait(self, log, now):
-        return 0 if not log else log[0][0] + self.window - now
+        return 0 if not log else self.retry_wait(log, now, self.remaining(log) + 1)
 
     def ends_at(self, log, clock):
         return log[-1][0] + self.window if log else clock
@@ -145,6 +163,8 @@ class SlidingWindow:
         back = sum(min(cost, permits) for time, permits in log if time == at_ms)
         kept = ((time, permits - back if time == at_ms else permits) for time, permits in log)
         return tuple(entry for entry in kept if entry[1] > 0), back
+
+    release = give_back
 
 
 ALGORITHMS = {"fixed_window": FixedWindow, "token_bucket": TokenBucket, "sliding_window": SlidingWindow}

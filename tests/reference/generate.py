@@ -5,10 +5,12 @@
     generate.py --check              compare them with what is there, and name the first stale file
     generate.py --worlds SEED COUNT  stream random worlds as JSON lines, with their counts as the last line
     generate.py --waiting SEED COUNT  the same for worlds with calls that wait, without counts
+    generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
 
 Needs Python 3.10 or newer and nothing else.
 """
 
+import functools
 import json
 import pathlib
 import sys
@@ -17,18 +19,22 @@ import c_http
 import c_include
 import coverage
 import http_schema
+import quotas.schema
 import schema
 import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import SAVED_THEMES, THEMES, WAITING_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
+from quotas.cases import THEMES as QUOTA_THEMES
+from quotas.traffic import random_quotas
 from random_waiting import random_waiting
 from vector_file import VectorFile, compact
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 VECTORS = TESTS / "vectors"
 COMMAND = "python3 tests/reference/generate.py"
+STREAMS = {"--waiting": functools.partial(random_waiting, jumps=True), "--quotas": random_quotas}
 
 
 def outputs():
@@ -37,10 +43,12 @@ def outputs():
     saved = [VectorFile(number, theme, "saved-") for number, theme in enumerate(SAVED_THEMES, 1)]
     over_http = [VectorFile(number, theme, "http-") for number, theme in enumerate(HTTP_THEMES, 1)]
     waiting = [VectorFile(number, theme, "waiting-") for number, theme in enumerate(WAITING_THEMES, 1)]
-    short = coverage.shortfalls(files + saved + waiting + over_http)
+    quota = [VectorFile(number, theme, "quota-") for number, theme in enumerate(QUOTA_THEMES, 1)]
+    short = coverage.shortfalls(files + saved + waiting + quota + over_http)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
+        "quota-schema.json": (quotas.schema.quota_schema(), quota),
         "http-schema.json": (http_schema.http_schema(), over_http),
     }
     for form, its_files in forms.values():
@@ -49,8 +57,8 @@ def outputs():
                 short.append(f"{file.file} does not follow the schema")
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
-    texts = {VECTORS / file.file: file.text() for file in files + saved + waiting + over_http}
-    texts[VECTORS / "index.json"] = json.dumps(coverage.index(files, saved, waiting, over_http), indent=1) + "\n"
+    texts = {VECTORS / file.file: file.text() for file in files + saved + waiting + quota + over_http}
+    texts[VECTORS / "index.json"] = json.dumps(coverage.index(files, saved, waiting, quota, over_http), indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)
     texts[TESTS / "vectors_http.inc"] = c_http.include(over_http)
@@ -81,10 +89,10 @@ def main(arguments):
     if arguments[:1] == ["--worlds"] and len(arguments) == 3 and all(number.isdigit() for number in arguments[1:]):
         seed, count = map(int, arguments[1:])
         return world_stream.stream(seed, max(1, count))
-    if arguments[:1] == ["--waiting"] and len(arguments) == 3 and all(number.isdigit() for number in arguments[1:]):
+    if len(arguments) == 3 and arguments[0] in STREAMS and all(number.isdigit() for number in arguments[1:]):
         seed, count = map(int, arguments[1:])
         for index in range(count):
-            print(compact(random_waiting(seed, index, jumps=True).as_data()))
+            print(compact(STREAMS[arguments[0]](seed, index).as_data()))
         return 0
     if arguments not in ([], ["--check"]):
         sys.exit(__doc__.strip())

@@ -2,14 +2,15 @@
 
 It shares no code with an implementation, so the two check each other. An implementation may sweep in
 slices; the model sweeps at once, because no answer may depend on it. Every operation is given its time;
-a clock is not part of the model.
+a clock is not part of the model. A decision has the field `blocked` only where it is true.
 """
 
 import saved
 from algorithms import ALGORITHMS
 from identity import row_key
-from policy import DEFAULT_MAX_IDENTITIES, judge_config, judge_number
-from refusal import TOO_MANY_KEYS, Refused
+from policy import DEFAULT_MAX_IDENTITIES, MAX_BLOCK_MS, MAX_NOW_MS, MAX_U32
+from policy import judge_block, judge_config, judge_number, judge_view
+from refusal import MALFORMED, TOO_MANY_KEYS, Refused
 
 SECOND_MS = 1_000
 MINUTE_MS = 60_000
@@ -17,11 +18,12 @@ KINDS = ("allowed", "denied", "saturated", "exceeds_limit")
 
 
 class Row:
-    """The state of one identity: its clock, and for each policy the state at that clock."""
+    """The state of one identity: its clock, for each policy the state at that clock, and whether a block ends then."""
 
-    def __init__(self, clock, states):
+    def __init__(self, clock, states, blocked=False):
         self.clock = clock
         self.states = states
+        self.blocked = blocked
 
 
 def decision(kind, policy, limit, remaining, cost, reset_after_ms, retry_after_ms, at_ms):
@@ -38,10 +40,16 @@ def decision(kind, policy, limit, remaining, cost, reset_after_ms, retry_after_m
 
 
 class Limiter:
-    def __init__(self, policies, max_identities=None):
+    # A view has policies of its own. All else is in `__dict__`, which it shares with its limiter.
+    __slots__ = ("__dict__", "policies")
+
+    def __init__(self, policies, max_identities=None, lockout_ms=None):
         if max_identities is None:
             max_identities = DEFAULT_MAX_IDENTITIES
         judge_config(policies, max_identities)
+        if lockout_ms is not None:
+            judge_block(lockout_ms)
+        self.lockout_ms = lockout_ms
         self.configuration = policies
         self.policies = [ALGORITHMS[policy["algorithm"]](policy) for policy in policies]
         self.max_identities = max_identities
@@ -49,11 +57,21 @@ class Limiter:
         self.counts = dict.fromkeys(KINDS, 0)
         self.clear()
 
+    def with_limits(self, policies: list[dict]) -> "Limiter":
+        judge_view(policies, self.configuration)
+        view = Limiter(policies)
+        view.__dict__ = self.__dict__
+        return view
+
     # Decisions
 
     def check(self, key, now_ms, cost=1):
         made = self._decide(key, now_ms, cost, take=True)
         self.counts[made["kind"]] += 1
+        if self.lockout_ms and made["kind"] == "denied" and not made.get("blocked"):
+            block = self.block(key, now_ms, self.lockout_ms)
+            made.update(blocked=True, remaining=0, at_ms=block["at_ms"], reset_after_ms=block["reset_after_ms"])
+            made["retry_after_ms"] = max(made["retry_after_ms"], block["retry_after_ms"])
         return made
 
     def peek(self, key, now_ms, cost=1):
@@ -62,9 +80,10 @@ class Limiter:
     def remaining(self, key, now_ms):
         """Returns the largest cost that check would allow."""
         judge_number("now_ms", now_ms)
-        self._sweep_if_due(now_ms)
+        if self._saturated(key, now_ms, 1):
+            return 0
         row = self.rows.get(row_key(key))
-        if row is None and not self._has_room(now_ms):
+        if self._is_blocked(row, now_ms):
             return 0
         states = self._states(row, self._now(row, now_ms))
         return min(policy.remaining(state) for policy, state in zip(self.policies, states))
@@ -72,23 +91,35 @@ class Limiter:
     def _decide(self, key, now_ms, cost, take):
         judge_number("now_ms", now_ms)
         judge_number("cost", cost)
-        for index, policy in enumerate(self.policies):
-            if cost > policy.limit:
-                return decision("exceeds_limit", index, policy.limit, 0, cost, 0, None, now_ms)
-        self._sweep_if_due(now_ms)
+        if refusal := self.exceeded(now_ms, cost) or self._saturated(key, now_ms, cost):
+            return refusal
         row = self.rows.get(row_key(key))
-        if row is None and not self._has_room(now_ms):
-            wait = self._next_full_sweep_at() - now_ms
-            return decision("saturated", 0, self.policies[0].limit, 0, cost, wait, wait, now_ms)
         now = self._now(row, now_ms)
         states = self._states(row, now)
         refusing = [i for i, policy in enumerate(self.policies) if policy.remaining(states[i]) < cost]
+        if self._is_blocked(row, now_ms):
+            return in_block(self._denied(states, refusing, cost, now, now_ms), now_ms)
         if refusing:
             return self._denied(states, refusing, cost, now, now_ms)
         states = [policy.take(state, now, cost) for policy, state in zip(self.policies, states)]
         if take:
             self.rows[row_key(key)] = Row(now, states)
         return self._allowed(states, cost, now, now_ms)
+
+    def exceeded(self, now_ms: int, cost: int) -> dict | None:
+        """Returns the refusal of a cost that never fits."""
+        for index, policy in enumerate(self.policies):
+            if cost > policy.limit:
+                return decision("exceeds_limit", index, policy.limit, 0, cost, 0, None, now_ms)
+        return None
+
+    def _saturated(self, key: dict, now_ms: int, cost: int) -> dict | None:
+        """Runs the sweeps that a call starts, and returns the refusal of a key that finds no room."""
+        self._sweep_if_due(now_ms)
+        if row_key(key) in self.rows or self._has_room(now_ms):
+            return None
+        wait = self._next_full_sweep_at() - now_ms
+        return decision("saturated", 0, self.policies[0].limit, 0, cost, wait, wait, now_ms)
 
     def _allowed(self, states, cost, now, now_ms):
         remaining, reset, index = self._tightest(states, now)
@@ -97,7 +128,7 @@ class Limiter:
     def _denied(self, states, refusing, cost, now, now_ms):
         remaining, reset, _ = self._tightest(states, now)
         waits = [(self.policies[i].retry_wait(states[i], now, cost), -i) for i in refusing]
-        retry, negated = max(waits)
+        retry, negated = max(waits, default=(0, 0))
         limit = self.policies[-negated].limit
         return decision("denied", -negated, limit, remaining, cost, now - now_ms + reset, now - now_ms + retry, now)
 
@@ -109,22 +140,64 @@ class Limiter:
         remaining, negated, index = min(held)
         return remaining, -negated, index
 
+    # True costs and blocks
+
+    def charge(self, key: dict, now_ms: int, cost: int) -> dict:
+        judge_number("now_ms", now_ms)
+        judge_number("cost", cost)
+        if refusal := self.exceeded(now_ms, 1) or self._saturated(key, now_ms, cost):
+            return {**refusal, "cost": cost}
+        row = self.rows.get(row_key(key))
+        now, blocked = self._now(row, now_ms), self._is_blocked(row, now_ms)
+        states = [policy.take(state, now, cost) for policy, state in zip(self.policies, self._states(row, now))]
+        self.rows[row_key(key)] = Row(now, states, blocked)
+        made = self._allowed(states, cost, now, now_ms)
+        return in_block(made, now_ms) if blocked else made
+
+    def settle(self, key: dict, given: dict, now_ms: int, cost: int) -> int:
+        """Returns the change in permits: positive if charged, negative if given back."""
+        judge_number("now_ms", now_ms)
+        if not 0 <= cost <= MAX_U32:
+            raise Refused(MALFORMED, "cost")
+        more = cost - (given["cost"] if given["kind"] == "allowed" else 0)
+        if more < 0:
+            self.first_end = self.full_sweep
+            return -self._give_back([policy.release for policy in self.policies], key, now_ms, given["at_ms"], -more)
+        return more if more and self.charge(key, now_ms, more)["kind"] == "allowed" else 0
+
+    def block(self, key: dict, now_ms: int, ms: int) -> dict:
+        judge_number("now_ms", now_ms)
+        judge_block(ms)
+        if refusal := self.exceeded(now_ms, 1) or self._saturated(key, now_ms, 1):
+            return refusal
+        row = self.rows.get(row_key(key))
+        until = self._now(row, min(now_ms + ms, MAX_NOW_MS))
+        self.rows[row_key(key)] = Row(until, self._states(row, until), blocked=True)
+        return self.peek(key, now_ms)
+
+    def _is_blocked(self, row: Row | None, now_ms: int) -> bool:
+        """A block that a sweep has passed is over, whether or not that sweep removed the row."""
+        return row is not None and row.blocked and max(now_ms, self.sweep_time) < row.clock
+
     # Refunds and housekeeping
 
     def refund(self, key, given, now_ms):
         """Returns how many permits a decision gave back: of a stack, the most that one policy got."""
         judge_number("now_ms", now_ms)
         self.first_end = self.full_sweep
-        row = self.rows.get(row_key(key))
-        if given["kind"] != "allowed" or row is None:
+        if given["kind"] != "allowed" or self.exceeded(now_ms, given["cost"]):
             return 0
-        if any(given["cost"] > policy.limit for policy in self.policies):
+        rules = [policy.give_back for policy in self.policies]
+        return self._give_back(rules, key, now_ms, given["at_ms"], given["cost"])
+
+    def _give_back(self, rules: list, key: dict, now_ms: int, at_ms: int, permits: int) -> int:
+        row = self.rows.get(row_key(key))
+        if row is None:
             return 0
         now = self._now(row, now_ms)
         most = 0
-        for index, policy in enumerate(self.policies):
-            state = row.states[index]
-            row.states[index], back = policy.give_back(state, row.clock, now, given["at_ms"], given["cost"])
+        for index, rule in enumerate(rules):
+            row.states[index], back = rule(row.states[index], row.clock, now, at_ms, permits)
             most = max(most, back)
         return most
 
@@ -152,7 +225,7 @@ class Limiter:
     # Saved limiters
 
     def save(self):
-        rows = [(key, row.clock, row.states) for key, row in self.rows.items()]
+        rows = [(key, row.clock, row.states, row.blocked) for key, row in self.rows.items()]
         return saved.encode(self.configuration, rows)
 
     def restore(self, data, now_ms):
@@ -161,12 +234,13 @@ class Limiter:
         policies, saved_rows = saved.decode(data)
         sources = self._sources(policies)
         rows = {}
-        for key, clock, states in saved_rows:
+        for key, clock, states, blocked in saved_rows:
+            latest = now_ms + MAX_BLOCK_MS if blocked else now_ms
             taken = [
-                policy.fresh() if source is None else policy.cut(states[source], now_ms)
+                policy.fresh() if source is None else policy.cut(states[source], latest)
                 for policy, source in zip(self.policies, sources)
             ]
-            row = Row(min(clock, now_ms), taken)
+            row = Row(min(clock, latest), taken, blocked)
             if self.ends_at(row) > now_ms:
                 rows[key] = row
         if len(rows) > self.max_identities:
@@ -229,6 +303,36 @@ class Limiter:
 
     def _next_full_sweep_at(self):
         return max(self.first_end, self.full_sweep + SECOND_MS)
+
+
+def in_block(made: dict, now_ms: int) -> dict:
+    """Returns a decision made at the end of a block as its caller sees it: what remains then comes only then."""
+    reset = made["at_ms"] - now_ms if made["remaining"] else made["reset_after_ms"]
+    return {**made, "remaining": 0, "reset_after_ms": reset, "blocked": True}
+
+
+def check_all(parts: list[tuple[Limiter, dict, int]], now_ms: int) -> dict:
+    """Takes from all parts or from none. Returns their decisions, or the first refusal of the longest wait."""
+    judge_number("now_ms", now_ms)
+    for _, _, cost in parts:
+        judge_number("cost", cost)
+    if len({(id(limiter.rows), row_key(key)) for limiter, key, _ in parts}) < len(parts):
+        raise Refused(MALFORMED, "policies")
+    for index, (limiter, _, cost) in enumerate(parts):
+        if refusal := limiter.exceeded(now_ms, cost):
+            return {"index": index, "refusal": refusal}
+    made = []
+    for limiter, key, cost in parts:
+        made.append(limiter.check(key, now_ms, cost))
+        if made[-1]["kind"] != "allowed":
+            break
+    else:
+        return {"decisions": made}
+    for (limiter, key, _), given in zip(parts, made):
+        limiter.settle(key, given, now_ms, 0)
+    made += [limiter.peek(key, now_ms, cost) for limiter, key, cost in parts[len(made) :]]
+    index = max(range(len(made)), key=lambda index: made[index]["retry_after_ms"])
+    return {"index": index, "refusal": made[index]}
 
 
 def next_sweep_after(time, period):

@@ -7,11 +7,12 @@ A policy is plain data, the same dictionary that a vector holds:
     {"algorithm": "token_bucket", "capacity": 5, "refill": 1, "refill_period_ms": 1000}
 """
 
-from refusal import BUCKET_TOO_LARGE, NOT_AN_INTEGER, NOT_WHOLE_MILLISECONDS
+from refusal import BUCKET_TOO_LARGE, MALFORMED, NOT_AN_INTEGER, NOT_WHOLE_MILLISECONDS
 from refusal import OUT_OF_RANGE, POLICY_COUNT, SLIDING_LOG_TOO_LONG, Refused
 
 MAX_U32 = 2**32 - 1
 MAX_WINDOW_MS = 366 * 24 * 60 * 60 * 1000
+MAX_BLOCK_MS = MAX_WINDOW_MS
 MAX_NOW_MS = 2**52 - 1
 MAX_BUCKET_UNITS = 2**52
 MAX_SLIDING_LOG = 100_000
@@ -72,3 +73,15 @@ def judge_config(policies, max_identities):
     for policy in policies:
         judge_policy(policy)
     judge_number("max_identities", max_identities)
+
+
+def judge_view(policies: list[dict], original: list[dict]) -> None:
+    """Refuses a view that differs from its limiter in more than the limits of windows."""
+    judge_config(policies, 1)
+    if [{**policy, "limit": 0} for policy in policies] != [{**policy, "limit": 0} for policy in original]:
+        raise Refused(MALFORMED, "policies")
+
+
+def judge_block(ms: int) -> None:
+    if not 1 <= ms <= MAX_BLOCK_MS:
+        raise Refused(MALFORMED, "ms")

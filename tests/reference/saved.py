@@ -1,16 +1,17 @@
-"""Saved limiters as bytes, version 1: written from docs/saved-format.md alone.
+"""Saved limiters as bytes, versions 1 and 2, as docs/saved-format.md describes them.
 
-A row is (key, clock, states): the key as identity.row_key returns it, and the states as algorithms.py
+A row is (key, clock, states, blocked): the key as identity.row_key returns it, and the states as algorithms.py
 stores them. Bytes that `encode` cannot have written are damaged, also if their checksum is right.
 """
 
 import hashlib
 
+from algorithms import total
 from identity import DIGEST, LONGEST_WHOLE_KEY, PARTS
-from policy import FIELDS, MAX_NOW_MS, judge_config
+from policy import FIELDS, MAX_BUCKET_UNITS, MAX_NOW_MS, MAX_U32, judge_config
 from refusal import DAMAGED, NEWER_VERSION, Refused
 
-VERSION = 1
+NEWEST_VERSION = 2
 ALGORITHM_BYTES = {"fixed_window": 1, "token_bucket": 2, "sliding_window": 3}
 CHECKSUM_LENGTH = 8
 DIGEST_LENGTH = 32
@@ -30,18 +31,36 @@ def checksum(data):
     return hashlib.sha256(data).digest()[:CHECKSUM_LENGTH]
 
 
+def full_level(policy: dict) -> int:
+    return policy["capacity"] * policy["refill_period_ms"]
+
+
+def is_overused(policy: dict, state: int | tuple) -> bool:
+    if policy["algorithm"] == "token_bucket":
+        return state < 0
+    return (total(state) if isinstance(state, tuple) else state) > policy["limit"]
+
+
 def encode(policies, rows):
     """Returns the bytes of a limiter, its rows in the order of their keys."""
-    out = bytes([VERSION]) + number(len(policies))
+    version = 2 if any(blocked or any(map(is_overused, policies, states)) for _, _, states, blocked in rows) else 1
+    out = bytes([version]) + number(len(policies))
     for policy in policies:
         numbers = [number(policy[field]) for field in FIELDS[policy["algorithm"]]]
         out += bytes([ALGORITHM_BYTES[policy["algorithm"]]]) + b"".join(numbers)
     out += number(len(rows))
-    for (kind, key), clock, states in sorted(rows):
+    for (kind, key), clock, states, blocked in sorted(rows):
         out += bytes([kind]) + number(len(key)) + key + number(clock)
-        for state in states:
-            out += encode_log(state) if isinstance(state, tuple) else number(state)
+        if version == 2:
+            out += bytes([blocked])
+        out += b"".join(encode_state(policy, state, version) for policy, state in zip(policies, states))
     return out + checksum(out)
+
+
+def encode_state(policy: dict, state: int | tuple, version: int) -> bytes:
+    if policy["algorithm"] == "token_bucket" and version == 2:
+        return number(full_level(policy) - state)
+    return encode_log(state) if isinstance(state, tuple) else number(state)
 
 
 def encode_log(log):
@@ -59,7 +78,7 @@ def decode(data):
     body, given = data[:-CHECKSUM_LENGTH], data[-CHECKSUM_LENGTH:]
     if not body or checksum(body) != given:
         raise Refused(DAMAGED)
-    if body[0] > VERSION:
+    if body[0] > NEWEST_VERSION:
         raise Refused(NEWER_VERSION)
     return Reader(body).limiter()
 
@@ -75,6 +94,7 @@ class Reader:
     def __init__(self, body):
         self.body = body
         self.offset = 0
+        self.version = self.byte()
 
     def bytes(self, length):
         taken = self.body[self.offset : self.offset + length]
@@ -97,7 +117,7 @@ class Reader:
         raise Refused(DAMAGED)
 
     def limiter(self):
-        require(self.byte() == VERSION)
+        require(self.version > 0)
         policies = [self.policy() for _ in range(self.number())]
         try:
             judge_config(policies, 1)
@@ -120,17 +140,19 @@ class Reader:
         require(length == DIGEST_LENGTH if kind & DIGEST else length <= LONGEST_WHOLE_KEY)
         key = self.bytes(length)
         clock = self.number(MAX_NOW_MS)
-        return (kind, key), clock, [self.state(policy, clock) for policy in policies]
+        flags = self.byte() if self.version == 2 else 0
+        require(flags <= 1)
+        return (kind, key), clock, [self.state(policy, clock) for policy in policies], flags == 1
 
     def state(self, policy, clock):
-        if policy["algorithm"] == "fixed_window":
-            return self.number(policy["limit"])
         if policy["algorithm"] == "token_bucket":
-            return self.number(policy["capacity"] * policy["refill_period_ms"])
-        return self.log(policy, clock)
+            full = full_level(policy)
+            return full - self.number(MAX_BUCKET_UNITS) if self.version == 2 else self.number(full)
+        most = MAX_U32 if self.version == 2 else policy["limit"]
+        return self.number(most) if policy["algorithm"] == "fixed_window" else self.log(most, clock)
 
-    def log(self, policy, clock):
-        log, time, left = [], 0, policy["limit"]
+    def log(self, most, clock):
+        log, time, left = [], 0, most
         for index in range(self.number()):
             since = self.number()
             require(index == 0 or since > 0)
