@@ -1,6 +1,7 @@
 // The playground in Chromium, used as people use it: by keyboard, on a phone, and with a log of their own.
 import assert from "node:assert/strict";
 import { build } from "esbuild";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -155,6 +156,38 @@ else {
     assert.equal(await tab.evaluate(() => document.documentElement.scrollWidth), 375);
     await tab.getByRole("button", { name: "Back to made-up traffic" }).click();
     await says(tab, result([10, 110], [64, 56]));
+  });
+
+  test("a log is decided in the order of time, whatever the order of its lines", async (context) => {
+    const tab = await open(context, "#a=10/minute&b=bucket+5+%2B+1/s");
+    await drop(tab, "newest-first.log", sample.toString().split("\n").reverse().join("\n"));
+    await says(tab, result([954, 53], [960, 47]));
+  });
+
+  test("the bars end at their numbers on the scale", async (context) => {
+    const tab = await open(context, "#a=5/second&b=10/second&rate=20");
+    await says(tab, result([300, 900], [600, 600]));
+    const chart = tab.locator(".bars").first();
+    assert.deepEqual(await chart.locator(".scale p").allTextContents(), ["10", "0", "10", "20"]);
+    const [ten, zero] = await chart.locator(".scale p").evaluateAll((all) => all.map((mark) => mark.getBoundingClientRect().y));
+    const requestsAt = (y) => Math.round((10 * (zero - y)) / (zero - ten));
+    const [allowed, refused] = [await chart.locator(".allowed").boundingBox(), await chart.locator(".refused").boundingBox()];
+    assert.deepEqual([allowed.y, refused.y + refused.height].map(requestsAt), [5, -15]);
+  });
+
+  test("the code for the chosen limit is copied, and runs", async (context) => {
+    const tab = await open(context, "#a=wrong&b=0+per+day", { permissions: ["clipboard-read", "clipboard-write"] });
+    const copy = tab.getByRole("button", { name: "Copy" });
+    assert.equal(await copy.isDisabled(), true);
+    await tab.getByLabel("Limit to use").selectOption("Limit 2");
+    for (const language of ["Python", "Rust", "Go", "Java", "C", "Command line", "JavaScript"]) {
+      await tab.getByLabel("Language").selectOption(language);
+      assert.match(await tab.locator("#snippet").textContent(), /"0 per day"/, language);
+    }
+    await copy.click();
+    await tab.getByText("Copied.").waitFor();
+    const options = { input: await tab.evaluate(() => navigator.clipboard.readText()), cwd: import.meta.dirname };
+    assert.equal(String(execFileSync(process.execPath, ["--input-type=module"], options)), "refused\n");
   });
 
   test("JSON lines are read, also packed, and what is in a log stays text", async (context) => {

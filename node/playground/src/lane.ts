@@ -1,6 +1,6 @@
 // One limit: its text, what the text means or what is wrong with it, and what it did to the traffic.
 import { Limiter, type Details } from "ratelimit-rs/wasm";
-import { type Scale, bars, steps } from "./chart.js";
+import { type Scale, bars, marks, steps } from "./chart.js";
 import { MOST_REQUESTS } from "./requests.js";
 import { BARS, POINTS, type Result } from "./simulation.js";
 import type { Traffic } from "./traffic.js";
@@ -70,10 +70,9 @@ export class Lane {
   draw(result: Result, scale: Scale): void {
     this.#result = result;
     const { clients, refusedClients, mostRefused } = result;
-    const shapes = bars(result, scale);
-    this.#part(".bars .allowed").setAttribute("d", shapes.allowed);
-    this.#part(".bars .refused").setAttribute("d", shapes.refused);
-    this.#part(".bars .zero").setAttribute("d", `M0 ${shapes.zero}H240`);
+    for (const [name, path] of Object.entries(bars(result, scale))) this.#part(`.bars .${name}`).setAttribute("d", path);
+    this.#part(".bars .scale").replaceChildren(...marks(scale).map(label));
+    this.#part(".remaining .scale").replaceChildren(...[Math.max(1, result.full), 0].map(label));
     this.#part(".remaining path").setAttribute("d", steps(result));
     const most = mostRefused && `most often ${mostRefused.name} (${count(mostRefused.refused)})`;
     const who = `for ${count(refusedClients)} of ${plural(clients, "client")}, ${most}`;
@@ -99,7 +98,7 @@ export class Lane {
     this.#part(".now").textContent =
       `At ${at}, ${names[shown]} has ${plural(left, "request")} left.${left === 0 ? ` ${next}.` : ""}`;
     const axis = [moment(startMs, traffic), `each bar: ${wait((endMs - startMs) / BARS)}`, moment(endMs, traffic)];
-    this.#root.querySelectorAll(".axis span").forEach((label, index) => (label.textContent = axis[index] as string));
+    this.#root.querySelectorAll(".axis span").forEach((span, index) => (span.textContent = axis[index] as string));
   }
 
   /** Returns the result in words, for people who do not see the chart. */
@@ -109,6 +108,11 @@ export class Lane {
     if (this.#root.classList.contains("stale")) return `${name}: ${this.#part(".meaning p:last-child").textContent}`;
     return result && `${name}: ${count(result.allowed)} allowed, ${count(result.refused)} refused.`;
   }
+}
+
+/** Makes a number of a scale, short enough for its margin. */
+function label(requests: number): HTMLElement {
+  return paragraph(requests.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 }));
 }
 
 function paragraph(content: string | Node): HTMLParagraphElement {

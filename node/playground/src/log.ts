@@ -43,7 +43,7 @@ export async function readLog(
     const isLog = requests.length + withoutClient > 0 || badLines < ENOUGH_LINES;
     if (requests.isFull || !isLog) break;
   }
-  const traffic = requests.traffic();
+  const traffic = await requests.traffic();
   return traffic && { traffic, badLines, withoutClient, isCut: requests.length === MOST_REQUESTS };
 }
 

@@ -1,5 +1,6 @@
 // Joins the parts of the page: what a person changes leads to new traffic or limits, and then to new charts.
 import { scaleOf } from "./chart.js";
+import { Code } from "./code.js";
 import { Lane } from "./lane.js";
 import type { Log } from "./log.js";
 import { Player } from "./player.js";
@@ -24,6 +25,7 @@ const sliders = (["rate", "burst", "clients", "seconds"] as const).map((name) =>
   return { name, input, steps: STEPS[name] as readonly number[] };
 });
 
+const code = new Code(find("code"));
 const source = new Source(changed);
 let traffic: Traffic | undefined;
 /** What the traffic was made of: a log, or settings as text. */
@@ -74,6 +76,7 @@ async function update(): Promise<void> {
   clearTimeout(settled);
   labelSliders();
   const limiters = lanes.map((lane) => lane.makeLimiter());
+  code.show(lanes.map(({ input }, index) => limiters[index] && input.value));
   const results: (Result | undefined)[] = [];
   try {
     const traffic = await changeTraffic(signal);

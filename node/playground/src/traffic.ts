@@ -1,7 +1,7 @@
 // Requests to replay: from a log, or made by these settings. Both limits get the same ones.
 import { makePauses } from "./pause.js";
 
-/** Requests in their order. `clients[i]` is the index in `names` of the client that sent request `i`. */
+/** Requests in the order of time. `clients[i]` is the index in `names` of the client that sent request `i`. */
 export interface Traffic {
   readonly timesMs: Float64Array;
   readonly clients: Uint32Array;
