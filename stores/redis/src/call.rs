@@ -1,8 +1,8 @@
 //! One operation on one key, on its way to a server.
 
 use crate::address::Node;
-use crate::script::{Question, Script};
 use ratelimit_core::driver::Reply;
+use ratelimit_redis_script::{Question, Script};
 use ratelimit_shared::StoreError;
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -8,6 +8,7 @@ use crate::attempts::first_success;
 use crate::tls;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, unfold};
+use ratelimit_redis_script::errors::without_arguments;
 use redis::{Cmd, FromRedisValue, ServerError, Value, cmd, from_redis_value, parse_redis_value_async};
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
@@ -109,8 +110,7 @@ impl Connection {
     }
 }
 
-/// Returns an error as the server wrote it, without the arguments that it quotes: they can be a password or a key.
+/// Returns an error as the server wrote it, without the arguments that it quotes.
 pub(crate) fn error_text(error: &ServerError) -> String {
-    let details = error.details().unwrap_or_default();
-    format!("{} {}", error.code(), details.split_once(", with args").map_or(details, |(before, _)| before))
+    format!("{} {}", error.code(), without_arguments(error.details().unwrap_or_default()))
 }

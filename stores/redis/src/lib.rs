@@ -8,13 +8,11 @@ mod call;
 mod clear;
 mod connection;
 mod counts;
-mod key;
 mod link;
 mod login;
 mod lookup;
 mod pipeline;
 mod router;
-mod script;
 mod server;
 mod tls;
 

@@ -6,8 +6,9 @@ use crate::address::{Address, Kind, Node};
 use crate::attempts::patience_ms;
 use crate::call::{Call, Redirect, fail};
 use crate::connection::{Connection, error_text};
-use crate::script::{DECISION_BYTES, Verb};
 use ratelimit_core::driver::Health;
+use ratelimit_redis_script::errors::{FOREIGN_ANSWER, is_forbidden, is_out_of_memory, is_unknown_script};
+use ratelimit_redis_script::{DECISION_BYTES, Verb};
 use ratelimit_shared::{StoreError, now_ms};
 use redis::{Cmd, Value, cmd};
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -165,12 +166,16 @@ impl Pipeline {
         }
         // Behind a proxy the text may have gone to another server, so a call that came back twice brings its own.
         let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *returns >= 2;
-        let command = match u8::try_from(calls.len()) {
-            Ok(times) if calls.iter().all(|call| call.key == *key) => {
-                script.command(with_text, *question, &[key], times)
-            }
-            _ => script.command(with_text, *question, &Vec::from_iter(calls.iter().map(|call| &*call.key)), 1),
+        let (named, times) = match u8::try_from(calls.len()) {
+            Ok(times) if calls.iter().all(|call| call.key == *key) => (&calls[..1], times),
+            _ => (&calls[..], 1),
         };
+        let mut command = Cmd::with_capacity(4 + named.len(), 256);
+        command.arg(if with_text { ("EVAL", &*script.text) } else { ("EVALSHA", &*script.hash) }).arg(named.len());
+        for call in named {
+            command.arg(&*call.key);
+        }
+        command.arg(script.binary_argument(*question, times));
         self.add(&command, calls);
     }
 
@@ -197,14 +202,16 @@ impl Pipeline {
             let Some(first) = calls.first() else { continue };
             if let Some(error) = error {
                 self.refused(calls, &error, redirected);
-            } else if let Some(replies) = first.script.replies(first.question, calls.len(), &answer) {
+            } else if let Value::BulkString(answer) = answer
+                && let Some(replies) = first.script.binary_replies(first.question, calls.len(), &answer)
+            {
                 // A server that cannot write still answers peeks and refusals, so only a grant ends the errors.
                 if first.question.verb == Verb::Take && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
             } else {
-                self.end_with_error(calls, "the answer is none of the script");
+                self.end_with_error(calls, FOREIGN_ANSWER);
             }
         }
         Ok(())
@@ -213,8 +220,7 @@ impl Pipeline {
     /// Acts on an error that the server answered. Redis 6 wraps those of a script's commands in a text of its own.
     fn refused(&mut self, calls: Vec<Call>, error: &str, redirected: &mut Vec<Call>) {
         let Call { script, returns, .. } = &calls[0];
-        let is_forbidden = |command| error.starts_with("NOPERM") && error.contains(command);
-        if error.contains("OOM command not allowed") {
+        if is_out_of_memory(error) {
             return fail(calls, &StoreError::busy(error));
         } else if *returns >= MAX_RETURNS {
             return self.end_with_error(calls, error);
@@ -224,11 +230,11 @@ impl Pipeline {
                 return self.end_with_error(calls, &format!("{error}: {advice}"));
             }
             return redirected.extend(calls.into_iter().map(|call| call.returned(Some(Box::new(redirect.clone())))));
-        } else if error.starts_with("NOSCRIPT") {
+        } else if is_unknown_script(error) {
             self.loaded.remove(&script.hash);
-        } else if is_forbidden("'evalsha'") {
+        } else if is_forbidden(error, "'evalsha'") {
             self.may_use_hashes = false;
-        } else if is_forbidden("'eval'") && *returns == 0 {
+        } else if is_forbidden(error, "'eval'") && *returns == 0 {
             // Another user may have loaded the script.
         } else if (error.contains("READONLY ") || error.starts_with("NOAUTH")) && !self.is_young() {
             self.is_stale = true;

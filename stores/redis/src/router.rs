@@ -3,12 +3,12 @@
 use crate::address::{Address, Kind, Node};
 use crate::attempts::Attempts;
 use crate::call::{Call, end_overdue, fail};
-use crate::key;
 use crate::lookup::{Layout, News, look_up, watch};
 use crate::pipeline::Peer;
 use crate::server::{Doubts, Server};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
+use ratelimit_redis_script::key;
 use ratelimit_shared::{StoreError, now_ms};
 use std::future::poll_fn;
 use std::sync::Arc;

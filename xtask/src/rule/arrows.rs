@@ -23,9 +23,10 @@ const TIME_MODULE: &str = "clock";
 
 /// The crates of the workspace from the bottom up, by path. A crate may depend on those below its own. The command is
 /// also a library that other bindings use. The stores share a crate, and so do the bindings.
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "core/Cargo.toml",
     "stores/shared/",
+    "stores/redis-script/",
     "stores/",
     "stores/any/",
     "bindings/cli/",

@@ -23,7 +23,7 @@ fn last_line(server: &Server, command: &str) -> String {
 }
 
 /// Starts a cluster. Three nodes have the slots. A fourth is the replica of the first.
-async fn start_cluster(program: &str, size: usize) -> Vec<Server> {
+pub(crate) async fn start_cluster(program: &str, size: usize) -> Vec<Server> {
     let node = |_| Server::start(program, &["--cluster-enabled", "yes", "--cluster-port", &free_port().to_string()]);
     let nodes: Vec<_> = (0..size).map(node).collect();
     for (node, slots) in nodes.iter().zip(["0 5460", "5461 10922", "10923 16383"]) {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "helpers of tests may do it too")]
 
 mod addresses;
+mod client;
 mod cluster;
 mod commands;
 mod connections;
@@ -13,6 +14,7 @@ mod random;
 mod sentinels;
 mod server;
 mod shared;
+mod through;
 mod tls;
 
 use ratelimit_core::{AsKey, Policy};

@@ -9,10 +9,10 @@ if has_time == 0 then
   now_ms, margin_ms = time[1] * 1000 + math.floor(time[2] / 1000), 1000
 end
 
-local calls = #KEYS * times
+local calls = #keys * times
 local answers = calls > 1 and {}
 for turn = 0, calls - 1 do
-  local key, answer = KEYS[turn % #KEYS + 1], nil
+  local key, answer = keys[turn % #keys + 1], nil
 
   -- The field `s` has the key's clock and a state for each policy. A value that is none of ours counts as a new key.
   local row = redis.pcall('HGET', key, 's')
@@ -30,7 +30,7 @@ for turn = 0, calls - 1 do
   local now = clock > now_ms and clock or now_ms
 
   if operation == 'd' then
-    answer = pack('>I4', call('DEL', key))
+    answer = write_answer(COUNT, call('DEL', key))
   elseif operation == 'r' then
     local most, new_row = 0, pack('>I7', clock)
     if row then
@@ -42,7 +42,7 @@ for turn = 0, calls - 1 do
       end
       call('HSET', key, 's', new_row)
     end
-    answer = pack('>I4', most)
+    answer = write_answer(COUNT, most)
   else
     -- The policy that denies the call for the longest time, or else the first.
     local denier, retry_at
@@ -88,8 +88,8 @@ for turn = 0, calls - 1 do
       end
     end
     local reset_after, retry_after = more_at > now_ms and more_at - now_ms or 0, denier and retry_at - now_ms or 0
-    answer = pack('>I1I1I4I7I7I7', denier and 0 or 1, denier or tightest, permits, reset_after, retry_after, now)
-    if denier and answers and #KEYS == 1 then
+    answer = write_answer(DECISION, denier and 0 or 1, denier or tightest, permits, reset_after, retry_after, now)
+    if denier and answers and #keys == 1 then
       -- The rest of a burst is denied in the same way.
       return table.concat(answers) .. string.rep(answer, calls - turn)
     end

@@ -1,0 +1,111 @@
+//! The names of keys in the server: `rl1:login:627ce3045dd7:{ada}`.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use ratelimit_core::{KeyRef, Policy};
+use sha2::{Digest, Sha256};
+
+/// The polynomial of the CRC-16 that gives a key its slot.
+const POLYNOMIAL: u16 = 0x1021;
+
+fn identity(name: &str, policies: &[Policy]) -> [u8; 32] {
+    let mut hash = Sha256::new().chain_update((name.len() as u64).to_le_bytes()).chain_update(name);
+    for policy in policies.iter().map(Policy::data) {
+        hash.update([policy.number]);
+        hash.update([policy.limit, policy.window_ms, policy.refill.unwrap_or(0)].map(u64::to_le_bytes).as_flattened());
+    }
+    hash.finalize().into()
+}
+
+fn plain_letters(name: &str) -> String {
+    name.chars()
+        .take(40)
+        .map(|letter| if letter.is_ascii_alphanumeric() || letter == '-' { letter } else { '_' })
+        .collect()
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Returns how the names of all keys of a limiter begin: the number of the format, the plain letters of the limiter's
+/// name, and a part of the SHA-256 of its name and policies.
+pub(crate) fn prefix(name: &str, policies: &[Policy]) -> String {
+    format!("rl1:{}:{}:", plain_letters(name), hex(&identity(name, policies)[..6]))
+}
+
+/// Returns the name of an identity's key. The braces make a cluster choose the node by the identity alone.
+pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
+    let digest = (key.bytes().len() > 64).then(|| hex(&Sha256::digest(key.bytes())));
+    let bytes = digest.as_ref().map_or(key.bytes(), String::as_bytes);
+    let kind =
+        ["{", "parts{", "sha256{", "parts-sha256{"][usize::from(key.is_parts()) + 2 * usize::from(digest.is_some())];
+    [prefix.as_bytes(), kind.as_bytes(), bytes, b"}"].concat()
+}
+
+/// Returns the same name as text. If it is not UTF-8, this is a name of the same slot, which the script turns back.
+pub(crate) fn plain_name(prefix: &str, key: KeyRef<'_>) -> String {
+    String::from_utf8(name(prefix, key)).unwrap_or_else(|error| {
+        let name = error.as_bytes();
+        format!("{prefix}hex{{{}}}{}", tag_of(slot(name)), hex(&name[prefix.len()..]))
+    })
+}
+
+/// Returns the slot of a cluster that has the key with this name.
+pub fn slot(name: &[u8]) -> u16 {
+    let after_brace = name.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let tag = after_brace.split(|byte| *byte == b'}').next().filter(|tag| !tag.is_empty());
+    crc(tag.unwrap_or(name)) % 16384
+}
+
+fn crc(bytes: &[u8]) -> u16 {
+    let shift = |crc: u16, _| (crc << 1) ^ ((crc >> 15) * POLYNOMIAL);
+    bytes.iter().fold(0, |crc, byte| (0..8).fold(crc ^ (u16::from(*byte) << 8), shift))
+}
+
+/// Returns letters and digits that have a slot. After any beginning, the CRC run backwards gives the two last bytes.
+fn tag_of(slot: u16) -> String {
+    let before_shifts = (0..16).fold(slot, |crc, _| ((crc ^ ((crc & 1) * POLYNOMIAL)) >> 1) | (crc << 15));
+    let complete = |number: u64| {
+        let mut tag = number.to_string();
+        let end = (crc(tag.as_bytes()) ^ before_shifts).to_be_bytes();
+        tag.extend(end.map(char::from));
+        end.iter().all(u8::is_ascii_alphanumeric).then_some(tag)
+    };
+    (0..).find_map(complete).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{String, crc, name, prefix, tag_of};
+    use ratelimit_core::{AsKey, Key, Policy};
+
+    #[test]
+    fn every_slot_has_a_tag() {
+        assert_eq!(crc(b"123456789"), 0x31c3, "the check value of XMODEM");
+        assert!((0..16384).all(|slot| crc(tag_of(slot).as_bytes()) == slot));
+    }
+
+    #[test]
+    fn names_are_readable_and_never_equal_for_different_limits_or_identities() {
+        let stack = |text: &str| Policy::parse_stack(text).expect("the text is a limit");
+        let login = prefix("login", &stack("5/minute"));
+        // The names of a release are stored data.
+        assert_eq!(login, "rl1:login:627ce3045dd7:");
+        for other in
+            [prefix("login", &stack("6/minute")), prefix("Login", &stack("5/minute")), prefix("", &stack("5/minute"))]
+        {
+            assert_ne!(other, login);
+        }
+        assert!(prefix("a{b}*:c", &stack("1/s")).starts_with("rl1:a_b___c:"));
+
+        let text = |key: &dyn AsKey| String::from_utf8(name("p:", key.as_key())).expect("these names are text");
+        assert_eq!(text(&"ada"), "p:{ada}");
+        assert_eq!(text(&""), "p:{}");
+        assert_eq!(text(&Key::parts(&["a", "b"])), "p:parts{1:a1:b}");
+        let long = "x".repeat(65);
+        assert_eq!(text(&long).len(), "p:sha256{}".len() + 64);
+        assert_eq!(text(&Key::parts(&[&long])).len(), "p:parts-sha256{}".len() + 64);
+    }
+}

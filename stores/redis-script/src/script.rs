@@ -1,0 +1,169 @@
+//! The script that decides: its text, its argument and its answers.
+
+use crate::key;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt::Write;
+use ratelimit_core::driver::{Operation, Reply};
+use ratelimit_core::{Decision, KeyRef, Kind, Policy, PolicyData};
+use sha1_smol::Sha1;
+
+/// The files of the algorithms, in the order of their numbers.
+const ALGORITHMS: [&str; 3] = [lua!("fixed_window"), lua!("token_bucket"), lua!("sliding_window")];
+/// Bytes of a number in binary form.
+const NUMBER_BYTES: usize = 7;
+/// Bytes of a decision in binary form.
+pub const DECISION_BYTES: usize = 6 * NUMBER_BYTES;
+/// A larger number is sent as this one. Only a decision that no limiter has made can have one.
+const LARGEST: u64 = (1 << 53) - 1;
+
+/// What an operation needs.
+#[derive(Debug)]
+pub enum Plan<'a> {
+    /// One run of the script.
+    Ask(KeyRef<'a>, Question),
+    /// All keys of the limiter are deleted.
+    Clear,
+    /// Nothing: it counts 0.
+    Nothing,
+}
+
+/// What is asked for a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Question {
+    /// The operation.
+    pub verb: Verb,
+    cost: u32,
+    /// For a refund the time of the decision.
+    given_ms: u64,
+    /// Replaces the server's clock.
+    now_ms: Option<u64>,
+}
+
+/// The operations of the script, with their letters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+#[allow(missing_docs, reason = "Operation describes them")]
+pub enum Verb {
+    Take = b't',
+    Peek = b'p',
+    Remaining = b'm',
+    Refund = b'r',
+    Reset = b'd',
+}
+
+/// The script for the policies of a limiter.
+#[derive(Clone, Debug)]
+pub struct Script {
+    /// How the names of the limiter's keys begin.
+    pub prefix: Arc<str>,
+    /// The name under which a server keeps the text.
+    pub hash: Arc<str>,
+    /// The Lua code.
+    pub text: Arc<str>,
+    policies: Vec<PolicyData>,
+}
+
+impl Script {
+    /// Returns the script for a connection that carries any bytes.
+    pub fn binary(name: &str, policies: &[Policy]) -> Script {
+        Script::new(lua!("binary"), name, policies)
+    }
+
+    /// Returns the script for a client that carries only text.
+    pub(crate) fn plain(name: &str, policies: &[Policy]) -> Script {
+        Script::new(lua!("plain"), name, policies)
+    }
+
+    /// It has only the algorithms that the policies use, because the server runs all of it at each call.
+    fn new(form: &str, name: &str, policies: &[Policy]) -> Script {
+        let prefix = key::prefix(name, policies).into();
+        let policies: Vec<_> = policies.iter().map(Policy::data).collect();
+        let is_used = |number: u8| policies.iter().any(|policy| policy.number == number);
+        let used = (1..).zip(ALGORITHMS).filter(|(number, _)| is_used(*number)).map(|(_, text)| text);
+        let text: String =
+            [lua!("struct"), form, lua!("begin")].into_iter().chain(used).chain([lua!("step")]).collect();
+        Script { prefix, hash: key::hex(&Sha1::from(&text).digest().bytes()).into(), text: text.into(), policies }
+    }
+
+    /// Returns the refusal of a cost that a policy can never allow, without its time. The script is not asked for one.
+    pub fn exceeds_limit(&self, cost: u32) -> Option<Decision> {
+        let policy = self.policies.iter().position(|policy| u64::from(cost) > policy.limit)?;
+        self.decision(Kind::ExceedsLimit, policy.try_into().ok()?, cost)
+    }
+
+    /// Returns what an operation needs. `now_ms` replaces the server's clock.
+    pub fn plan<'a>(&self, operation: Operation<KeyRef<'a>>, now_ms: Option<u64>) -> Plan<'a> {
+        let (key, verb, cost, given_ms) = match operation {
+            Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),
+            Operation::Remaining(key) if self.exceeds_limit(1).is_none() => (key, Verb::Remaining, 1, 0),
+            Operation::Refund { key, decision }
+                if decision.is_allowed() && self.exceeds_limit(decision.cost).is_none() =>
+            {
+                (key, Verb::Refund, decision.cost, decision.at_ms)
+            }
+            Operation::Reset(key) => (key, Verb::Reset, 0, 0),
+            Operation::Clear => return Plan::Clear,
+            Operation::Remaining(_) | Operation::Refund { .. } | Operation::Sweep | Operation::Len => {
+                return Plan::Nothing;
+            }
+        };
+        Plan::Ask(key, Question { verb, cost, given_ms, now_ms })
+    }
+
+    /// Returns the argument that asks `times` times for each key.
+    pub fn binary_argument(&self, question: Question, times: u8) -> Vec<u8> {
+        let mut argument = Vec::with_capacity(64);
+        argument.push(question.verb as u8);
+        self.numbers(question, times).for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
+        argument
+    }
+
+    pub(crate) fn plain_argument(&self, question: Question) -> String {
+        let mut argument = String::from(char::from(question.verb as u8));
+        for number in self.numbers(question, 1) {
+            let _ = write!(argument, " {number}");
+        }
+        argument
+    }
+
+    fn numbers(&self, Question { cost, given_ms, now_ms, .. }: Question, times: u8) -> impl Iterator<Item = u64> {
+        let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(0), cost.into(), given_ms];
+        let policy =
+            |policy: &PolicyData| [policy.number.into(), policy.limit, policy.window_ms, policy.refill.unwrap_or(0)];
+        call.into_iter().chain(self.policies.iter().flat_map(policy)).map(|number| number.min(LARGEST))
+    }
+
+    /// Returns the replies for so many calls, or nothing if the answer is none of the script.
+    pub fn binary_replies(&self, question: Question, calls: usize, answer: &[u8]) -> Option<Vec<Reply>> {
+        let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+        let mut numbers = answer.chunks_exact(NUMBER_BYTES).map(number);
+        let replies = (0..calls).map(|_| self.reply(question, || numbers.next())).collect::<Option<_>>();
+        replies.filter(|_| numbers.next().is_none())
+    }
+
+    pub(crate) fn plain_reply(&self, question: Question, answer: &str) -> Option<Reply> {
+        let mut words = answer.strip_prefix("ok ")?.split(' ');
+        self.reply(question, || words.next()?.parse().ok()).filter(|_| words.next().is_none())
+    }
+
+    fn reply(&self, question: Question, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
+        if let Verb::Refund | Verb::Reset = question.verb {
+            return next().map(Reply::Count);
+        }
+        let kind = if next()? == 1 { Kind::Allowed } else { Kind::Denied };
+        let mut decision = self.decision(kind, next()?.try_into().ok()?, question.cost)?;
+        decision.remaining = next()?.try_into().ok()?;
+        (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms) = (next()?, Some(next()?), next()?);
+        let reply = Reply::Decision(decision);
+        Some(if question.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })
+    }
+
+    fn decision(&self, kind: Kind, policy: u8, cost: u32) -> Option<Decision> {
+        let mut decision = Decision::default();
+        (decision.kind, decision.policy, decision.cost) = (kind, policy, cost);
+        decision.limit = self.policies.get(usize::from(policy))?.limit.try_into().ok()?;
+        Some(decision)
+    }
+}

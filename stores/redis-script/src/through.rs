@@ -1,0 +1,118 @@
+//! A limit in Redis, reached through a client of the user's.
+
+#![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
+
+use crate::clear::clear;
+use crate::errors::{FOREIGN_ANSWER, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
+use crate::key;
+use crate::script::{Plan, Question, Script};
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::{Error, KeyRef, Policy, Records};
+
+#[cfg(feature = "std")]
+trait Shared: Send + Sync {}
+#[cfg(feature = "std")]
+impl<T: Send + Sync> Shared for T {}
+#[cfg(not(feature = "std"))]
+trait Shared {}
+#[cfg(not(feature = "std"))]
+impl<T> Shared for T {}
+
+/// A client of Redis. It has the connections, and finds the node of a cluster.
+#[allow(private_bounds, reason = "it is Send and Sync where there are threads")]
+pub trait Client: Shared {
+    /// Sends a command once, at the latest when the task is polled. Returns the answer, or the message of an error.
+    ///
+    /// Each command is `EVAL` or `EVALSHA` with one key, its fourth word. Each answer is ASCII text and no JSON.
+    fn send(&self, command: Vec<String>) -> Task<Result<String, String>>;
+
+    /// Runs a task in the background, at most for so long.
+    fn spawn(&self, task: Task<()>, at_most_ms: u64);
+}
+
+/// Returns the counts of a limit: the same as `redis://` has for this name and these policies. Does no I/O.
+///
+/// # Errors
+/// If a policy is out of range.
+pub fn through(client: Arc<dyn Client>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Backend>, Error> {
+    Records::new(policies)?;
+    Ok(Arc::new(Through { client, script: Arc::new(Script::plain(name, policies)), server: Arc::default() }))
+}
+
+#[derive(Clone)]
+struct Through {
+    client: Arc<dyn Client>,
+    script: Arc<Script>,
+    server: Arc<Server>,
+}
+
+/// What is known of the server.
+#[derive(Default)]
+struct Server {
+    has_text: AtomicBool,
+    forbids_hashes: AtomicBool,
+}
+
+impl Through {
+    fn ask(self, key: String, question: Question) -> Task<Result<Reply, Failure>> {
+        // The first call brings the text, so that a burst behind it is not sent twice.
+        let with_text = !self.server.has_text.swap(true, Relaxed) || self.server.forbids_hashes.load(Relaxed);
+        let answer = self.run(with_text, &key, question);
+        Box::pin(async move {
+            let mut answer = answer.await.map_err(failure);
+            if answer.as_ref().is_err_and(|failure| !with_text && self.needs_text(failure.cause())) {
+                answer = self.run(true, &key, question).await.map_err(failure);
+            }
+            self.script.plain_reply(question, &answer?).ok_or_else(|| failure(FOREIGN_ANSWER.into()))
+        })
+    }
+
+    fn run(&self, with_text: bool, key: &str, question: Question) -> Task<Result<String, String>> {
+        let (name, script) = if with_text { ("EVAL", &self.script.text) } else { ("EVALSHA", &self.script.hash) };
+        self.client.send(command(name, script, key, &self.script.plain_argument(question)))
+    }
+
+    /// Returns whether an error shows that the script did not run. After any other one the call may have been counted.
+    fn needs_text(&self, error: &str) -> bool {
+        let is_forbidden = is_forbidden(error, "'evalsha'");
+        self.server.forbids_hashes.fetch_or(is_forbidden, Relaxed);
+        is_forbidden || is_unknown_script(error)
+    }
+}
+
+impl Backend for Through {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn describe(&self) -> String {
+        "Redis through your client".into()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        let prefix = &self.script.prefix;
+        match self.script.plan(operation, times.at_ms) {
+            Plan::Ask(key, question) => Sent::Later(self.clone().ask(key::plain_name(prefix, key), question)),
+            Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
+            Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
+        }
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.client.spawn(task, at_most_ms);
+    }
+}
+
+pub(crate) fn command(name: &str, script: &str, key: &str, argument: &str) -> Vec<String> {
+    [name, script, "1", key, argument].map(String::from).into()
+}
+
+pub(crate) fn failure(mut error: String) -> Failure {
+    error.truncate(without_arguments(&error).len());
+    if is_out_of_memory(&error) { Failure::Busy(error) } else { Failure::Error(error) }
+}

@@ -1,0 +1,106 @@
+//! Redis through a client of the user's.
+
+use crate::client::{TextClient, apply};
+use crate::cluster::start_cluster;
+use crate::server::{Server, valkey};
+use crate::{open, policies};
+use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Supervisor};
+use ratelimit_core::{AsKey, KeyRef};
+use ratelimit_shared::default_settings;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+
+const LIMIT: &str = "sliding 9/day; bucket 20 + 1/day";
+
+async fn take(backend: &Arc<dyn Backend>, key: impl AsKey) -> Result<u32, Failure> {
+    let reply = apply(&**backend, Operation::Decide { key: key.as_key(), cost: 1, take: true }, None).await;
+    reply.map(|reply| reply.decision().remaining)
+}
+
+async fn a_cluster_has_the_same_counts_and_is_cleared(program: &str) {
+    let nodes = start_cluster(program, 3).await;
+    let direct = open(&format!("redis+cluster://127.0.0.1:{}", nodes[0].port), "login", LIMIT);
+    let [login, other] = ["login", "other"].map(|name| TextClient::new(&nodes).open(name, LIMIT));
+    let odd: [&[u8]; 9] =
+        [b"", b"7", b"\"\\\0\r\n", "é€".as_bytes(), b"}\xff", b"a}\xff", b"hex{a}ff", &[0xff; 64], &[0xff; 65]];
+    let bytes: Vec<u8> = (0xf0..=0xff).collect();
+    for key in odd.into_iter().chain(bytes.chunks(1)).flat_map(|key| [KeyRef::plain(key), KeyRef::parts(key)]) {
+        assert_eq!(take(&login, key).await, Ok(8));
+        assert_eq!(direct.decide(key, None, 1, true).await.unwrap().remaining, 7);
+        assert_eq!(take(&login, key).await, Ok(6));
+    }
+    assert!(nodes.iter().all(|node| node.number("db0:keys=") > 1));
+    take(&other, "ada").await.unwrap();
+    assert_eq!(apply(&*login, Operation::Clear, None).await, Ok(Reply::Done));
+    assert_eq!(nodes.iter().map(|node| node.number("db0:keys=")).sum::<u64>(), 1);
+}
+
+#[tokio::test]
+async fn a_redis_cluster_has_the_same_counts_and_is_cleared() {
+    a_cluster_has_the_same_counts_and_is_cleared("redis-server").await;
+}
+
+#[tokio::test]
+async fn a_valkey_cluster_has_the_same_counts_and_is_cleared() {
+    a_cluster_has_the_same_counts_and_is_cleared(&valkey()).await;
+}
+
+#[tokio::test]
+async fn a_prefix_of_the_client_separates_counts() {
+    let server = Server::start("redis-server", &[]);
+    let [first, second] = ["rl1:[a]*:", "rl1:ab:"].map(|prefix| {
+        let mut client = TextClient::new([&server]);
+        client.change = Box::new(|command| command[3].insert_str(0, prefix));
+        client.open("login", LIMIT)
+    });
+    take(&second, KeyRef::plain(&[0, 200])).await.unwrap();
+    // More than one step of `clear`.
+    for number in 0..1500_u16 {
+        assert_eq!(take(&first, KeyRef::plain(&number.to_be_bytes())).await, Ok(8));
+    }
+    assert_eq!(apply(&*first, Operation::Clear, None).await, Ok(Reply::Done));
+    assert_eq!(server.number("db0:keys="), 1);
+}
+
+#[tokio::test]
+async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
+    let server = Server::start("redis-server", &[]);
+    let backend = TextClient::new([&server]).open("login", LIMIT);
+    let texts = || server.number("cmdstat_eval:calls=");
+    for (command, left, sent) in [("PING", 8, 1), ("SCRIPT FLUSH", 6, 2)] {
+        server.run(command);
+        assert_eq!((take(&backend, "ada").await, take(&backend, "ada").await, texts()), (Ok(left), Ok(left - 1), sent));
+    }
+    server.run("CONFIG SET maxmemory 1");
+    let failure = take(&backend, "NOSCRIPT").await.unwrap_err();
+    assert!(failure.is_busy() && !failure.cause().contains("NOSCRIPT") && texts() == 2, "{failure:?}");
+    server.run("CONFIG SET maxmemory 0");
+    server.run("ACL SETUSER limits -evalsha");
+    assert_eq!((take(&backend, "ada").await, take(&backend, "ada").await), (Ok(4), Ok(3)));
+    assert_eq!(server.number("errorstat_NOPERM:count="), 1);
+}
+
+#[tokio::test]
+async fn an_answer_of_another_form_is_an_error() {
+    let server = Server::start("redis-server", &[]);
+    for answer in ["OK", "ok 1 0 1 0 0", "ok 1 0 1 0 0 0 0", "ok 1 2 1 0 0 0"] {
+        let mut client = TextClient::new([&server]);
+        client.change = Box::new(move |command| command[1] = format!("return '{answer}'"));
+        let (backend, error) = (client.open("login", LIMIT), Failure::Error("the answer is none of the script".into()));
+        assert_eq!(take(&backend, "ada").await, Err(error.clone()));
+        assert_eq!(apply(&*backend, Operation::Clear, None).await, Err(error));
+    }
+}
+
+#[tokio::test]
+async fn a_limiter_gets_ready_and_waits_also_without_struct() {
+    let (server, limit) = (Server::start("redis-server", &[]), "sliding 1/100ms");
+    let backend = TextClient::new([&server]).without_struct().open("login", limit);
+    let limiter = Arc::new(Supervisor::alone("login", &policies(limit), backend, default_settings()).unwrap());
+    let timeout = Some(Duration::from_secs(30));
+    assert_eq!(limiter.start_ready(timeout).finish(sleep).await, Ok(()));
+    let wait = async || limiter.wait("ada".as_key(), 1, timeout).finish(sleep).await.unwrap();
+    let (first, second) = (wait().await, wait().await);
+    assert!(second.is_allowed() && !second.degraded && second.at_ms >= first.at_ms + 100);
+}
