@@ -18,7 +18,7 @@ KINDS = ("allowed", "denied", "saturated", "exceeds_limit")
 
 
 class Row:
-    """The state of one identity: its clock, for each policy the state at that clock, and whether a block ends then."""
+    """The state of one identity: its clock, each policy's state at that clock, and whether a block ends then."""
 
     def __init__(self, clock, states, blocked=False):
         self.clock = clock

@@ -12,7 +12,6 @@ OPS = (
     ("charge", 12),
     ("settle", 16),
     ("block", 5),
-    ("check_all", 10),
     ("refund", 4),
     ("remaining", 4),
     ("reset", 2),
@@ -23,8 +22,9 @@ TABLE_OPS = (("sweep", 3), ("count", 3), ("restore", 2))
 class Traffic:
     """Chooses the steps of a world. Those of a portable world need nothing, so every store can replay them."""
 
-    def __init__(self, dice: Dice, world: World, portable: bool) -> None:
-        self.dice, self.world, self.portable = dice, world, portable
+    def __init__(self, dice: Dice, world: World, portable: bool, composed: bool) -> None:
+        self.dice, self.world, self.portable, self.composed = dice, world, portable, composed
+        self.ops = (*OPS, ("check_all", 10 if composed else 0), *(() if portable else TABLE_OPS))
         self.limiters = [self.new_limiter() for _ in range(dice.one_of((1, 1, 2, 3)))]
         self.keys = "abcde"[: 1 + dice.spread(0, 4)]
         self.now = MAX_NOW_MS - dice.spread(1, 2**36) if not portable and dice.chance(5) else dice.one_of(STARTS)
@@ -36,7 +36,7 @@ class Traffic:
         policies = [make(dice) for _ in range(dice.one_of((1, 1, 1, 2, 2, 3, 4)))]
         if not self.portable and dice.chance(50):
             options["max_identities"] = dice.between(1, 3)
-        if dice.chance(25):
+        if self.composed and dice.chance(25):
             options["lockout_ms"] = dice.spread(1, 100_000)
         return self.world.limiter(policy_text.write(policies), **options)
 
@@ -75,7 +75,7 @@ class Traffic:
         dice = self.dice
         caller = self.view(dice.one_of(self.limiters))
         self.move_time(caller)
-        getattr(self, dice.weighted(OPS if self.portable else OPS + TABLE_OPS))(caller, dice.one_of(self.keys))
+        getattr(self, dice.weighted(self.ops))(caller, dice.one_of(self.keys))
 
     def check(self, caller: Caller, key: str) -> None:
         number = caller.check(self.now, self.cost(caller), key=key)
@@ -135,10 +135,10 @@ class Traffic:
 
 
 def random_quotas(seed: int, index: int) -> World:
-    """Makes world number `index` of a seed. Those with even numbers are portable."""
+    """Makes world number `index` of a seed. Every second is portable; every sixth has no lockout or check_all."""
     dice = Dice(seed, index)
     world = World(f"random-{seed}-{index}", f"Random world {index} of seed {seed}.")
-    traffic = Traffic(dice, world, portable=index % 2 == 0)
+    traffic = Traffic(dice, world, portable=index % 2 == 0, composed=index % 6 > 0)
     for _ in range(dice.between(20, 80)):
         traffic.step()
     return world
