@@ -112,6 +112,9 @@ pub struct Decision {
     /// Who made the decision. A refund goes there.
     #[cfg_attr(feature = "serde", serde(default))]
     pub decided_by: DecidedBy,
+    /// Whether the key is blocked until `at_ms`, by [`block`](crate::Limiter::block) or a lockout.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub blocked: bool,
 }
 
 impl Decision {

@@ -21,7 +21,7 @@ pub enum Field {
     Cost,
     /// Milliseconds on the limiter's clock, `0 ..= 2^52-1`.
     NowMs,
-    /// Milliseconds by which a manual clock is moved, `0 ..= 2^52-1`.
+    /// Milliseconds by which a manual clock is moved, `0 ..= 2^52-1`. Also the length of a block, 1 ms to 366 days.
     Ms,
     /// How many keys can be stored, `1 ..= 2^32-1`.
     MaxIdentities,
@@ -47,7 +47,7 @@ pub enum Field {
 
 const U32_MAX: u64 = u32::MAX as u64;
 pub(crate) const MAX_NOW_MS: u64 = (1 << 52) - 1;
-const MAX_WINDOW_MS: u64 = 366 * 24 * 60 * 60 * 1000;
+pub(crate) const MAX_WINDOW_MS: u64 = 366 * 24 * 60 * 60 * 1000;
 
 impl Field {
     /// Returns the field's name, the same in every language.

@@ -1,6 +1,6 @@
 //! The limiter: policies over a table of keys, and a clock.
 
-use crate::algorithm::{Any, Stack, Upto4, validate};
+use crate::algorithm::{Any, Back, Stack, Upto4, validate};
 #[cfg(feature = "std")]
 use crate::algorithm::{Counter, FixedWindow, SlidingWindow, TokenBucket};
 use crate::clock::{Clock, Time};
@@ -298,7 +298,7 @@ impl Limiter {
 
     #[inline]
     fn refund_when(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64) -> u32 {
-        let permits = with_table!(self, table => table.refund(key, now_ms, decision));
+        let permits = with_table!(self, table => table.give_back(key, now_ms, decision, Back::Refund));
         self.queue.wake(key);
         permits
     }

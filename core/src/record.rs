@@ -1,63 +1,115 @@
 //! The state of one key as bytes. `docs/saved-format.md` describes them.
 
-use crate::algorithm::Saved;
+use crate::algorithm::{KeyClock, MAX_UNITS, Saved};
 use crate::error::MAX_NOW_MS;
 use crate::policy::Policy;
 use alloc::vec::Vec;
 
+/// The format of a key's state. The first one is written wherever it can hold the state, so that older programs read it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Version {
+    One = 1,
+    /// It can also hold a block, and use above the limit.
+    Two = 2,
+}
+
+impl Version {
+    pub(crate) fn of(byte: u8) -> Option<Version> {
+        [Version::One, Version::Two].into_iter().find(|version| *version as u8 == byte)
+    }
+
+    /// Returns the first version that holds a key, from what it has used of each policy.
+    pub(crate) fn holding(clock: KeyClock, policies: &[Policy], used: impl Iterator<Item = u64>) -> Version {
+        let fits = policies.iter().zip(used).all(|(policy, used)| used <= Version::One.most(policy));
+        if fits && !clock.ends_block { Version::One } else { Version::Two }
+    }
+
+    /// Returns the most that a key can have used of a policy: permits, or the units of a bucket.
+    #[inline]
+    fn most(self, policy: &Policy) -> u64 {
+        match (self, policy) {
+            (Version::One, Policy::TokenBucket { capacity, .. }) => capacity * policy.data().window_ms,
+            (Version::One, Policy::FixedWindow { limit, .. } | Policy::SlidingWindow { limit, .. }) => *limit,
+            (Version::Two, Policy::TokenBucket { .. }) => MAX_UNITS,
+            (Version::Two, Policy::FixedWindow { .. } | Policy::SlidingWindow { .. }) => u32::MAX.into(),
+        }
+    }
+
+    /// Converts what a key has used to the number in its record, or back. Version 1 has the level of a bucket.
+    #[inline]
+    pub(crate) fn convert(self, policy: &Policy, number: u64) -> u64 {
+        if let (Version::One, Policy::TokenBucket { .. }) = (self, policy) {
+            self.most(policy) - number
+        } else {
+            number
+        }
+    }
+
+    pub(crate) fn write_clock(self, to: &mut impl Bytes, clock: KeyClock) {
+        write_number(to, clock.ms);
+        if self == Version::Two {
+            to.push(clock.ends_block.into());
+        }
+    }
+
+    #[inline]
+    pub(crate) fn read_clock(self, from: &mut Reader<'_>) -> Option<KeyClock> {
+        let ms = from.number().filter(|clock| *clock <= MAX_NOW_MS)?;
+        let flags = if self == Version::Two { from.byte()? } else { 0 };
+        (flags <= 1).then_some(KeyClock { ms, ends_block: flags == 1 })
+    }
+
+    /// Reads the state of one policy. Returns what is used; a sliding window passes its grants on and returns 0.
+    pub(crate) fn read_state(
+        self,
+        from: &mut Reader<'_>,
+        policy: &Policy,
+        clock: u64,
+        grant: impl FnMut(u64, u32),
+    ) -> Option<u64> {
+        let most = self.most(policy);
+        if let Policy::SlidingWindow { .. } = policy {
+            return read_grants(from, most, clock, grant).map(|()| 0);
+        }
+        from.number().filter(|number| *number <= most).map(|number| self.convert(policy, number))
+    }
+}
+
 /// What is remembered of one key.
 pub(crate) struct Record {
-    /// Time of the last allowed call.
-    pub(crate) clock: u64,
+    pub(crate) clock: KeyClock,
     /// The state of each policy.
     pub(crate) states: Vec<Saved>,
 }
 
 impl Record {
-    pub(crate) fn write(&self, to: &mut Vec<u8>) {
-        write_number(to, self.clock);
-        for state in &self.states {
+    pub(crate) fn version(&self, policies: &[Policy]) -> Version {
+        let used = self.states.iter().map(|state| match state {
+            Saved::Used(used) => *used,
+            Saved::Grants(grants) => grants.iter().map(|(_, permits)| u64::from(*permits)).sum(),
+        });
+        Version::holding(self.clock, policies, used)
+    }
+
+    pub(crate) fn write(&self, to: &mut Vec<u8>, policies: &[Policy], version: Version) {
+        version.write_clock(to, self.clock);
+        for (policy, state) in policies.iter().zip(&self.states) {
             match state {
-                Saved::Count(number) | Saved::Level(number) => write_number(to, *number),
+                Saved::Used(used) => write_number(to, version.convert(policy, *used)),
                 Saved::Grants(grants) => write_grants(to, grants.iter().copied()),
             }
         }
     }
 
     /// Reads the state that a key has under these policies; none if it is damaged.
-    pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy]) -> Option<Record> {
-        let clock = read_clock(from)?;
+    pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy], version: Version) -> Option<Record> {
+        let clock = version.read_clock(from)?;
         let states = policies.iter().map(|policy| {
             let mut grants = Vec::new();
-            let number = read_state(from, policy, clock, |time, permits| grants.push((time, permits)))?;
-            Some(match policy {
-                Policy::FixedWindow { .. } => Saved::Count(number),
-                Policy::TokenBucket { .. } => Saved::Level(number),
-                Policy::SlidingWindow { .. } => Saved::Grants(grants),
-            })
+            let used = version.read_state(from, policy, clock.ms, |time, permits| grants.push((time, permits)))?;
+            Some(if let Policy::SlidingWindow { .. } = policy { Saved::Grants(grants) } else { Saved::Used(used) })
         });
         Some(Record { clock, states: states.collect::<Option<_>>()? })
-    }
-}
-
-#[inline]
-pub(crate) fn read_clock(from: &mut Reader<'_>) -> Option<u64> {
-    from.number().filter(|clock| *clock <= MAX_NOW_MS)
-}
-
-/// Reads the state of one policy. Returns its count or level; a sliding window passes its grants on and returns 0.
-pub(crate) fn read_state(
-    from: &mut Reader<'_>,
-    policy: &Policy,
-    clock: u64,
-    grant: impl FnMut(u64, u32),
-) -> Option<u64> {
-    match policy {
-        Policy::FixedWindow { limit, .. } => from.number().filter(|count| count <= limit),
-        Policy::TokenBucket { capacity, refill_period, .. } => {
-            from.number().filter(|level| u128::from(*level) <= u128::from(*capacity) * refill_period.as_millis())
-        }
-        Policy::SlidingWindow { limit, .. } => read_grants(from, *limit, clock, grant).map(|()| 0),
     }
 }
 

@@ -2,8 +2,8 @@
 
 mod unpacked;
 
-pub use crate::algorithm::{Grant, GrantList, Log};
-pub use unpacked::Unpacked;
+pub use crate::algorithm::{Action, Back, Grant, GrantList, Log};
+pub use unpacked::{Unpacked, latest_time};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};
 use crate::decision::Decision;
@@ -81,7 +81,7 @@ impl Records {
         let now_ms = Field::NowMs.judge(now_ms)?;
         let cost = u32::try_from(Field::Cost.judge(cost)?).unwrap_or(u32::MAX);
         let mut state = self.read(record, u64::MAX)?;
-        let decision = state.decide(now_ms, cost, take);
+        let decision = state.act(if take { Action::Take(cost) } else { Action::Peek(cost) }, now_ms, 0);
         if take && decision.is_allowed() {
             write(&state, record);
         }
@@ -98,7 +98,7 @@ impl Records {
             return Ok(0);
         }
         let mut state = self.read(record, u64::MAX)?;
-        let permits = state.refund(decision, now_ms);
+        let permits = state.give_back(decision, now_ms, Back::Refund);
         write(&state, record);
         Ok(permits)
     }
@@ -119,7 +119,8 @@ impl Records {
     pub fn limit_times(&self, record: &mut Vec<u8>, now_ms: u64) -> Result<(), RecordError> {
         let now_ms = Field::NowMs.judge(now_ms)?;
         if !record.is_empty() {
-            write(&self.read(record, now_ms)?, record);
+            let until_ms = latest_time(record, now_ms).ok_or(RecordError::Damaged)?;
+            write(&self.read(record, until_ms)?, record);
         }
         Ok(())
     }
@@ -197,7 +198,7 @@ mod tests {
         first.decide(&mut record, 5, 4, true).expect("the record is new");
         assert_eq!(records("3/minute").ends_at(&record), Err(RecordError::Damaged));
         assert_eq!(records("5/minute; 9/day").ends_at(&record), Err(RecordError::Damaged));
-        record[0] = 2;
+        record[0] = 3;
         assert_eq!(first.ends_at(&record), Err(RecordError::Damaged));
     }
 }

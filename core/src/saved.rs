@@ -5,13 +5,11 @@ use crate::error::{Error, Field};
 use crate::key::SavedKey;
 use crate::limiter::Limiter;
 use crate::policy::Policy;
-use crate::record::{Reader, Record, write_number};
+use crate::record::{Reader, Record, Version, write_number};
 use alloc::vec::Vec;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-/// The format that is written.
-const VERSION: u8 = 1;
 /// Bytes of the SHA-256 at the end.
 const CHECKSUM: usize = 8;
 
@@ -82,7 +80,7 @@ impl RestoreError {
             RestoreError::NewerVersion { version } => {
                 f.write_str("the saved limiter has format ")?;
                 f.write_str(Decimal::of((*version).into()).as_str())?;
-                f.write_str(", this version reads format 1: update ratelimit")
+                f.write_str(", this version reads formats 1 and 2: update ratelimit")
             }
             RestoreError::TooManyKeys { keys, max_identities } => {
                 f.write_str("the saved limiter has ")?;
@@ -124,16 +122,26 @@ impl Limiter {
     /// ```
     #[must_use]
     pub fn save(&self) -> Vec<u8> {
-        let mut bytes = Vec::from([VERSION]);
-        write_policies(&mut bytes, self.policies());
-        let (mut keys, mut records) = (0, Vec::new());
+        self.save_as(Version::One)
+    }
+
+    fn save_as(&self, version: Version) -> Vec<u8> {
+        let (mut keys, mut records, mut needed) = (0, Vec::new(), version);
         self.each_record(&mut |key, record| {
-            keys += 1;
-            records.push(key.kind());
-            write_number(&mut records, key.bytes().len() as u64);
-            records.extend_from_slice(key.bytes());
-            record.write(&mut records);
+            needed = needed.max(record.version(self.policies()));
+            if needed == version {
+                keys += 1;
+                records.push(key.kind());
+                write_number(&mut records, key.bytes().len() as u64);
+                records.extend_from_slice(key.bytes());
+                record.write(&mut records, self.policies(), version);
+            }
         });
+        if needed != version {
+            return self.save_as(needed);
+        }
+        let mut bytes = Vec::from([version as u8]);
+        write_policies(&mut bytes, self.policies());
         write_number(&mut bytes, keys);
         bytes.append(&mut records);
         let checksum = Sha256::digest(&bytes);
@@ -144,7 +152,7 @@ impl Limiter {
     /// Forgets all keys and loads those that were saved.
     ///
     /// A policy that was changed since starts afresh; the others keep their counts. Times in the future become the
-    /// current time, so a clock that was wrong blocks nobody.
+    /// current time, so a clock that was wrong blocks nobody. A block stays, for at most 366 days.
     ///
     /// # Errors
     /// If the bytes are damaged or have a newer format, or if there are more keys than the limiter can store. Then
@@ -183,10 +191,12 @@ fn read(bytes: &[u8]) -> Result<SavedLimiter, RestoreError> {
     if !has_checksum(bytes) {
         return Err(RestoreError::Damaged);
     }
-    match bytes[0] {
-        VERSION => read_version_1(&mut Reader(&bytes[1..bytes.len() - CHECKSUM])).ok_or(RestoreError::Damaged),
-        0 => Err(RestoreError::Damaged),
-        version => Err(RestoreError::NewerVersion { version }),
+    match (Version::of(bytes[0]), bytes[0]) {
+        (Some(version), _) => {
+            read_content(&mut Reader(&bytes[1..bytes.len() - CHECKSUM]), version).ok_or(RestoreError::Damaged)
+        }
+        (None, 0) => Err(RestoreError::Damaged),
+        (None, version) => Err(RestoreError::NewerVersion { version }),
     }
 }
 
@@ -194,7 +204,7 @@ fn has_checksum(bytes: &[u8]) -> bool {
     bytes.split_last_chunk::<CHECKSUM>().is_some_and(|(content, last)| Sha256::digest(content)[..CHECKSUM] == last[..])
 }
 
-fn read_version_1(from: &mut Reader<'_>) -> Option<SavedLimiter> {
+fn read_content(from: &mut Reader<'_>, version: Version) -> Option<SavedLimiter> {
     let count = from.number().filter(|count| (1..=4).contains(count))?;
     let policies = (0..count).map(|_| read_policy(from)).collect::<Option<Vec<_>>>()?;
     let mut records = Vec::new();
@@ -202,7 +212,7 @@ fn read_version_1(from: &mut Reader<'_>) -> Option<SavedLimiter> {
         let kind = from.byte()?;
         let length = usize::try_from(from.number()?).ok()?;
         let key = SavedKey::new(kind, from.bytes(length)?)?;
-        records.push((key, Record::read(from, &policies)?));
+        records.push((key, Record::read(from, &policies, version)?));
     }
     from.0.is_empty().then_some(SavedLimiter { policies, records })
 }

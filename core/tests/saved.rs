@@ -1,6 +1,6 @@
 //! Saved limiters: what is restored, and which bytes are refused.
 
-use ratelimit_core::{Config, Key, Limiter, ManualClock, Policy, RestoreError};
+use ratelimit_core::{Config, Key, Limiter, ManualClock, Policy, Records, RestoreError};
 
 fn limiter(text: &str, max_identities: u64) -> Limiter {
     let policies = Policy::parse_stack(text).expect("the text is a limit");
@@ -125,4 +125,28 @@ fn a_limiter_saved_by_version_1_is_restored() {
     assert_eq!(limiter.remaining_at(Key::parts(&["ada", "login"]), 1_001_000), Ok(1));
     let decision = limiter.peek_at("ada", 1_001_000, 3).expect("in range");
     assert_eq!((decision.retry_after_ms, decision.policy), (Some(19_000), 0));
+}
+
+#[test]
+fn a_limiter_saved_by_version_2_is_restored_with_its_debts_and_blocks() {
+    let bytes = std::fs::read("../tests/data/saved/version-2.bin").expect("the file is there");
+    let limiter = limiter("5/minute; bucket 9 + 1/s; sliding 20/hour", 10);
+    limiter.restore_at(&bytes, 1_001_000).expect("version 2 is supported");
+    let peek = |key| limiter.peek_at(key, 1_001_000, 1).map(|it| (it.blocked, it.remaining, it.retry_after_ms));
+    assert_eq!(peek("ada"), Ok((false, 1, Some(0))));
+    assert_eq!(peek("debt"), Ok((false, 0, Some(3_599_500))));
+    assert_eq!(peek("blocked"), Ok((true, 0, Some(9_500))));
+    assert_eq!(["debt", "blocked"].map(|key| (limiter.reset(key), limiter.save()[0])), [(true, 2), (true, 1)]);
+}
+
+#[test]
+fn records_of_both_versions_are_read_and_version_1_is_written_where_it_can() {
+    let policies = Policy::parse_stack("5/minute; bucket 9 + 1/s; sliding 20/hour").expect("the text is a limit");
+    let records = Records::new(&policies).expect("in range");
+    for (version, wait_ms) in [(1, 0), (2, 9_500)] {
+        let mut record = std::fs::read(format!("../tests/data/saved/record-{version}.bin")).expect("the file is there");
+        assert_eq!(records.decide(&mut record, 1_001_000, 1, false).map(|it| it.retry_after_ms), Ok(Some(wait_ms)));
+        assert_eq!(records.decide(&mut record, 1_010_500, 1, true).map(|it| it.remaining), Ok(1));
+        assert_eq!(record[0], 1);
+    }
 }

@@ -1,6 +1,6 @@
 //! A place in a stack without a policy: it allows every call and has no state.
 
-use super::{Algorithm, Call, Denial, Left, Saved};
+use super::{Algorithm, Back, Call, Denial, Left, Saved};
 use alloc::vec::Vec;
 
 impl<A: Algorithm> Algorithm for Option<A> {
@@ -29,8 +29,14 @@ impl<A: Algorithm> Algorithm for Option<A> {
         self.as_ref().zip(state.as_ref()).map_or(nothing, |(policy, state)| policy.denial(state, call))
     }
 
-    fn refund(&self, state: &mut Self::State, call: Call, at_ms: u64) -> u32 {
-        self.as_ref().zip(state.as_mut()).map_or(0, |(policy, state)| policy.refund(state, call, at_ms))
+    fn charge(&self, state: &mut Self::State, call: Call) {
+        if let (Some(policy), Some(state)) = (self, state) {
+            policy.charge(state, call);
+        }
+    }
+
+    fn give_back(&self, state: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32 {
+        self.as_ref().zip(state.as_mut()).map_or(0, |(policy, state)| policy.give_back(state, call, at_ms, back))
     }
 
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64 {

@@ -1,32 +1,139 @@
-//! From an algorithm's answer to a decision with every field.
+//! From an algorithm's answers to a decision with every field. Blocks are the same for all algorithms, so they are here.
 
-use super::{Algorithm, Call, Left};
+use super::{Algorithm, Back, Call, Denial, Left};
 use crate::decision::{DecidedBy, Decision, Kind};
+use crate::error::{MAX_NOW_MS, MAX_WINDOW_MS};
 
-/// Decides a call at `call.now`, and takes its permits if they are there and `take` says so. Waits are counted from
-/// `now_ms`, the caller's own time.
-pub(crate) fn decide<A: Algorithm>(
-    algorithm: &A,
-    state: &mut A::State,
-    call: Call,
-    take: bool,
-    now_ms: u64,
-) -> Decision {
-    if let Some((left, change)) = algorithm.check(state, call) {
-        if take {
-            algorithm.take(state, call, change);
+/// What is done for a key. Each has a decision as its answer.
+#[derive(Clone, Copy, Debug)]
+pub enum Action {
+    /// Decides a cost and takes nothing. A cost of 0 shows what is left.
+    Peek(u32),
+    /// Decides a cost, and takes it if it is allowed.
+    Take(u32),
+    /// Takes a cost, also above the limit.
+    Charge(u32),
+    /// Lets nothing pass for so many milliseconds.
+    Block(u64),
+}
+
+impl Action {
+    /// Returns the cost that its decision has.
+    #[must_use]
+    pub fn cost(self) -> u32 {
+        match self {
+            Action::Peek(cost) | Action::Take(cost) | Action::Charge(cost) => cost,
+            Action::Block(_) => 1,
         }
-        return allowed(left, call, now_ms);
     }
-    let denial = algorithm.denial(state, call);
-    let nothing = Left { policy: 0, limit: 0, permits: 0, more_at: 0 };
-    let left = algorithm.check(state, Call { cost: 0, ..call }).map_or(nothing, |(left, _)| left);
-    Decision {
-        kind: Kind::Denied,
-        policy: denial.policy,
-        limit: denial.limit,
-        retry_after_ms: Some(denial.retry_at.saturating_sub(now_ms)),
-        ..allowed(left, call, now_ms)
+
+    /// Returns the smallest limit with which it is possible.
+    pub(crate) fn least_limit(self) -> u32 {
+        match self {
+            Action::Peek(cost) | Action::Take(cost) => cost,
+            Action::Charge(_) | Action::Block(_) => 1,
+        }
+    }
+
+    /// Returns whether the key's state has changed, if this was the answer.
+    #[must_use]
+    pub fn has_changed(self, decision: &Decision) -> bool {
+        match self {
+            Action::Peek(_) => false,
+            Action::Take(_) | Action::Charge(_) => decision.is_allowed(),
+            Action::Block(_) => matches!(decision.kind, Kind::Allowed | Kind::Denied),
+        }
+    }
+}
+
+/// The time that a key's state belongs to: that of its last allowed call, or the end of its block.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct KeyClock {
+    pub(crate) ms: u64,
+    pub(crate) ends_block: bool,
+}
+
+impl KeyClock {
+    /// Returns how far it can be ahead of the present, unless the machine's clock was set back.
+    pub(crate) fn max_lead_ms(self) -> u64 {
+        if self.ends_block { MAX_WINDOW_MS } else { 0 }
+    }
+
+    /// Returns the clock of a key that is restored at `now_ms`.
+    pub(crate) fn restored_at(self, now_ms: u64) -> KeyClock {
+        KeyClock { ms: self.ms.min(now_ms.saturating_add(self.max_lead_ms())), ..self }
+    }
+}
+
+/// The state of one key during a call.
+pub(crate) struct Entry<'a, A: Algorithm> {
+    pub(crate) algorithm: &'a A,
+    pub(crate) state: &'a mut A::State,
+    pub(crate) clock: &'a mut KeyClock,
+    /// The caller's own time. Waits are counted from it.
+    pub(crate) now_ms: u64,
+    /// No call is decided at an earlier time.
+    pub(crate) sweep_ms: u64,
+}
+
+impl<A: Algorithm> Entry<'_, A> {
+    /// Does an action that exceeds no limit.
+    pub(crate) fn act(&mut self, action: Action) -> Decision {
+        if let Action::Block(for_ms) = action {
+            let mut call = self.call(0);
+            call.now = call.now.max((self.now_ms + for_ms).min(MAX_NOW_MS));
+            self.charge(call, true);
+        }
+        let (algorithm, call, blocked) = (self.algorithm, self.call(action.cost()), self.is_blocked());
+        if let Action::Charge(_) = action {
+            self.charge(call, blocked);
+            return Decision { blocked, ..allowed(self.left(), call, self.now_ms) };
+        }
+        let denial = match algorithm.check(self.state, call) {
+            None => algorithm.denial(self.state, call),
+            Some(_) if blocked => Denial { policy: 0, limit: algorithm.limit(), retry_at: call.now },
+            Some((left, change)) => {
+                if let Action::Take(_) = action {
+                    algorithm.take(self.state, call, change);
+                    *self.clock = KeyClock { ms: call.now, ends_block: false };
+                }
+                return allowed(left, call, self.now_ms);
+            }
+        };
+        Decision {
+            kind: Kind::Denied,
+            policy: denial.policy,
+            limit: denial.limit,
+            retry_after_ms: Some(denial.retry_at.saturating_sub(self.now_ms)),
+            blocked,
+            ..allowed(self.left(), call, self.now_ms)
+        }
+    }
+
+    /// Gives back what a decision took; returns the permits.
+    pub(crate) fn give_back(&mut self, decision: &Decision, back: Back) -> u32 {
+        if !decision.is_allowed() || (back == Back::Refund && decision.cost > self.algorithm.max_cost()) {
+            return 0;
+        }
+        self.algorithm.give_back(self.state, self.call(decision.cost), decision.at_ms, back)
+    }
+
+    fn charge(&mut self, call: Call, ends_block: bool) {
+        self.algorithm.charge(self.state, call);
+        *self.clock = KeyClock { ms: call.now, ends_block };
+    }
+
+    fn left(&self) -> Left {
+        let left = self.algorithm.left(self.state, self.call(0));
+        if self.is_blocked() && left.permits > 0 { Left { permits: 0, more_at: self.clock.ms, ..left } } else { left }
+    }
+
+    fn is_blocked(&self) -> bool {
+        self.clock.ends_block && self.now_ms.max(self.sweep_ms) < self.clock.ms
+    }
+
+    fn call(&self, cost: u32) -> Call {
+        Call { clock: self.clock.ms, now: self.now_ms.max(self.sweep_ms).max(self.clock.ms), cost }
     }
 }
 
@@ -45,11 +152,12 @@ pub(crate) fn allowed(left: Left, call: Call, now_ms: u64) -> Decision {
         degraded: false,
         timed_out: false,
         decided_by: DecidedBy::Store,
+        blocked: false,
     }
 }
 
-/// Returns the decision of a call that no policy with this limit can allow.
-pub(crate) fn exceeds_limit(algorithm: &impl Algorithm, cost: u32, now_ms: u64) -> Decision {
-    let (policy, limit) = algorithm.exceeded(cost).unwrap_or_default();
-    Decision { kind: Kind::ExceedsLimit, policy, limit, cost, at_ms: now_ms, ..Decision::default() }
+/// Returns the decision of an action that one of the limits can never allow.
+pub(crate) fn exceeds_limit(algorithm: &impl Algorithm, action: Action, now_ms: u64) -> Decision {
+    let (policy, limit) = algorithm.exceeded(action.least_limit()).unwrap_or_default();
+    Decision { kind: Kind::ExceedsLimit, policy, limit, cost: action.cost(), at_ms: now_ms, ..Decision::default() }
 }

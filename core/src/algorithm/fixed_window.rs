@@ -1,7 +1,7 @@
 //! At most `limit` permits in each window. Windows are aligned to the clock's zero.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
+use super::{Algorithm, Back, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy)]
@@ -59,7 +59,11 @@ impl Algorithm for FixedWindow {
         Denial { policy: 0, limit: self.limit, retry_at: self.window_end(call.now) }
     }
 
-    fn refund(&self, count: &mut u64, call: Call, at_ms: u64) -> u32 {
+    fn charge(&self, count: &mut u64, call: Call) {
+        *count = (self.count(*count, call) + u64::from(call.cost)).min(u32::MAX.into());
+    }
+
+    fn give_back(&self, count: &mut u64, call: Call, at_ms: u64, _: Back) -> u32 {
         let window = self.window_start(call.now);
         if self.window_start(call.clock) != window || !(window..window + self.window_ms.get()).contains(&at_ms) {
             return 0;
@@ -90,12 +94,12 @@ impl Algorithm for FixedWindow {
     }
 
     fn save(&self, count: &u64, to: &mut Vec<Saved>) {
-        to.push(Saved::Count(*count));
+        to.push(Saved::Used(*count));
     }
 
     fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, _: u64) -> u64 {
         match saved.next() {
-            Some(Some(Saved::Count(count))) => count.min(self.limit.into()),
+            Some(Some(Saved::Used(count))) => count,
             _ => self.new_state(),
         }
     }

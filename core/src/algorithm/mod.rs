@@ -15,7 +15,8 @@ mod sliding_window;
 mod stack;
 mod token_bucket;
 
-pub(crate) use decide::{allowed, decide, exceeds_limit};
+pub use decide::Action;
+pub(crate) use decide::{Entry, KeyClock, allowed, exceeds_limit};
 pub(crate) use fixed_window::FixedWindow;
 pub(crate) use grants::Grants;
 pub use grants::{Grant, GrantList};
@@ -24,7 +25,7 @@ pub(crate) use sliding_window::SlidingWindow;
 #[cfg(feature = "std")]
 pub(crate) use stack::Counter;
 pub(crate) use stack::{Any, Stack, Upto4, validate};
-pub(crate) use token_bucket::TokenBucket;
+pub(crate) use token_bucket::{MAX_UNITS, TokenBucket};
 
 use alloc::vec::Vec;
 
@@ -39,7 +40,7 @@ pub(crate) struct Call {
     pub(crate) clock: u64,
     /// Time of this call, not before `clock`.
     pub(crate) now: u64,
-    /// Permits that the call asks for. 0 is always allowed and shows how many are left.
+    /// Permits that the call asks for.
     pub(crate) cost: u32,
 }
 
@@ -64,13 +65,20 @@ pub(crate) struct Denial {
     pub(crate) retry_at: u64,
 }
 
+/// How permits are given back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Back {
+    /// A bucket gets only what it has not refilled since they were taken.
+    Refund,
+    /// A bucket gets all, as far as it has room.
+    Release,
+}
+
 /// The state of one policy for one key, as plain data that can be saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Saved {
-    /// Permits taken in the window of the key's last allowed call.
-    Count(u64),
-    /// Level of a bucket at that call. One permit is `refill_period_ms` units.
-    Level(u64),
+    /// What was used at the key's clock: the permits of a fixed window, or the units that a bucket lacks.
+    Used(u64),
     /// Times and permits of the grants that a sliding window remembers, oldest first.
     Grants(Vec<(u64, u32)>),
 }
@@ -93,8 +101,19 @@ pub(crate) trait Algorithm {
     /// Explains why `check` denies a call.
     fn denial(&self, state: &Self::State, call: Call) -> Denial;
 
+    /// Returns what is left at `call.now`, also if more than the limit is used.
+    fn left(&self, state: &Self::State, call: Call) -> Left {
+        self.check(state, Call { cost: 0, ..call }).map(|(left, _)| left).unwrap_or_else(|| {
+            let Denial { policy, limit, retry_at } = self.denial(state, Call { cost: 1, ..call });
+            Left { policy, limit, permits: 0, more_at: retry_at }
+        })
+    }
+
+    /// Brings the state to `call.now` and adds the cost, which can be 0 or above the limit.
+    fn charge(&self, state: &mut Self::State, call: Call);
+
     /// Gives back permits that were taken at `at_ms`, as far as they still count; returns how many.
-    fn refund(&self, state: &mut Self::State, call: Call, at_ms: u64) -> u32;
+    fn give_back(&self, state: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32;
 
     /// Returns the time from which on a new state decides the same.
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64;

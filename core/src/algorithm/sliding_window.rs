@@ -1,7 +1,7 @@
 //! At most `limit` permits in any span of `window_ms`, exactly. The row remembers each grant until it is out.
 
 use super::grants::{Grant, GrantList, Grants};
-use super::{Algorithm, Call, Denial, Left, Saved, narrow};
+use super::{Algorithm, Back, Call, Denial, Left, Saved, narrow};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
@@ -35,6 +35,11 @@ impl<G: GrantList> Log<G> {
             let after = self.grants.get(index + 1).map_or(self.total, |next| next.before);
             (grant.time, after.wrapping_sub(grant.before))
         })
+    }
+
+    /// Returns the permits of these grants together.
+    pub(crate) fn permits_in_record(&self) -> u32 {
+        self.permits_from(self.grants.in_record().start)
     }
 
     /// Adds permits at `time`, which is not before the newest grant's.
@@ -98,7 +103,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
 
     fn denial(&self, log: &Log<G>, call: Call) -> Denial {
         // The call is allowed when the last grant is out without which it fits.
-        let room = self.limit - call.cost;
+        let room = self.limit.saturating_sub(call.cost);
         let fits = |grant: &Grant| log.total.wrapping_sub(grant.before) <= room;
         let first_that_may_stay = log.grants.partition_point(|grant| !fits(grant));
         let last_to_go = first_that_may_stay.checked_sub(1).and_then(|index| log.grants.get(index));
@@ -106,7 +111,21 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         Denial { policy: 0, limit: self.limit, retry_at }
     }
 
-    fn refund(&self, log: &mut Log<G>, call: Call, at_ms: u64) -> u32 {
+    fn charge(&self, log: &mut Log<G>, call: Call) {
+        log.grants.remove_oldest(self.out(log, call.now));
+        let cost = call.cost.min(u32::MAX - log.permits_from(0));
+        if cost == 0 {
+            return;
+        }
+        // The log stays bounded: as many newer grants as the limit deny each call until the oldest one is out anyway.
+        let is_full = log.grants.get(self.limit.saturating_sub(1) as usize).is_some();
+        if is_full && log.grants.newest().is_some_and(|newest| newest.time != call.now) {
+            log.grants.remove_oldest(1);
+        }
+        log.add(call.now, cost);
+    }
+
+    fn give_back(&self, log: &mut Log<G>, call: Call, at_ms: u64, _: Back) -> u32 {
         let index = log.grants.partition_point(|grant| grant.time < at_ms);
         let is_held = log.grants.get(index).is_some_and(|grant| grant.time == at_ms);
         if !is_held || at_ms + self.window_ms <= call.now {

@@ -1,7 +1,7 @@
 //! Several policies on one key: a call is allowed if every policy allows it, and only then is any charged.
 
 use super::sliding_window::Log;
-use super::{Algorithm, Call, Denial, FixedWindow, GrantList, Grants, Left, Saved, SlidingWindow, TokenBucket};
+use super::{Algorithm, Back, Call, Denial, FixedWindow, GrantList, Grants, Left, Saved, SlidingWindow, TokenBucket};
 use crate::error::Error;
 use crate::policy::Policy;
 use alloc::vec::Vec;
@@ -23,6 +23,14 @@ impl<A: Algorithm, const N: usize> Stack<A, N> {
     }
 }
 
+/// The policy with the fewest permits counts. If several have as few, it is the one that has so few for the longest time, or
+/// else the first.
+#[inline(always)]
+fn tighter(earlier: Left, left: Left, index: u8) -> Left {
+    let is_tighter = (Reverse(left.permits), left.more_at) > (Reverse(earlier.permits), earlier.more_at);
+    if is_tighter { Left { policy: index, ..left } } else { earlier }
+}
+
 impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
     type State = [A::State; N];
     type Change = [A::Change; N];
@@ -31,8 +39,6 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         array::from_fn(|index| self.policies[index].new_state())
     }
 
-    /// The policy with the fewest permits counts. If several have as few, it is the one that has so few for the longest
-    /// time, or else the first.
     #[inline(always)]
     fn check(&self, states: &Self::State, call: Call) -> Option<(Left, Self::Change)> {
         let (mut tightest, first) = self.policies[0].check(&states[0], call)?;
@@ -40,9 +46,7 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         for (index, change) in (0..).zip(&mut changes).skip(1) {
             let (left, new) = self.policies[usize::from(index)].check(&states[usize::from(index)], call)?;
             *change = new;
-            if (Reverse(left.permits), left.more_at) > (Reverse(tightest.permits), tightest.more_at) {
-                tightest = Left { policy: index, ..left };
-            }
+            tightest = tighter(tightest, left, index);
         }
         Some((tightest, changes))
     }
@@ -62,8 +66,18 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         longest.unwrap_or(Denial { policy: 0, limit: self.limit(), retry_at: call.now })
     }
 
-    fn refund(&self, states: &mut Self::State, call: Call, at_ms: u64) -> u32 {
-        let each = self.policies.iter().zip(states).map(|(policy, state)| policy.refund(state, call, at_ms));
+    fn left(&self, states: &Self::State, call: Call) -> Left {
+        let first = self.policies[0].left(&states[0], call);
+        let others = self.each(states).skip(1);
+        others.fold(first, |tightest, (index, policy, state)| tighter(tightest, policy.left(state, call), index))
+    }
+
+    fn charge(&self, states: &mut Self::State, call: Call) {
+        self.policies.iter().zip(states).for_each(|(policy, state)| policy.charge(state, call));
+    }
+
+    fn give_back(&self, states: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32 {
+        let each = self.policies.iter().zip(states).map(|(policy, state)| policy.give_back(state, call, at_ms, back));
         each.max().unwrap_or(0)
     }
 
@@ -190,8 +204,12 @@ macro_rules! pass_on {
                 match self { $($name::$variant(policy) => policy.denial(&state.$part, call)),* }
             }
 
-            fn refund(&self, state: &mut $state, call: Call, at_ms: u64) -> u32 {
-                match self { $($name::$variant(policy) => policy.refund(&mut state.$part, call, at_ms)),* }
+            fn charge(&self, state: &mut $state, call: Call) {
+                match self { $($name::$variant(policy) => policy.charge(&mut state.$part, call)),* }
+            }
+
+            fn give_back(&self, state: &mut $state, call: Call, at_ms: u64, back: Back) -> u32 {
+                match self { $($name::$variant(policy) => policy.give_back(&mut state.$part, call, at_ms, back)),* }
             }
 
             fn ends_at(&self, state: &$state, clock: u64) -> u64 {

@@ -1,11 +1,14 @@
 //! A bucket that starts full and gains `refill` permits every `period_ms`, spread evenly.
 //!
 //! The level is counted in units: one permit is `period_ms` units, and one millisecond brings `refill` units. So
-//! nothing is rounded. A full bucket has at most 2^52 units.
+//! nothing is rounded. A key remembers the units that its bucket lacks. After a charge they can be more than it holds.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
+use super::{Algorithm, Back, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
 use alloc::vec::Vec;
+
+/// The most units that a bucket holds, and that it can lack.
+pub(crate) const MAX_UNITS: u64 = 1 << 52;
 
 #[derive(Clone, Copy)]
 pub(crate) struct TokenBucket {
@@ -22,60 +25,73 @@ impl TokenBucket {
         TokenBucket { capacity: narrow(capacity), refill, period_ms: Divisor::new(period_ms), full }
     }
 
-    /// Returns the units of so many permits.
+    /// Returns the units of so many permits, which are at most the capacity.
     #[inline(always)]
     fn units(&self, permits: u32) -> u64 {
         u64::from(permits) * self.period_ms.get()
     }
 
-    /// Returns the level at `call.now`.
+    /// Does the same for any number of permits.
+    fn bounded_units(&self, permits: u32) -> u64 {
+        u64::from(permits).saturating_mul(self.period_ms.get()).min(MAX_UNITS)
+    }
+
+    /// Returns the units that are still missing after a time.
     #[inline(always)]
-    fn level(&self, level: u64, call: Call) -> u64 {
-        let gained = (call.now - call.clock).saturating_mul(self.refill.get());
-        level.saturating_add(gained).min(self.full)
+    fn refilled(&self, missing: u64, elapsed_ms: u64) -> u64 {
+        missing.saturating_sub(elapsed_ms.saturating_mul(self.refill.get()))
+    }
+
+    /// Returns the units that are missing at `call.now`.
+    #[inline(always)]
+    fn missing(&self, missing: u64, call: Call) -> u64 {
+        self.refilled(missing, call.now - call.clock)
     }
 }
 
 impl Algorithm for TokenBucket {
-    /// Level at the key's clock.
+    /// Units that are missing at the key's clock.
     type State = u64;
     /// The new state.
     type Change = u64;
 
     fn new_state(&self) -> u64 {
-        self.full
+        0
     }
 
     #[inline(always)]
-    fn check(&self, level: &u64, call: Call) -> Option<(Left, u64)> {
-        let level = self.level(*level, call).checked_sub(self.units(call.cost))?;
+    fn check(&self, missing: &u64, call: Call) -> Option<(Left, u64)> {
+        let missing = self.missing(*missing, call) + self.units(call.cost);
+        let level = self.full.checked_sub(missing)?;
         let permits = self.period_ms.divide(level);
-        let missing = (permits + 1) * self.period_ms.get() - level;
-        let more_at = if level == self.full { 0 } else { call.now + self.refill.divide_up(missing) };
-        Some((Left { policy: 0, limit: self.capacity, permits: narrow(permits), more_at }, level))
+        let to_next = (permits + 1) * self.period_ms.get() - level;
+        let more_at = if missing == 0 { 0 } else { call.now + self.refill.divide_up(to_next) };
+        Some((Left { policy: 0, limit: self.capacity, permits: narrow(permits), more_at }, missing))
     }
 
     #[inline(always)]
-    fn take(&self, level: &mut u64, _: Call, new: u64) {
-        *level = new;
+    fn take(&self, missing: &mut u64, _: Call, new: u64) {
+        *missing = new;
     }
 
-    fn denial(&self, level: &u64, call: Call) -> Denial {
-        let missing = self.units(call.cost) - self.level(*level, call);
-        Denial { policy: 0, limit: self.capacity, retry_at: call.now + self.refill.divide_up(missing) }
+    fn denial(&self, missing: &u64, call: Call) -> Denial {
+        let too_many = self.missing(*missing, call) + self.units(call.cost) - self.full;
+        Denial { policy: 0, limit: self.capacity, retry_at: call.now + self.refill.divide_up(too_many) }
     }
 
-    fn refund(&self, level: &mut u64, call: Call, at_ms: u64) -> u32 {
-        let units = self.units(call.cost);
-        let elapsed = call.now.saturating_sub(at_ms).min(self.refill.divide_up(units));
-        let unrefilled = units.saturating_sub(elapsed * self.refill.get());
-        let rise = unrefilled.min(self.full - self.level(*level, call));
-        *level += rise;
+    fn charge(&self, missing: &mut u64, call: Call) {
+        *missing = (self.missing(*missing, call) + self.bounded_units(call.cost)).min(MAX_UNITS);
+    }
+
+    fn give_back(&self, missing: &mut u64, call: Call, at_ms: u64, back: Back) -> u32 {
+        let elapsed_ms = if back == Back::Refund { call.now.saturating_sub(at_ms) } else { 0 };
+        let rise = self.refilled(self.bounded_units(call.cost), elapsed_ms).min(self.missing(*missing, call));
+        *missing -= rise;
         narrow(self.period_ms.divide(rise))
     }
 
-    fn ends_at(&self, level: &u64, clock: u64) -> u64 {
-        clock + self.refill.divide_up(self.full - level)
+    fn ends_at(&self, missing: &u64, clock: u64) -> u64 {
+        clock + self.refill.divide_up(*missing)
     }
 
     fn limit(&self) -> u32 {
@@ -90,13 +106,13 @@ impl Algorithm for TokenBucket {
         self.period_ms.get() <= MAX_LAG_MS * self.refill.get()
     }
 
-    fn save(&self, level: &u64, to: &mut Vec<Saved>) {
-        to.push(Saved::Level(*level));
+    fn save(&self, missing: &u64, to: &mut Vec<Saved>) {
+        to.push(Saved::Used(*missing));
     }
 
     fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, _: u64) -> u64 {
         match saved.next() {
-            Some(Some(Saved::Level(level))) => level.min(self.full),
+            Some(Some(Saved::Used(missing))) => missing,
             _ => self.new_state(),
         }
     }

@@ -1,14 +1,18 @@
 //! A record while it is used.
 
 use super::Records;
-use crate::algorithm::{Algorithm, Call, GrantList, Log, Upto4, decide, exceeds_limit};
+use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Upto4, exceeds_limit};
 use crate::decision::Decision;
 use crate::policy::Policy;
-use crate::record::{Reader, read_clock, read_state, write_grants, write_number};
+use crate::record::{Reader, Version, write_grants, write_number};
 use core::fmt;
 
-/// The format that is written. It is the first byte of each record.
-const VERSION: u8 = 1;
+/// Returns the latest time that a record can have at `now_ms`, unless a clock was set back; nothing if it is damaged.
+#[must_use]
+pub fn latest_time(record: &[u8], now_ms: u64) -> Option<u64> {
+    let mut from = Reader(record);
+    Some(Version::of(from.byte()?)?.read_clock(&mut from)?.restored_at(now_ms).ms)
+}
 
 /// The state of one key, with its logs in lists that the store chooses. Nothing but these lists allocates.
 ///
@@ -16,7 +20,7 @@ const VERSION: u8 = 1;
 pub struct Unpacked<'a, G: GrantList> {
     policies: &'a [Policy],
     algorithm: Upto4<G>,
-    clock: u64,
+    clock: KeyClock,
     states: <Upto4<G> as Algorithm>::State,
 }
 
@@ -25,29 +29,35 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
     #[inline]
     pub fn new(records: &'a Records) -> Unpacked<'a, G> {
         let algorithm = records.algorithm.with_list();
-        Unpacked { policies: &records.policies, states: algorithm.new_state(), algorithm, clock: 0 }
+        Unpacked { policies: &records.policies, states: algorithm.new_state(), algorithm, clock: KeyClock::default() }
     }
 
     /// Reads a record; nothing if it is damaged. Its grants follow those that the logs have already. Later times than
     /// `until_ms` become `until_ms`.
     pub fn read(&mut self, record: &[u8], until_ms: u64) -> Option<()> {
-        let mut from = Reader(record.strip_prefix(&[VERSION])?);
-        let clock = read_clock(&mut from)?;
+        let mut from = Reader(record);
+        let version = Version::of(from.byte()?)?;
+        let clock = version.read_clock(&mut from)?;
         for (policy, ((number,), log)) in self.policies.iter().zip(self.states.iter_mut().flatten()) {
-            *number = read_state(&mut from, policy, clock, |time, permits| log.add(time.min(until_ms), permits))?;
+            *number = version
+                .read_state(&mut from, policy, clock.ms, |time, permits| log.add(time.min(until_ms), permits))?;
         }
-        self.clock = clock.min(until_ms);
+        self.clock = KeyClock { ms: clock.ms.min(until_ms), ..clock };
         from.0.is_empty().then_some(())
     }
 
     /// Passes on each byte of the record.
     pub fn write(&self, mut to: impl FnMut(u8)) {
-        to(VERSION);
-        write_number(&mut to, self.clock);
+        let used = self.states.iter().flatten().map(|((number,), log)| number + u64::from(log.permits_in_record()));
+        let version = Version::holding(self.clock, self.policies, used);
+        to(version as u8);
+        version.write_clock(&mut to, self.clock);
         for (policy, ((number,), log)) in self.policies.iter().zip(self.states.iter().flatten()) {
             match policy {
                 Policy::SlidingWindow { .. } => write_grants(&mut to, log.in_record()),
-                Policy::FixedWindow { .. } | Policy::TokenBucket { .. } => write_number(&mut to, *number),
+                Policy::FixedWindow { .. } | Policy::TokenBucket { .. } => {
+                    write_number(&mut to, version.convert(policy, *number))
+                }
             }
         }
     }
@@ -58,45 +68,41 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         states.filter(|(policy, _)| matches!(policy, Policy::SlidingWindow { .. })).map(|(_, (_, log))| log)
     }
 
-    /// Returns the time of the last allowed call.
+    /// Returns the time of the last allowed call, or the end of a block after it.
     pub fn clock(&self) -> u64 {
-        self.clock
+        self.clock.ms
     }
 
-    /// See [`Records::decide`].
-    pub fn decide(&mut self, now_ms: u64, cost: u32, take: bool) -> Decision {
-        if cost > self.algorithm.max_cost() {
-            return exceeds_limit(&self.algorithm, cost, now_ms);
-        }
-        let call = self.call(now_ms, cost);
-        let decision = decide(&self.algorithm, &mut self.states, call, take, now_ms);
-        if take && decision.is_allowed() {
-            self.clock = call.now;
-        }
-        decision
+    /// Returns a time that has certainly come, unless a clock was set back.
+    pub fn past_ms(&self) -> u64 {
+        self.clock.ms.saturating_sub(self.clock.max_lead_ms())
     }
 
-    /// See [`Records::refund`].
-    pub fn refund(&mut self, decision: &Decision, now_ms: u64) -> u32 {
-        if !decision.is_allowed() || decision.cost > self.algorithm.max_cost() {
-            return 0;
+    /// Does an action, not before `sweep_ms`. Waits are counted from `now_ms`.
+    pub fn act(&mut self, action: Action, now_ms: u64, sweep_ms: u64) -> Decision {
+        if action.least_limit() > self.algorithm.max_cost() {
+            return exceeds_limit(&self.algorithm, action, now_ms);
         }
-        let call = self.call(now_ms, decision.cost);
-        self.algorithm.refund(&mut self.states, call, decision.at_ms)
+        self.entry(now_ms, sweep_ms).act(action)
+    }
+
+    /// Gives back what a decision took; returns the permits.
+    pub fn give_back(&mut self, decision: &Decision, now_ms: u64, back: Back) -> u32 {
+        self.entry(now_ms, 0).give_back(decision, back)
     }
 
     /// See [`Records::ends_at`].
     pub fn ends_at(&self) -> u64 {
-        self.algorithm.ends_at(&self.states, self.clock).max(self.clock)
+        self.algorithm.ends_at(&self.states, self.clock.ms).max(self.clock.ms)
     }
 
-    fn call(&self, now_ms: u64, cost: u32) -> Call {
-        Call { clock: self.clock, now: now_ms.max(self.clock), cost }
+    fn entry(&mut self, now_ms: u64, sweep_ms: u64) -> Entry<'_, Upto4<G>> {
+        Entry { algorithm: &self.algorithm, state: &mut self.states, clock: &mut self.clock, now_ms, sweep_ms }
     }
 }
 
 impl<G: GrantList> fmt::Debug for Unpacked<'_, G> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Unpacked").field("clock", &self.clock).finish_non_exhaustive()
+        f.debug_struct("Unpacked").field("clock", &self.clock.ms).finish_non_exhaustive()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::rows::{Row, Rows, Stripe};
 use super::{Request, Table, Take, for_each_size, in_rows, in_size};
-use crate::algorithm::{Algorithm, Saved};
+use crate::algorithm::{Algorithm, Back, KeyClock, Saved};
 use crate::clock::Time;
 use crate::decision::{Decision, Kind};
 use crate::key::{AsKey, KeyRef, RowKey, SavedKey, StoredKey};
@@ -16,8 +16,8 @@ const BATCH: usize = 32;
 /// Rows that stay in a cache anyway, so that it does not help to fetch them first.
 const ROWS_IN_CACHE: u64 = 1 << 14;
 
-/// A saved key, the time of its last allowed call, and the state of each policy that was saved.
-pub(crate) type SavedRow = (SavedKey, u64, Vec<Option<Saved>>);
+/// A saved key, its clock, and the state of each policy that was saved.
+pub(crate) type SavedRow = (SavedKey, KeyClock, Vec<Option<Saved>>);
 
 impl<A: Algorithm> Table<A> {
     /// Decides for each key in order, all at one time.
@@ -42,29 +42,26 @@ impl<A: Algorithm> Table<A> {
     }
 
     /// Gives back what a decision took; returns the permits.
-    pub(crate) fn refund(&self, key: KeyRef<'_>, now_ms: u64, decision: &Decision) -> u32 {
+    pub(crate) fn give_back(&self, key: KeyRef<'_>, now_ms: u64, decision: &Decision, back: Back) -> u32 {
         self.sweeper.forget_first_end();
-        if decision.kind != Kind::Allowed || decision.cost > self.max_cost {
-            return 0;
-        }
-        in_rows!(self.refund_in(key, now_ms, decision))
+        in_rows!(self.give_back_in(key, now_ms, decision, back))
     }
 
-    fn refund_in<const N: usize>(
+    fn give_back_in<const N: usize>(
         &self,
         rows: &Rows<A::State, N>,
         key: RowKey<'_>,
         now_ms: u64,
         decision: &Decision,
+        back: Back,
     ) -> u32 {
         let key = StoredKey::new(key);
         let hash = self.seed.hash(key.used_words());
         let mut stripe = rows.stripe(hash).lock();
         self.sweep_stripe(&mut stripe);
-        let now = now_ms.max(self.sweeper.time());
         stripe.find(hash, &key).map_or(0, |row| {
-            let call = row.call(now, decision.cost);
-            self.algorithm.refund(&mut row.state, call, decision.at_ms)
+            let mut clock = row.clock();
+            self.entry(&mut row.state, &mut clock, now_ms).give_back(decision, back)
         })
     }
 
@@ -224,10 +221,11 @@ impl<A: Algorithm> Table<A> {
     /// are more than the cap, nothing changes and the error is their number.
     pub(crate) fn replace_records(&self, records: Vec<SavedRow>, now_ms: u64) -> Result<u64, u64> {
         let rows = records.into_iter().map(|(key, clock, states)| {
-            let state = self.algorithm.restore(&mut states.into_iter(), now_ms);
-            (key, clock.min(now_ms), state)
+            let clock = clock.restored_at(now_ms);
+            (key, clock, self.algorithm.restore(&mut states.into_iter(), clock.ms))
         });
-        let rows: Vec<_> = rows.filter(|(_, clock, state)| self.algorithm.ends_at(state, *clock) > now_ms).collect();
+        let ends_at = |clock: &KeyClock, state: &A::State| self.algorithm.ends_at(state, clock.ms).max(clock.ms);
+        let rows: Vec<_> = rows.filter(|(_, clock, state)| ends_at(clock, state) > now_ms).collect();
         if rows.len() as u64 > self.row_count.max() {
             return Err(rows.len() as u64);
         }
@@ -239,7 +237,7 @@ impl<A: Algorithm> Table<A> {
     }
 
     /// Adds a row, unless the key has one.
-    fn add_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>, clock: u64, state: A::State) {
+    fn add_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>, clock: KeyClock, state: A::State) {
         let key = StoredKey::new(key);
         let hash = self.seed.hash(key.used_words());
         let mut stripe = rows.stripe(hash).lock();

@@ -6,7 +6,7 @@ mod rows;
 mod stripe_index;
 mod sweeper;
 
-use crate::algorithm::{Algorithm, allowed, decide, exceeds_limit};
+use crate::algorithm::{Action, Algorithm, Entry, KeyClock, allowed, exceeds_limit};
 use crate::clock::Time;
 use crate::decision::{Decision, Kind};
 use crate::hash::Seed;
@@ -169,8 +169,9 @@ impl<A: Algorithm> Table<A> {
             return self.decide_new(rows, key, time, request);
         };
         // The sweep time is read under the lock: if a sweep has been here, this call is not decided at an earlier time.
-        let call = row.call(now_ms.max(self.sweeper.time()), request.cost);
-        if let Some(left) = row.allow(&self.algorithm, call, request.takes()) {
+        if let Some(call) = row.call(now_ms.max(self.sweeper.time()), request.cost)
+            && let Some(left) = row.allow(&self.algorithm, call, request.takes())
+        {
             stripe.allowed += request.count();
             drop(stripe);
             return allowed(left, call, now_ms);
@@ -198,12 +199,15 @@ impl<A: Algorithm> Table<A> {
 
     /// Decides a call for a row at the exact time.
     fn decide_row<const N: usize>(&self, row: &mut Row<A::State, N>, now_ms: u64, request: Request) -> Decision {
-        let call = row.call(now_ms.max(self.sweeper.time()), request.cost);
-        let decision = decide(&self.algorithm, &mut row.state, call, request.takes(), now_ms);
-        if request.takes() && decision.is_allowed() {
-            row.set_clock(call.now);
-        }
+        let mut clock = row.clock();
+        let action = if request.takes() { Action::Take(request.cost) } else { Action::Peek(request.cost) };
+        let decision = self.entry(&mut row.state, &mut clock, now_ms).act(action);
+        row.set_clock(clock);
         decision
+    }
+
+    fn entry<'a>(&'a self, state: &'a mut A::State, clock: &'a mut KeyClock, now_ms: u64) -> Entry<'a, A> {
+        Entry { algorithm: &self.algorithm, state, clock, now_ms, sweep_ms: self.sweeper.time() }
     }
 
     /// Decides a call for a key that had no row a moment ago.
@@ -227,7 +231,7 @@ impl<A: Algorithm> Table<A> {
                 return decision;
             }
             if if request.takes() { self.row_count.reserve() } else { !self.row_count.is_full() } {
-                let mut row = Row::new(&key, 0, self.algorithm.new_state());
+                let mut row = Row::new(&key, KeyClock::default(), self.algorithm.new_state());
                 let decision = self.decide_row(&mut row, now_ms, request);
                 stripe.count(&decision, request);
                 let has_grown = request.takes() && stripe.insert(hash, row, &self.seed);
@@ -250,7 +254,7 @@ impl<A: Algorithm> Table<A> {
     #[inline(never)]
     fn exceeds_limit(&self, time: Time, request: Request) -> Decision {
         self.exceeded.fetch_add(request.count(), Ordering::Relaxed);
-        exceeds_limit(&self.algorithm, request.cost, time.precise_ms())
+        exceeds_limit(&self.algorithm, Action::Peek(request.cost), time.precise_ms())
     }
 
     fn saturated(&self, now_ms: u64, request: Request) -> Decision {

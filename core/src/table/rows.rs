@@ -1,7 +1,7 @@
 //! The rows of one key size, in stripes that are locked one by one.
 
 use super::stripe_index::StripeIndex;
-use crate::algorithm::{Algorithm, Call, Left};
+use crate::algorithm::{Algorithm, Call, KeyClock, Left};
 use crate::hash::Seed;
 use crate::key::{StoredKey, TAG_BITS};
 use crate::sync::{Lock, Once};
@@ -15,6 +15,8 @@ const ROWS_PER_STRIPE: u64 = if cfg!(loom) { 1 } else { 1024 };
 const MAX_STRIPES: u64 = 48;
 /// Buckets that a call sweeps.
 const SLICE: usize = 64;
+/// Marks a clock as the end of a block. It is above every time, so a check meets it only among the clocks that are ahead.
+const ENDS_BLOCK: u64 = 1 << 52;
 
 /// Rows of keys of at most `N` words. The stripes are allocated with the first key of this size.
 pub(super) struct Rows<S, const N: usize> {
@@ -49,7 +51,7 @@ pub(super) struct Stripe<S, const N: usize> {
 
 /// What the limiter remembers of one key.
 pub(super) struct Row<S, const N: usize> {
-    /// Time of the last allowed call, and below it the key's tag.
+    /// The key's clock with [`ENDS_BLOCK`], and below it the key's tag.
     clock_and_tag: u64,
     pub(super) state: S,
     key: [u64; N],
@@ -63,13 +65,15 @@ pub(super) struct Sweep {
 }
 
 impl<S, const N: usize> Row<S, N> {
-    pub(super) fn new(key: &StoredKey<N>, clock: u64, state: S) -> Row<S, N> {
-        Row { clock_and_tag: clock << TAG_BITS | key.tag, state, key: key.words }
+    pub(super) fn new(key: &StoredKey<N>, clock: KeyClock, state: S) -> Row<S, N> {
+        let mut row = Row { clock_and_tag: key.tag, state, key: key.words };
+        row.set_clock(clock);
+        row
     }
 
-    #[inline(always)]
-    pub(super) fn clock(&self) -> u64 {
-        self.clock_and_tag >> TAG_BITS
+    pub(super) fn clock(&self) -> KeyClock {
+        let clock = self.clock_and_tag >> TAG_BITS;
+        KeyClock { ms: clock & !ENDS_BLOCK, ends_block: clock >= ENDS_BLOCK }
     }
 
     fn tag(&self) -> u64 {
@@ -86,11 +90,11 @@ impl<S, const N: usize> Row<S, N> {
         self.tag() == key.tag && self.key.iter().zip(&key.words).all(|(a, b)| a == b)
     }
 
-    /// Returns the call as the row sees it: at `now`, or at the row's clock if that is later.
+    /// Returns the call as the row sees it: at `now`, or at the row's clock if that is later. Nothing after a block.
     #[inline(always)]
-    pub(super) fn call(&self, now: u64, cost: u32) -> Call {
-        let clock = self.clock();
-        Call { clock, now: if clock > now { ahead(clock) } else { now }, cost }
+    pub(super) fn call(&self, now: u64, cost: u32) -> Option<Call> {
+        let clock = self.clock_and_tag >> TAG_BITS;
+        Some(Call { clock, now: if clock > now { ahead(clock)? } else { now }, cost })
     }
 
     /// Returns what is left if the call is allowed. Takes the permits if `take` says so.
@@ -99,19 +103,19 @@ impl<S, const N: usize> Row<S, N> {
         let (left, change) = algorithm.check(&self.state, call)?;
         if take {
             algorithm.take(&mut self.state, call, change);
-            self.set_clock(call.now);
+            self.set_clock(KeyClock { ms: call.now, ends_block: false });
         }
         Some(left)
     }
 
     #[inline(always)]
-    pub(super) fn set_clock(&mut self, clock: u64) {
-        self.clock_and_tag = clock << TAG_BITS | self.tag();
+    pub(super) fn set_clock(&mut self, clock: KeyClock) {
+        self.clock_and_tag = (clock.ms | if clock.ends_block { ENDS_BLOCK } else { 0 }) << TAG_BITS | self.tag();
     }
 
     /// Returns the time from which on the row can be removed: no decision is different without it.
     pub(super) fn ends_at<A: Algorithm<State = S>>(&self, algorithm: &A) -> u64 {
-        algorithm.ends_at(&self.state, self.clock()).max(self.clock())
+        algorithm.ends_at(&self.state, self.clock().ms).max(self.clock().ms)
     }
 }
 
@@ -119,8 +123,8 @@ impl<S, const N: usize> Row<S, N> {
 /// case and does not wait for the row to come from memory.
 #[cold]
 #[inline(never)]
-fn ahead(clock: u64) -> u64 {
-    clock
+fn ahead(clock: u64) -> Option<u64> {
+    (clock < ENDS_BLOCK).then_some(clock)
 }
 
 impl<S, const N: usize> Rows<S, N> {

@@ -64,7 +64,7 @@ pub(crate) struct State {
     pub(crate) removed: u32,
     /// Not 0 if the current sweep was started to make room.
     pub(crate) for_room: u32,
-    /// No key has a later time. This field and the next two mean nothing in version 1.
+    /// No key has a later time, but for the end of a block. This field and the next two mean nothing in version 1.
     pub(crate) latest_ms: u64,
     pub(crate) chains: u32,
     /// What [`State::sum`] was after the last change of links.

@@ -122,7 +122,7 @@ fn choose_max_identities(request: &Request<'_>, stored: u32, keys: u32) -> u32 {
 /// was set back. Returns nothing if the slot has no key, and as an error the slots that the file must have first.
 fn renew(table: &mut Table<'_>, records: &Records, at: usize, now_ms: u64) -> Option<Result<(), u64>> {
     table.slots.get(at).filter(|slot| slot.content == KEY)?;
-    if !with_row(table, records, Whose::At(at), |row| Some(row.plan_moves() || row.state.clock() > now_ms))? {
+    if !with_row(table, records, Whose::At(at), |row| Some(row.plan_moves() || row.state.past_ms() > now_ms))? {
         return Some(Ok(()));
     }
     with_row(table, records, Whose::AtUntil(at, now_ms), |row| {

@@ -4,7 +4,7 @@ use crate::grants::{Grants, Place};
 use crate::table::{Record, Table, parts_for};
 use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
 use ratelimit_core::Records;
-use ratelimit_core::records::{GrantList, Unpacked};
+use ratelimit_core::records::{GrantList, Unpacked, latest_time};
 use ratelimit_shared::StoredKey;
 use std::cell::{Cell, RefCell};
 
@@ -25,7 +25,7 @@ pub(crate) enum Whose<'a> {
     New(&'a StoredKey),
     /// The key in this slot.
     At(usize),
-    /// The same, with all later times replaced by this one.
+    /// The same, with all later times replaced by this one. A block stays.
     AtUntil(usize, u64),
 }
 
@@ -74,6 +74,7 @@ impl Row<'_, '_> {
         let place = self.place;
         place.table.borrow().read(place.at, self.record)?;
         let (trees, record) = tree::split(self.record)?;
+        let until_ms = until_ms.and_then(|now_ms| latest_time(record, now_ms));
         for (index, tree) in trees.iter().enumerate() {
             let (log, tree) = (self.state.logs().nth(index)?, Tree::read(tree, &place.table.borrow())?);
             log.total = tree.total;
@@ -84,7 +85,7 @@ impl Row<'_, '_> {
         }
         self.state.read(record, until_ms.unwrap_or(u64::MAX))?;
         place.clock.set(self.state.clock());
-        place.table.borrow_mut().note_time(self.state.clock());
+        place.table.borrow_mut().note_time(self.state.past_ms());
         Some(())
     }
 
@@ -135,7 +136,7 @@ impl Row<'_, '_> {
             return None;
         }
         let table = &mut *self.place.table.borrow_mut();
-        table.note_time(self.state.clock());
+        table.note_time(self.state.past_ms());
         if let Some(key) = self.new_key {
             return table.insert(key, self.record, ends_at);
         }

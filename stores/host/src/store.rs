@@ -13,6 +13,7 @@ use crate::row::{Whose, end_if_whole, with_row};
 use crate::sweep::{FEW, MANY, MIN_INTERVAL_MS};
 use crate::table::{Table, parts_for};
 use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{Decision, KeyRef, Kind, Records};
 use ratelimit_shared::{OpenError, StoredKey, Warner};
 use std::io;
@@ -197,7 +198,7 @@ impl Store {
             let sweep_time = table.state.sweep_time;
             with_row(table, &self.records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, |row| {
                 // A peek takes from the row too, to see whether there would be room. It stores nothing.
-                let decision = counted_from(now_ms, row.state.decide(now_ms.max(sweep_time), cost, true), sweep_time);
+                let decision = row.state.act(Action::Take(cost), now_ms, sweep_time);
                 if !decision.is_allowed() {
                     // Only a log that is out of order denies without a wait.
                     return (decision.retry_after_ms != Some(0)).then_some(Next::Return(decision));
@@ -246,7 +247,7 @@ impl Store {
                 if let Err(slots) = room {
                     return Some(Next::Grow { slots, now_ms, without_room: 0 });
                 }
-                let permits = row.state.refund(decision, now_ms);
+                let permits = row.state.give_back(decision, now_ms, Back::Refund);
                 row.pack();
                 row.store()?;
                 Some(Next::Return(permits))
@@ -302,13 +303,4 @@ impl Store {
 
 fn error(cause: impl std::fmt::Display) -> Failure {
     Failure::Error(cause.to_string())
-}
-
-/// Counts the waits of a decision from the caller's own time, if the decision was made at a later sweep's.
-fn counted_from(now_ms: u64, mut decision: Decision, sweep_time: u64) -> Decision {
-    let late_ms = sweep_time.saturating_sub(now_ms);
-    for wait_ms in decision.retry_after_ms.iter_mut().chain([&mut decision.reset_after_ms]) {
-        *wait_ms += if *wait_ms == 0 { 0 } else { late_ms };
-    }
-    decision
 }

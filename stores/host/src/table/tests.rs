@@ -3,6 +3,7 @@
 use super::{Record, Table};
 use crate::layout::{CONTENT, FREE, Slot, State};
 use crate::row::{Row, Whose, end_if_whole, with_row};
+use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{AsKey, Decision, Policy, Records};
 use ratelimit_shared::StoredKey;
 use std::cell::Cell;
@@ -181,7 +182,7 @@ impl Long {
 
     fn take(&mut self, now_ms: u64) -> Option<()> {
         self.row(|row| {
-            row.state.decide(now_ms, 2, true);
+            row.state.act(Action::Take(2), now_ms, 0);
             row.plan_moves();
             row.pack();
             row.store()
@@ -189,7 +190,7 @@ impl Long {
     }
 
     fn peek(&mut self, now_ms: u64) -> Decision {
-        self.row(|row| Some(row.state.decide(now_ms, 2, false))).expect("the table is whole")
+        self.row(|row| Some(row.state.act(Action::Peek(2), now_ms, 0))).expect("the table is whole")
     }
 
     /// Returns what is left at each time of the next window, and makes sure that no slot is lost.
@@ -227,7 +228,7 @@ fn a_death_in_a_refund_concerns_its_own_permits_only() {
     for marks in 0.. {
         let mut long = Long::at(30);
         let refund = |row: &mut Row<'_, '_>| {
-            assert_eq!(row.state.refund(&taken, 30), 2);
+            assert_eq!(row.state.give_back(&taken, 30, Back::Refund), 2);
             row.pack();
             row.store()
         };
