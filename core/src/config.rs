@@ -33,6 +33,8 @@ pub struct Config {
     pub clock: Clock,
     /// How many calls can wait for permits at the same time, for all keys together.
     pub max_waiters: u32,
+    /// For how many milliseconds a denied check blocks its key.
+    pub lockout_ms: Option<u64>,
 }
 
 impl Config {
@@ -43,6 +45,7 @@ impl Config {
             max_identities: DEFAULT_MAX_IDENTITIES,
             clock: clock.into(),
             max_waiters: DEFAULT_MAX_WAITERS,
+            lockout_ms: None,
         }
     }
 
@@ -70,6 +73,16 @@ impl Config {
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> Config {
         self.max_waiters = max_waiters;
+        self
+    }
+
+    /// Lets a denied check [block](crate::Limiter::block) its key, for 1 ms to 366 days.
+    ///
+    /// Checks in the block do not extend it. Peeks and calls that wait begin none. With an account as the key, strangers
+    /// can lock its owner out.
+    #[must_use]
+    pub fn lockout_ms(mut self, lockout_ms: u64) -> Config {
+        self.lockout_ms = Some(lockout_ms);
         self
     }
 

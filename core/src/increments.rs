@@ -1,6 +1,7 @@
 //! Decisions over a store of the caller's own, which can only count.
 
 use crate::decision::Decision;
+use crate::driver::hex;
 use crate::error::Error;
 use crate::key::KeyRef;
 use crate::policy::Policy;
@@ -96,11 +97,20 @@ impl Increments {
                 prefix.push(char::from(byte));
             } else {
                 prefix.push('%');
-                push_hex(&mut prefix, &[byte]);
+                prefix.push_str(&hex(&[byte]));
             }
         }
         prefix.push(':');
         Ok(Increments { records, prefix, limit: data.limit, window_ms: data.window_ms })
+    }
+
+    /// Returns a view: it counts the same hits, and judges them by another limit.
+    ///
+    /// # Errors
+    /// If the limit is out of range, or more than the limit differs.
+    pub fn with_policies(&self, policies: &[Policy]) -> Result<Increments, Error> {
+        let records = self.records.with_policies(policies)?;
+        Ok(Increments { records, prefix: self.prefix.clone(), limit: policies[0].data().limit, ..*self })
     }
 
     /// Returns what to count for a call at `now_ms`, in Unix time.
@@ -116,7 +126,7 @@ impl Increments {
             Ok(text) if is_short && !text.starts_with(':') => name.push_str(text),
             _ => {
                 name.push(if key.is_parts() { '&' } else { '#' });
-                push_hex(&mut name, &Sha256::digest(bytes));
+                name.push_str(&hex(&Sha256::digest(bytes)));
             }
         }
         Hit { key: name, window, expires_at_ms: (window + 1) * self.window_ms + MARGIN_MS }
@@ -138,11 +148,6 @@ impl Increments {
     pub fn policies(&self) -> &[Policy] {
         self.records.policies()
     }
-}
-
-fn push_hex(to: &mut String, bytes: &[u8]) {
-    let digit = |value: u8| char::from(if value < 10 { b'0' + value } else { b'a' + value - 10 });
-    to.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
 }
 
 #[cfg(test)]

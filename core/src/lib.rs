@@ -44,6 +44,7 @@ mod key;
 mod limiter;
 mod policy;
 pub mod queue;
+mod quota;
 mod record;
 #[doc(hidden)]
 pub mod records;
@@ -54,12 +55,16 @@ mod table;
 pub use clock::{Clock, ManualClock};
 pub use config::{Config, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS};
 pub use decision::{DecidedBy, Decision, Kind};
+#[doc(inline)]
+pub use driver::Decisions;
 pub use error::{Error, Field};
 #[cfg(not(feature = "std"))]
 pub use hash::seed_hash;
 pub use increments::{Hit, Increments, IncrementsError};
 pub use key::{AsKey, Key, KeyRef};
-pub use limiter::{Limiter, Stats};
+#[cfg(feature = "std")]
+pub use limiter::consume_all_blocking;
+pub use limiter::{Limiter, Stats, check_all, check_all_at};
 pub use policy::{Policy, PolicyData};
 pub use queue::error::WaitError;
 pub use records::{RecordError, Records};

@@ -1,8 +1,14 @@
 //! The limiter: policies over a table of keys, and a clock.
 
-use crate::algorithm::{Any, Back, Stack, Upto4, validate};
+mod all;
+mod quotas;
+mod tables;
+
 #[cfg(feature = "std")]
-use crate::algorithm::{Counter, FixedWindow, SlidingWindow, TokenBucket};
+pub use all::consume_all_blocking;
+pub use all::{check_all, check_all_at};
+
+use crate::algorithm::Back;
 use crate::clock::{Clock, Time};
 use crate::config::Config;
 use crate::decision::Decision;
@@ -12,11 +18,11 @@ use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::record::Record;
 use crate::saved::RestoreError;
-use crate::sync::Sleepers;
-use crate::table::{Request, SavedRow, Table, Take};
+use crate::table::{Request, SavedRow, Take};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
+use tables::{Tables, with_table};
 
 /// Counts a limiter's decisions by kind since it was created. Peeks are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -60,79 +66,12 @@ pub struct Stats {
 /// ```
 pub struct Limiter {
     policies: Vec<Policy>,
+    /// The policies that the counts are saved with. A view has those of its limiter.
+    pub(crate) original: Arc<[Policy]>,
     max_identities: u64,
     clock: Clock,
     tables: Tables,
     queue: Arc<Queue>,
-}
-
-/// The table, by the kind of its policies. Each kind has code of its own, which is fast. Without `std` there are fewer
-/// kinds, which is less code.
-enum Tables {
-    #[cfg(feature = "std")]
-    FixedWindow(Table<FixedWindow>),
-    #[cfg(feature = "std")]
-    TokenBucket(Table<TokenBucket>),
-    #[cfg(feature = "std")]
-    SlidingWindow(Table<SlidingWindow>),
-    #[cfg(feature = "std")]
-    TwoCounters(Table<Stack<Counter, 2>>),
-    #[cfg(not(feature = "std"))]
-    One(Table<Any>),
-    #[cfg(feature = "std")]
-    Two(Table<Stack<Any, 2>>),
-    More(Table<Upto4>),
-}
-
-/// Runs an expression on the limiter's table.
-macro_rules! with_table {
-    ($limiter:expr, $table:ident => $run:expr) => {
-        match &$limiter.tables {
-            #[cfg(feature = "std")]
-            Tables::FixedWindow($table) => $run,
-            #[cfg(feature = "std")]
-            Tables::TokenBucket($table) => $run,
-            #[cfg(feature = "std")]
-            Tables::SlidingWindow($table) => $run,
-            #[cfg(feature = "std")]
-            Tables::TwoCounters($table) => $run,
-            #[cfg(not(feature = "std"))]
-            Tables::One($table) => $run,
-            #[cfg(feature = "std")]
-            Tables::Two($table) => $run,
-            Tables::More($table) => $run,
-        }
-    };
-}
-
-impl Tables {
-    /// Validates the policies, then the cap.
-    fn new(policies: &[Policy], max_identities: u64, queue: &Arc<Queue>) -> Result<Tables, Error> {
-        let policies = validate(policies)?;
-        let max = Field::MaxIdentities.judge(max_identities)?;
-        let sleepers: Arc<dyn Sleepers> = Arc::<Queue>::clone(queue);
-        Ok(match policies {
-            #[cfg(feature = "std")]
-            [Some(Any::Counter(Counter::Fixed(policy))), None, ..] => {
-                Tables::FixedWindow(Table::new(policy, max, &sleepers))
-            }
-            #[cfg(feature = "std")]
-            [Some(Any::Counter(Counter::Bucket(policy))), None, ..] => {
-                Tables::TokenBucket(Table::new(policy, max, &sleepers))
-            }
-            #[cfg(feature = "std")]
-            [Some(Any::Sliding(policy)), None, ..] => Tables::SlidingWindow(Table::new(policy, max, &sleepers)),
-            #[cfg(feature = "std")]
-            [Some(Any::Counter(a)), Some(Any::Counter(b)), None, _] => {
-                Tables::TwoCounters(Table::new(Stack::new([a, b]), max, &sleepers))
-            }
-            #[cfg(not(feature = "std"))]
-            [Some(policy), None, ..] => Tables::One(Table::new(policy, max, &sleepers)),
-            #[cfg(feature = "std")]
-            [Some(a), Some(b), None, _] => Tables::Two(Table::new(Stack::new([a, b]), max, &sleepers)),
-            policies => Tables::More(Table::new(Stack::new(policies), max, &sleepers)),
-        })
-    }
 }
 
 impl Limiter {
@@ -150,12 +89,12 @@ impl Limiter {
     /// # Errors
     /// If there are no policies or more than four, or a number is out of range. The error names it.
     pub fn from_config(config: Config) -> Result<Limiter, Error> {
-        let Config { policies, max_identities, clock, max_waiters } = config;
+        let Config { policies, max_identities, clock, max_waiters, lockout_ms } = config;
         let queue = Queue::new(max_waiters);
-        let tables = Tables::new(&policies, max_identities, &queue)?;
+        let tables = Tables::new(&policies, max_identities, lockout_ms, &queue, None)?;
         #[cfg(feature = "std")]
         clock.add_sleepers(&queue);
-        Ok(Limiter { policies, max_identities, clock, tables, queue })
+        Ok(Limiter { original: policies.as_slice().into(), policies, max_identities, clock, tables, queue })
     }
 
     /// Decides now, and takes one permit if allowed.
@@ -285,7 +224,7 @@ impl Limiter {
     /// # Ok::<(), ratelimit_core::Error>(())
     /// ```
     pub fn refund(&self, key: impl AsKey, decision: &Decision) -> u32 {
-        self.refund_when(key.as_key(), decision, self.clock.now_ms())
+        self.give_back_at(key.as_key(), decision, self.clock.now_ms(), Back::Refund)
     }
 
     /// Does the same as [`refund`](Limiter::refund), at `now_ms`.
@@ -293,12 +232,12 @@ impl Limiter {
     /// # Errors
     /// If `now_ms` is out of range.
     pub fn refund_at(&self, key: impl AsKey, decision: &Decision, now_ms: u64) -> Result<u32, Error> {
-        Ok(self.refund_when(key.as_key(), decision, Field::NowMs.judge(now_ms)?))
+        Ok(self.give_back_at(key.as_key(), decision, Field::NowMs.judge(now_ms)?, Back::Refund))
     }
 
     #[inline]
-    fn refund_when(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64) -> u32 {
-        let permits = with_table!(self, table => table.give_back(key, now_ms, decision, Back::Refund));
+    pub(crate) fn give_back_at(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64, back: Back) -> u32 {
+        let permits = with_table!(self, table => table.give_back(key, now_ms, decision, back));
         self.queue.wake(key);
         permits
     }

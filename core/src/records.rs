@@ -7,8 +7,11 @@ pub use unpacked::{Unpacked, latest_time};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};
 use crate::decision::Decision;
+use crate::driver::{Operation, Reply};
 use crate::error::{Error, Field};
 use crate::policy::Policy;
+use crate::quota::validate_view;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -30,6 +33,8 @@ use core::fmt;
 /// ```
 pub struct Records {
     policies: Vec<Policy>,
+    /// The policies that records are written for. A view has those of its original.
+    original: Arc<[Policy]>,
     algorithm: Upto4,
 }
 
@@ -67,7 +72,17 @@ impl Records {
     /// If there are no policies or more than four, or a number is out of range.
     pub fn new(policies: &[Policy]) -> Result<Records, Error> {
         let algorithm = Stack::new(validate(policies)?);
-        Ok(Records { policies: policies.into(), algorithm })
+        Ok(Records { policies: policies.into(), original: policies.into(), algorithm })
+    }
+
+    /// Returns a view for the same records, as [`Limiter::with_policies`](crate::Limiter::with_policies) does.
+    ///
+    /// # Errors
+    /// If a number is out of range, or more than the limits of windows differs.
+    pub fn with_policies(&self, policies: &[Policy]) -> Result<Records, Error> {
+        validate_view(policies, &self.original)?;
+        let algorithm = Stack::new(validate(policies)?);
+        Ok(Records { policies: policies.into(), original: Arc::clone(&self.original), algorithm })
     }
 
     /// Decides a call for a key. `record` is empty for a new key; it changes only if permits are taken.
@@ -78,14 +93,7 @@ impl Records {
     /// # Errors
     /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
     pub fn decide(&self, record: &mut Vec<u8>, now_ms: u64, cost: u64, take: bool) -> Result<Decision, RecordError> {
-        let now_ms = Field::NowMs.judge(now_ms)?;
-        let cost = u32::try_from(Field::Cost.judge(cost)?).unwrap_or(u32::MAX);
-        let mut state = self.read(record, u64::MAX)?;
-        let decision = state.act(if take { Action::Take(cost) } else { Action::Peek(cost) }, now_ms, 0);
-        if take && decision.is_allowed() {
-            write(&state, record);
-        }
-        Ok(decision)
+        self.apply(record, Operation::decide((), cost, take, Some(now_ms))?, now_ms).map(Reply::decision)
     }
 
     /// Gives back what a decision took, as [`Limiter::refund`](crate::Limiter::refund) does; returns the permits.
@@ -93,14 +101,85 @@ impl Records {
     /// # Errors
     /// If the record is damaged or `now_ms` is out of range. Then the record is unchanged.
     pub fn refund(&self, record: &mut Vec<u8>, decision: &Decision, now_ms: u64) -> Result<u32, RecordError> {
-        let now_ms = Field::NowMs.judge(now_ms)?;
-        if record.is_empty() {
-            return Ok(0);
-        }
-        let mut state = self.read(record, u64::MAX)?;
-        let permits = state.give_back(decision, now_ms, Back::Refund);
-        write(&state, record);
-        Ok(permits)
+        self.apply(record, Operation::Refund { key: (), decision: *decision }, now_ms).map(Reply::permits)
+    }
+
+    /// Books a cost, as [`Limiter::charge`](crate::Limiter::charge) does.
+    ///
+    /// # Errors
+    /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
+    pub fn charge(&self, record: &mut Vec<u8>, now_ms: u64, cost: u64) -> Result<Decision, RecordError> {
+        self.apply(record, Operation::charge((), cost, Some(now_ms))?, now_ms).map(Reply::decision)
+    }
+
+    /// Corrects what a decision took, as [`Limiter::settle`](crate::Limiter::settle) does; returns the change.
+    ///
+    /// # Errors
+    /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
+    pub fn settle(
+        &self,
+        record: &mut Vec<u8>,
+        decision: &Decision,
+        now_ms: u64,
+        cost: u64,
+    ) -> Result<i64, RecordError> {
+        self.apply(record, Operation::settle((), decision, cost, Some(now_ms))?, now_ms).map(Reply::change)
+    }
+
+    /// Lets nothing pass for `ms` milliseconds, as [`Limiter::block`](crate::Limiter::block) does.
+    ///
+    /// # Errors
+    /// If the record is damaged, or `now_ms` or `ms` is out of range. Then the record is unchanged.
+    pub fn block(&self, record: &mut Vec<u8>, now_ms: u64, ms: u64) -> Result<Decision, RecordError> {
+        self.apply(record, Operation::block((), ms, Some(now_ms))?, now_ms).map(Reply::decision)
+    }
+
+    /// Runs an operation whose numbers are in range, as a store of this one key would.
+    ///
+    /// # Errors
+    /// If the record is damaged or `now_ms` is out of range.
+    #[doc(hidden)]
+    pub fn apply<K>(&self, record: &mut Vec<u8>, operation: Operation<K>, now_ms: u64) -> Result<Reply, RecordError> {
+        self.apply_from(record, operation, now_ms, 0)
+    }
+
+    /// Does the same, but not before `sweep_ms`. Waits and blocks are still counted from `now_ms`.
+    ///
+    /// # Errors
+    /// If the record is damaged or `now_ms` is out of range.
+    #[doc(hidden)]
+    pub fn apply_from<K>(
+        &self,
+        record: &mut Vec<u8>,
+        operation: Operation<K>,
+        now_ms: u64,
+        sweep_ms: u64,
+    ) -> Result<Reply, RecordError> {
+        let (now_ms, keys) = (Field::NowMs.judge(now_ms)?, u64::from(!record.is_empty()));
+        let mut act = |action| self.act(record, action, now_ms, sweep_ms);
+        Ok(match operation {
+            Operation::Decide { cost, take: true, .. } => Reply::Decision(act(Action::Take(cost))?),
+            Operation::Decide { cost, take: false, .. } => Reply::Decision(act(Action::Peek(cost))?),
+            Operation::Charge { cost, .. } => Reply::Decision(act(Action::Charge(cost))?),
+            Operation::Block { for_ms, .. } => Reply::Decision(act(Action::Block(for_ms))?),
+            Operation::Remaining(_) => Reply::Count(act(Action::Peek(0))?.remaining.into()),
+            Operation::Refund { decision, .. } => {
+                self.give_back(record, &decision, now_ms.max(sweep_ms), Back::Refund)?
+            }
+            Operation::Release { decision, .. } => {
+                self.give_back(record, &decision, now_ms.max(sweep_ms), Back::Release)?
+            }
+            Operation::Sweep if self.ends_at(record)? > now_ms => Reply::Count(0),
+            Operation::Reset(_) | Operation::Sweep => {
+                record.clear();
+                Reply::Count(keys)
+            }
+            Operation::Clear => {
+                record.clear();
+                Reply::Done
+            }
+            Operation::Len => Reply::Count(keys),
+        })
     }
 
     /// Returns the time from which the record can be deleted, because the key has its full limit again.
@@ -125,7 +204,8 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the longest time in milliseconds that a record can be in use after the key's last allowed call.
+    /// Returns the longest time in milliseconds that a record can be in use after the key's last allowed call. A block
+    /// or the debt of a bucket can last longer: see [`ends_at`](Records::ends_at).
     #[must_use]
     pub fn period_ms(&self) -> u64 {
         self.algorithm.period_ms()
@@ -135,6 +215,30 @@ impl Records {
     #[must_use]
     pub fn policies(&self) -> &[Policy] {
         &self.policies
+    }
+
+    fn act(&self, record: &mut Vec<u8>, action: Action, now_ms: u64, sweep_ms: u64) -> Result<Decision, RecordError> {
+        let mut state = self.read(record, u64::MAX)?;
+        let decision = state.act(action, now_ms, sweep_ms);
+        if action.has_changed(&decision) {
+            write(&state, record);
+        }
+        Ok(decision)
+    }
+
+    fn give_back(
+        &self,
+        record: &mut Vec<u8>,
+        decision: &Decision,
+        now_ms: u64,
+        back: Back,
+    ) -> Result<Reply, RecordError> {
+        let mut state = self.read(record, u64::MAX)?;
+        let permits = state.give_back(decision, now_ms, back);
+        if !record.is_empty() {
+            write(&state, record);
+        }
+        Ok(Reply::Count(permits.into()))
     }
 
     /// Reads a record, which is empty for a new key. Later times than `until_ms` become `until_ms`.

@@ -128,20 +128,20 @@ impl Limiter {
     fn save_as(&self, version: Version) -> Vec<u8> {
         let (mut keys, mut records, mut needed) = (0, Vec::new(), version);
         self.each_record(&mut |key, record| {
-            needed = needed.max(record.version(self.policies()));
+            needed = needed.max(record.version(&self.original));
             if needed == version {
                 keys += 1;
                 records.push(key.kind());
                 write_number(&mut records, key.bytes().len() as u64);
                 records.extend_from_slice(key.bytes());
-                record.write(&mut records, self.policies(), version);
+                record.write(&mut records, &self.original, version);
             }
         });
         if needed != version {
             return self.save_as(needed);
         }
         let mut bytes = Vec::from([version as u8]);
-        write_policies(&mut bytes, self.policies());
+        write_policies(&mut bytes, &self.original);
         write_number(&mut bytes, keys);
         bytes.append(&mut records);
         let checksum = Sha256::digest(&bytes);
@@ -171,7 +171,7 @@ impl Limiter {
 
     fn restore_saved(&self, bytes: &[u8], now_ms: u64) -> Result<Restored, RestoreError> {
         let saved = read(bytes)?;
-        let sources = match_policies(self.policies(), &saved.policies);
+        let sources = match_policies(&self.original, &saved.policies);
         let changed_policies = sources.iter().filter(|source| source.is_none()).count();
         let records = saved.records.into_iter().map(|(key, Record { clock, states })| {
             let states = sources.iter().map(|source| source.and_then(|index| states.get(index).cloned()));

@@ -176,13 +176,14 @@ mod one_thread {
     }
 }
 
-/// What threads can share. Without `std` there is one thread, so this is anything.
+/// What threads can share.
 #[cfg(feature = "std")]
-pub(crate) trait Shared: Send + Sync {}
+pub trait Shared: Send + Sync {}
 #[cfg(feature = "std")]
 impl<T: Send + Sync> Shared for T {}
+/// Without `std` there is one thread, so this is anything.
 #[cfg(not(feature = "std"))]
-pub(crate) trait Shared {}
+pub trait Shared {}
 #[cfg(not(feature = "std"))]
 impl<T> Shared for T {}
 

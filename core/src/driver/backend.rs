@@ -2,11 +2,13 @@
 
 use super::health::Health;
 use super::operation::{Failure, Operation, Reply};
+use crate::algorithm::{Action, Back};
 use crate::clock::Clock;
-use crate::error::Error;
+use crate::error::{Error, Field};
 use crate::increments::Increments;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
+use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::sync::Shared;
 use alloc::boxed::Box;
@@ -63,7 +65,6 @@ pub enum Sent {
 }
 
 /// The counts of one limit in a store.
-#[allow(private_bounds, reason = "it is Send and Sync where there are threads")]
 pub trait Backend: Shared {
     fn capabilities(&self) -> Capabilities;
 
@@ -72,6 +73,21 @@ pub trait Backend: Shared {
 
     /// Begins an operation.
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent;
+
+    /// Returns the same counts under the valid policies of a view, if the store can judge them so. It must be cheap.
+    fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        None
+    }
+
+    /// Returns whether the store has `Charge`, `Release` and `Block`.
+    fn has_quotas(&self) -> bool {
+        self.capabilities() != Capabilities::OnlyCounts
+    }
+
+    /// Returns whether the server that has a key knows `Release`. An older one may not.
+    fn can_release(&self, _key: KeyRef<'_>) -> bool {
+        self.has_quotas()
+    }
 
     /// Returns the store's time, if this process can read it.
     fn time_ms(&self) -> Option<u64> {
@@ -106,6 +122,7 @@ pub fn apply_in_memory(
     at_ms: Option<u64>,
 ) -> Result<Reply, Error> {
     let now_ms = || at_ms.unwrap_or_else(|| limiter.clock().now_ms());
+    let valid_ms = || Field::NowMs.judge(now_ms());
     Ok(match operation {
         Operation::Decide { key, cost, take } => Reply::Decision(match (take, at_ms) {
             (true, None) => limiter.check_cost(key, cost.into())?,
@@ -114,6 +131,12 @@ pub fn apply_in_memory(
         }),
         Operation::Remaining(key) => Reply::Count(limiter.remaining_at(key, now_ms())?.into()),
         Operation::Refund { key, decision } => Reply::Count(limiter.refund_at(key, &decision, now_ms())?.into()),
+        Operation::Release { decision, .. } if decision.cost == 0 => Reply::Count(0),
+        Operation::Release { key, decision } => {
+            Reply::Count(limiter.give_back_at(key, &decision, valid_ms()?, Back::Release).into())
+        }
+        Operation::Charge { key, cost } => Reply::Decision(limiter.impose(key, valid_ms()?, Action::Charge(cost))),
+        Operation::Block { key, for_ms } => Reply::Decision(limiter.impose(key, valid_ms()?, Action::Block(for_ms))),
         Operation::Reset(key) => Reply::Count(limiter.reset(key).into()),
         Operation::Clear => {
             limiter.clear();
@@ -135,6 +158,10 @@ impl Backend for Limiter {
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
         Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.to_string())))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Limiter::with_policies(self, policies).ok()?))
     }
 
     fn time_ms(&self) -> Option<u64> {
@@ -159,13 +186,17 @@ impl Backend for Function {
         "your own store".into()
     }
 
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Function(Arc::new(self.0.with_policies(policies).ok()?), self.1.clone())))
+    }
+
     fn send(&self, _: Operation<KeyRef<'_>>, times: Times) -> Sent {
         Sent::ToCount(Arc::clone(&self.0), times.at_ms.unwrap_or_else(|| self.1.now_ms()))
     }
 }
 
 /// A store that could not be opened. Each operation fails.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Broken {
     pub store: String,
     pub cause: String,
@@ -178,6 +209,10 @@ impl Backend for Broken {
 
     fn describe(&self) -> String {
         self.store.clone()
+    }
+
+    fn with_policies(&self, _: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(self.clone()))
     }
 
     fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {

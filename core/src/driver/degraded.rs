@@ -9,6 +9,7 @@ use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::key::KeyRef;
+use crate::limiter::Limiter;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::format;
 use alloc::string::String;
@@ -54,13 +55,19 @@ impl Supervisor {
             (OnFailure::Allow, false, false) => OnFailure::Allow,
             (OnFailure::Allow | OnFailure::Local, ..) => OnFailure::Local,
         };
-        let effect = if waits && rule == OnFailure::Deny { "calls wait for it" } else { rule.effect() };
-        let decide = |key, cost, take| {
+        let effect = match operation {
+            _ if waits && rule == OnFailure::Deny => "calls wait for it",
+            Operation::Charge { .. } | Operation::Block { .. } if rule != OnFailure::Local => {
+                "charges and blocks may be lost"
+            }
+            _ => rule.effect(),
+        };
+        let decide = |operation, cost| {
             let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
-            let local = if rule == OnFailure::Local { self.decide_locally(key, cost, take, now_ms) } else { None };
+            let local = if rule == OnFailure::Local { self.decide_locally(operation, now_ms) } else { None };
             let mut decision = local.unwrap_or_else(|| Decision {
                 decided_by: DecidedBy::Nobody,
-                ..self.limit.plain_decision(cost, now_ms)
+                ..self.numbers().plain_decision(cost, now_ms)
             });
             if rule == OnFailure::Deny {
                 let wait_ms = if waits { PAUSE_MS } else { DENIED_MS };
@@ -70,13 +77,16 @@ impl Supervisor {
             Reply::Decision(Decision { degraded: true, ..decision })
         };
         let (reply, lost) = match operation {
-            Operation::Decide { key, cost, take } => (decide(key, cost, take), None),
+            Operation::Decide { cost, .. } | Operation::Charge { cost, .. } => (decide(operation, cost), None),
+            Operation::Block { .. } => (decide(operation, 1), None),
             Operation::Remaining(key) if rule == OnFailure::Local => {
-                (Reply::Count(decide(key, 1, false).count()), None)
+                (Reply::Count(decide(Operation::Decide { key, cost: 1, take: false }, 1).count()), None)
             }
-            Operation::Remaining(_) | Operation::Refund { .. } | Operation::Sweep | Operation::Len => {
-                (Reply::Count(0), None)
-            }
+            Operation::Remaining(_)
+            | Operation::Refund { .. }
+            | Operation::Release { .. }
+            | Operation::Sweep
+            | Operation::Len => (Reply::Count(0), None),
             Operation::Reset(_) => (Reply::Count(0), Some("reset may have done nothing")),
             Operation::Clear => (Reply::Done, Some("clear may have done nothing")),
         };
@@ -107,13 +117,26 @@ impl Supervisor {
         format!("the store of the limit {:?} ({}) {state}", self.limit.name, self.backend.describe())
     }
 
-    fn decide_locally(&self, key: KeyRef<'_>, cost: u32, take: bool, now_ms: u64) -> Option<Decision> {
-        if let Some(refusal) = self.limit.refusals.lock().last(&Id::new(key), cost, now_ms) {
+    /// Answers an operation that has a decision, by what this process knows.
+    pub(super) fn decide_locally(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Decision> {
+        if let Operation::Decide { key, cost, .. } = operation
+            && let Some(refusal) = self.limit.refusals.lock().last(&Id::new(key), self.numbers().limits, cost, now_ms)
+        {
             return Some(refusal);
         }
-        let local = self.limit.local(self.settings.max_identities)?;
-        let reply = apply_in_memory(local, Operation::Decide { key, cost, take }, Some(now_ms)).ok()?;
+        let reply = self.apply_locally(self.limit.local(self.settings.max_identities)?, operation, now_ms)?;
         Some(Decision { decided_by: DecidedBy::Local, ..reply.decision() })
+    }
+
+    /// Runs an operation on the limiter of this process, under the limits of this handle.
+    pub(super) fn apply_locally(
+        &self,
+        local: &Limiter,
+        operation: Operation<KeyRef<'_>>,
+        now_ms: u64,
+    ) -> Option<Reply> {
+        let view = if local.policies() == self.policies() { None } else { local.with_policies(self.policies()).ok() };
+        apply_in_memory(view.as_ref().unwrap_or(local), operation, Some(now_ms)).ok()
     }
 
     fn is_warning_due(&self, failure: &Failure) -> bool {

@@ -3,14 +3,17 @@
 use super::backend::Backend;
 use super::degraded::Reported;
 use super::health::Health;
+use super::operation::{Operation, Reply};
 use super::refusals::Refusals;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::decision::Decision;
 use crate::error::Error;
+use crate::key::KeyRef;
 use crate::limiter::Limiter;
 use crate::policy::Policy;
 use crate::queue::Queue;
+use crate::quota::{Limits, limits_of};
 use crate::records::Records;
 use crate::sync::{Lock, Once};
 use alloc::string::String;
@@ -21,9 +24,7 @@ use core::fmt;
 /// The state of one name with its policies in one store. It can outlive its handles and the connection.
 pub struct Limit {
     pub(super) name: String,
-    pub(super) records: Records,
-    /// The largest cost that can be allowed.
-    pub(super) max_cost: u64,
+    pub(super) numbers: Numbers,
     /// The clock of deadlines, and of [`Health`].
     pub(super) clock: Clock,
     pub(super) queue: Arc<Queue>,
@@ -47,8 +48,7 @@ impl Limit {
     ) -> Result<Arc<Limit>, Error> {
         Ok(Arc::new(Limit {
             name: name.into(),
-            records: Records::new(policies)?,
-            max_cost: policies.iter().map(|policy| policy.data().limit).min().unwrap_or(0),
+            numbers: Numbers::new(Records::new(policies)?),
             clock,
             queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
             refusals: Lock::default(),
@@ -69,24 +69,38 @@ impl Limit {
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {
-        let config = || Config::with_clock(self.records.policies(), self.clock.clone()).max_identities(max_identities);
+        let config =
+            || Config::with_clock(self.numbers.records.policies(), self.clock.clone()).max_identities(max_identities);
         self.local.get_or_init(|| Limiter::from_config(config()).ok()).as_ref()
     }
 
     pub(super) fn used_local(&self) -> Option<&Limiter> {
         self.local.get()?.as_ref()
     }
+}
 
-    /// Returns the decision for a key that has taken nothing.
-    pub(super) fn decide_new_key(&self, cost: u32, now_ms: u64) -> Option<Decision> {
-        self.records.decide(&mut Vec::new(), now_ms, cost.into(), false).ok()
+/// What a limit, or one view of it, judges the counts by.
+pub(super) struct Numbers {
+    pub(super) records: Records,
+    pub(super) limits: Limits,
+    /// The largest cost that can be allowed.
+    pub(super) max_cost: u32,
+}
+
+impl Numbers {
+    pub(super) fn new(records: Records) -> Numbers {
+        let limits = limits_of(records.policies());
+        Numbers { max_cost: limits.into_iter().take(records.policies().len()).min().unwrap_or(0), limits, records }
+    }
+
+    /// Returns the reply for a key that has taken nothing.
+    pub(super) fn for_new_key(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Reply> {
+        self.records.apply(&mut Vec::new(), operation.map(|_| ()), now_ms).ok()
     }
 
     /// Returns an allowed decision that refers to the first policy and has nothing left.
     pub(super) fn plain_decision(&self, cost: u32, at_ms: u64) -> Decision {
-        let limit = self.records.policies().first().map_or(0, |policy| policy.data().limit);
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        Decision { limit, cost, at_ms, retry_after_ms: Some(0), ..Decision::default() }
+        Decision { limit: self.limits[0], cost, at_ms, retry_after_ms: Some(0), ..Decision::default() }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::operation::{Operation, OwnedKey, validate_time};
-use super::question::{Outcome, Purpose};
+use super::question::Outcome;
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::AsKey;
@@ -22,7 +22,7 @@ struct Many {
     keys: Vec<OwnedKey>,
     cost: u32,
     at_ms: Option<u64>,
-    /// How many checks can be under way: all if the store keeps their order, else one.
+    /// How many checks can be under way: all if the store keeps their order and no block can come between them, else one.
     at_once: usize,
     calls: VecDeque<Call<Outcome>>,
     decisions: Vec<Decision>,
@@ -40,7 +40,11 @@ impl Supervisor {
                 cost,
                 // A store on this machine decides all keys at one time.
                 at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
-                at_once: if self.backend.health(None).is_some() { keys.len() } else { 1 },
+                at_once: if self.backend.health(None).is_some() && self.settings.lockout_ms.is_none() {
+                    keys.len()
+                } else {
+                    1
+                },
                 calls: VecDeque::new(),
                 decisions: Vec::with_capacity(keys.len()),
             };
@@ -55,7 +59,7 @@ impl Many {
         let unsent = &self.keys[self.decisions.len() + self.calls.len()..];
         for key in unsent.iter().take(self.at_once - self.calls.len()) {
             let check = Operation::Decide { key: key.as_key(), cost: self.cost, take: true };
-            self.calls.push_back(self.supervisor.ask(check, self.at_ms, Purpose::Call));
+            self.calls.push_back(self.supervisor.call(check, self.at_ms));
         }
     }
 }

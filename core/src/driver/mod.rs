@@ -5,29 +5,40 @@
 
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
+mod all;
 mod backend;
 mod call;
 mod degraded;
 mod error;
 mod health;
 mod limit;
+mod lockout;
 mod many;
+mod member;
+mod names;
 mod operation;
 mod question;
 mod ready;
 mod refusals;
 mod settings;
+mod stored_key;
 mod supervisor;
 mod wait;
 
+pub use crate::quota::{parse_lockout, validate_lockout};
+pub use crate::sync::Shared;
 #[cfg(feature = "std")]
 pub use crate::sync::thread_waker;
+pub use all::{All, Decisions};
 pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, apply_in_memory};
 pub use call::{Call, Step};
 pub use error::CallError;
 pub use health::{Health, Probing};
 pub use limit::Limit;
+pub use member::{InMemory, Member};
+pub use names::{hex, identity, plain_letters};
 pub use operation::{Failure, Operation, OwnedKey, Reply};
 pub use settings::{DEFAULT_DEADLINE_MS, OnFailure, Settings};
+pub use stored_key::StoredKey;
 pub use supervisor::Supervisor;
 pub use wait::wait_in_memory;

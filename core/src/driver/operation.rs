@@ -1,9 +1,11 @@
 //! What a limiter asks of its store, and what it gets.
 
-use crate::decision::Decision;
+use crate::decimal::Decimal;
+use crate::decision::{DecidedBy, Decision};
 use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::validate_cost;
+use crate::quota::validate_block;
 use alloc::boxed::Box;
 use alloc::string::String;
 use core::fmt;
@@ -17,6 +19,13 @@ pub enum Operation<K> {
     Remaining(K),
     /// Gives back what an allowed decision took, and counts the permits.
     Refund { key: K, decision: Decision },
+    /// Gives back `decision.cost` permits that were taken at `decision.at_ms`, and counts them. A bucket also gets those
+    /// that it has refilled since.
+    Release { key: K, decision: Decision },
+    /// Takes permits, also above the limit.
+    Charge { key: K, cost: u32 },
+    /// Lets nothing pass for a time, and peeks.
+    Block { key: K, for_ms: u64 },
     /// Forgets a key. Counts 1 if it was stored.
     Reset(K),
     /// Forgets every key.
@@ -38,12 +47,47 @@ impl<K> Operation<K> {
         Ok(Operation::Decide { key, cost: validate_cost(cost)?, take })
     }
 
+    /// Returns a charge.
+    ///
+    /// # Errors
+    /// If the time or the cost is out of range.
+    pub fn charge(key: K, cost: u64, at_ms: Option<u64>) -> Result<Operation<K>, Error> {
+        validate_time(at_ms)?;
+        Ok(Operation::Charge { key, cost: validate_cost(cost)? })
+    }
+
+    /// Returns what corrects a decision to its true cost. [`Reply::change`] reads the reply.
+    ///
+    /// # Errors
+    /// If the time or the cost is out of range.
+    pub fn settle(key: K, decision: &Decision, cost: u64, at_ms: Option<u64>) -> Result<Operation<K>, Error> {
+        validate_time(at_ms)?;
+        let wrong = |_| Error::malformed_text(Field::Cost, Decimal::of(cost).as_str(), "from 0 to 4294967295");
+        let (cost, taken) = (u32::try_from(cost).map_err(wrong)?, taken(decision));
+        Ok(match taken.checked_sub(cost) {
+            Some(cost) => Operation::Release { key, decision: Decision { cost, ..*decision } },
+            None => Operation::Charge { key, cost: cost - taken },
+        })
+    }
+
+    /// Returns a block.
+    ///
+    /// # Errors
+    /// If the time or the length is out of range.
+    pub fn block(key: K, for_ms: u64, at_ms: Option<u64>) -> Result<Operation<K>, Error> {
+        validate_time(at_ms)?;
+        Ok(Operation::Block { key, for_ms: validate_block(for_ms)? })
+    }
+
     /// Returns the key, if the operation is about one.
     pub fn key(&self) -> Option<&K> {
         match self {
             Operation::Decide { key, .. }
             | Operation::Remaining(key)
             | Operation::Refund { key, .. }
+            | Operation::Release { key, .. }
+            | Operation::Charge { key, .. }
+            | Operation::Block { key, .. }
             | Operation::Reset(key) => Some(key),
             Operation::Clear | Operation::Sweep | Operation::Len => None,
         }
@@ -55,12 +99,20 @@ impl<K> Operation<K> {
             Operation::Decide { key, cost, take } => Operation::Decide { key: convert(key), cost: *cost, take: *take },
             Operation::Remaining(key) => Operation::Remaining(convert(key)),
             Operation::Refund { key, decision } => Operation::Refund { key: convert(key), decision: *decision },
+            Operation::Release { key, decision } => Operation::Release { key: convert(key), decision: *decision },
+            Operation::Charge { key, cost } => Operation::Charge { key: convert(key), cost: *cost },
+            Operation::Block { key, for_ms } => Operation::Block { key: convert(key), for_ms: *for_ms },
             Operation::Reset(key) => Operation::Reset(convert(key)),
             Operation::Clear => Operation::Clear,
             Operation::Sweep => Operation::Sweep,
             Operation::Len => Operation::Len,
         }
     }
+}
+
+/// Returns the permits that were counted for a decision.
+fn taken(decision: &Decision) -> u32 {
+    if decision.is_allowed() && decision.decided_by != DecidedBy::Nobody { decision.cost } else { 0 }
 }
 
 #[inline]
@@ -71,7 +123,7 @@ pub(super) fn validate_time(at_ms: Option<u64>) -> Result<(), Error> {
 /// The result of an [`Operation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// For `Decide`.
+    /// For `Decide`, `Charge` and `Block`.
     Decision(Decision),
     /// For the operations that count something.
     Count(u64),
@@ -83,12 +135,12 @@ impl Reply {
     /// Returns the decision.
     ///
     /// # Panics
-    /// If the operation was not `Decide`.
+    /// If the operation has another reply.
     #[must_use]
     pub fn decision(self) -> Decision {
         match self {
             Reply::Decision(decision) => decision,
-            Reply::Count(_) | Reply::Done => unreachable!("only Decide is answered by a decision"),
+            Reply::Count(_) | Reply::Done => unreachable!("this operation has no decision"),
         }
     }
 
@@ -104,7 +156,16 @@ impl Reply {
         }
     }
 
-    /// Returns the count of `Remaining` or `Refund`.
+    /// Returns the permits that `Charge` has added, or as a negative number those that `Release` has given back.
+    #[must_use]
+    pub fn change(self) -> i64 {
+        match self {
+            Reply::Decision(decision) => taken(&decision).into(),
+            Reply::Count(_) | Reply::Done => -i64::from(self.permits()),
+        }
+    }
+
+    /// Returns the count of `Remaining`, `Refund` or `Release`.
     #[must_use]
     pub fn permits(self) -> u32 {
         u32::try_from(self.count()).unwrap_or(u32::MAX)

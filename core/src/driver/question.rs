@@ -1,7 +1,7 @@
 //! One operation on its way to the store and back: whether it is sent, how long it is waited for, and what happens to a
 //! late answer.
 
-use super::backend::{Sent, Task, Times, apply_in_memory};
+use super::backend::{Sent, Task, Times};
 use super::call::{Call, Step, Work};
 use super::health::Health;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
@@ -99,13 +99,14 @@ impl Supervisor {
     #[inline]
     fn answer_here(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
         let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
-        let locally = || apply_in_memory(self.limit.used_local()?, operation, Some(now_ms())).ok();
+        let locally = || self.apply_locally(self.limit.used_local()?, operation, now_ms());
+        let numbers = self.numbers();
+        let if_above_limit = |cost| (cost > numbers.max_cost).then(|| numbers.for_new_key(operation, now_ms()))?;
         match operation {
-            Operation::Decide { cost, .. } if u64::from(cost) > self.limit.max_cost => {
-                self.limit.decide_new_key(cost, now_ms()).map(Reply::Decision)
-            }
-            Operation::Remaining(_) => (self.limit.max_cost == 0).then_some(Reply::Count(0)),
-            Operation::Refund { key, decision } => match decision.decided_by {
+            Operation::Decide { cost, .. } => if_above_limit(cost),
+            Operation::Remaining(_) | Operation::Charge { .. } | Operation::Block { .. } => if_above_limit(1),
+            Operation::Release { decision, .. } if decision.cost == 0 => Some(Reply::Count(0)),
+            Operation::Refund { key, decision } | Operation::Release { key, decision } => match decision.decided_by {
                 DecidedBy::Store => None,
                 DecidedBy::Local => locally().inspect(|_| self.limit.queue.wake(key)).or(Some(Reply::Count(0))),
                 DecidedBy::Nobody => Some(Reply::Count(0)),
@@ -113,7 +114,7 @@ impl Supervisor {
             Operation::Reset(_) | Operation::Clear => locally().and(None),
             // A remote store removes keys by itself.
             Operation::Sweep => self.is_remote().then_some(Reply::Count(0)),
-            Operation::Decide { .. } | Operation::Len => None,
+            Operation::Len => None,
         }
     }
 
@@ -151,12 +152,12 @@ impl Supervisor {
         let (now_ms, deadline_ms) = (self.limit.clock.now_ms(), self.settings.deadline_ms);
         let mut stamp = None;
         if let (Operation::Decide { key, cost, take: true }, true) = (operation, remembers) {
-            let (id, time_ms) = (Id::new(key), at_ms.unwrap_or(now_ms));
+            let (id, limits, time_ms) = (Id::new(key), self.numbers().limits, at_ms.unwrap_or(now_ms));
             let mut refusals = self.limit.refusals.lock();
-            if let Some(refusal) = refusals.exact(&id, cost, self.settings.refusal_memory_ms, time_ms) {
+            if let Some(refusal) = refusals.exact(&id, limits, cost, self.settings.refusal_memory_ms, time_ms) {
                 return Err(Outcome { reply: Reply::Decision(refusal), failure: None });
             }
-            stamp = Some((id, refusals.stamp(time_ms)));
+            stamp = Some((id, refusals.stamp(limits, time_ms)));
         }
         let health = self.backend.health(operation.key().copied()).unwrap_or_else(|| Arc::clone(&self.limit.health));
         let (is_own, is_internal) = (self.keeps(&health), matches!(purpose, Purpose::Internal { .. }));
@@ -219,13 +220,15 @@ impl Supervisor {
         }
     }
 
-    /// Forgets refusals and wakes waiters, if the operation can give permits back.
+    /// Forgets the refusals that an operation outdates, and wakes waiters if it can give permits back.
     #[inline]
-    fn wake_after(&self, operation: Operation<KeyRef<'_>>) {
+    pub(super) fn wake_after(&self, operation: Operation<KeyRef<'_>>) {
         let refusals = || self.is_remote().then(|| self.limit.refusals.lock());
+        let forget = |key| refusals().into_iter().for_each(|mut refusals| refusals.forget(&Id::new(key)));
         match operation {
-            Operation::Refund { key, .. } | Operation::Reset(key) => {
-                refusals().into_iter().for_each(|mut refusals| refusals.forget(&Id::new(key)));
+            Operation::Charge { key, .. } | Operation::Block { key, .. } => forget(key),
+            Operation::Refund { key, .. } | Operation::Release { key, .. } | Operation::Reset(key) => {
+                forget(key);
                 self.limit.queue.wake(key);
             }
             Operation::Clear => {

@@ -3,6 +3,7 @@
 
 use crate::decision::{Decision, Kind};
 use crate::key::{KeyRef, LONG, StoredKey};
+use crate::quota::Limits;
 use alloc::collections::BTreeMap;
 
 /// More keys than this are not remembered.
@@ -26,11 +27,12 @@ impl Id {
     }
 }
 
-/// When a call was sent: the time, and its number among the calls of the limit.
+/// How a call was sent: the time, its number among the calls of the limit, and the limits of its view.
 #[derive(Clone, Copy)]
 pub(super) struct Stamp {
     sent_ms: u64,
     number: u64,
+    limits: Limits,
 }
 
 #[derive(Default)]
@@ -52,22 +54,22 @@ struct Refusal {
 }
 
 impl Refusals {
-    pub(super) fn stamp(&mut self, now_ms: u64) -> Stamp {
+    pub(super) fn stamp(&mut self, limits: Limits, now_ms: u64) -> Stamp {
         self.calls += 1;
-        Stamp { sent_ms: now_ms, number: self.calls }
+        Stamp { sent_ms: now_ms, number: self.calls, limits }
     }
 
     /// Returns the refusal of the same cost, if it is younger than `memory_ms` and all its numbers still hold.
-    pub(super) fn exact(&self, key: &Id, cost: u32, memory_ms: u64, now_ms: u64) -> Option<Decision> {
-        let refusal = self.keys.get(key).filter(|refusal| refusal.decision.cost == cost && refusal.holds(now_ms))?;
+    pub(super) fn exact(&self, key: &Id, limits: Limits, cost: u32, memory_ms: u64, now_ms: u64) -> Option<Decision> {
+        let refusal = self.get(key, limits).filter(|refusal| refusal.decision.cost == cost && refusal.holds(now_ms))?;
         // `remaining` changes after `reset_after_ms`.
         let until_ms = refusal.sent.sent_ms + memory_ms.min(refusal.decision.reset_after_ms);
         (now_ms < until_ms).then(|| refusal.at(cost, now_ms))
     }
 
     /// Returns a refusal if the last one shows that this cost cannot pass yet. Its wait can be too short.
-    pub(super) fn last(&self, key: &Id, cost: u32, now_ms: u64) -> Option<Decision> {
-        let mut refusal = *self.keys.get(key).filter(|refusal| refusal.decision.remaining < cost)?;
+    pub(super) fn last(&self, key: &Id, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
+        let mut refusal = *self.get(key, limits).filter(|refusal| refusal.decision.remaining < cost)?;
         if cost < refusal.decision.cost {
             refusal.decision.retry_after_ms = Some(refusal.decision.reset_after_ms);
         }
@@ -99,6 +101,10 @@ impl Refusals {
         self.keys.values().any(|refusal| refusal.holds(now_ms))
     }
 
+    fn get(&self, key: &Id, limits: Limits) -> Option<&Refusal> {
+        self.keys.get(key).filter(|refusal| refusal.sent.limits == limits)
+    }
+
     fn make_room(&mut self, now_ms: u64) -> bool {
         if now_ms >= self.room_at_ms {
             self.room_at_ms = now_ms + ROOM_MS;
@@ -119,7 +125,7 @@ impl Refusal {
     fn at(&self, cost: u32, now_ms: u64) -> Decision {
         let (mut decision, elapsed_ms) = (self.decision, now_ms.saturating_sub(self.received_ms));
         decision.cost = cost;
-        decision.at_ms += elapsed_ms;
+        decision.at_ms += if decision.blocked { 0 } else { elapsed_ms };
         decision.reset_after_ms = decision.reset_after_ms.saturating_sub(elapsed_ms);
         decision.retry_after_ms = decision.retry_after_ms.map(|wait_ms| wait_ms.saturating_sub(elapsed_ms).max(1));
         decision

@@ -37,6 +37,7 @@ pub struct Settings {
     pub refusal_memory_ms: u64,
     pub max_identities: u64,
     pub max_waiters: u32,
+    pub lockout_ms: Option<u64>,
     /// Replaces the store's clock. Deadlines do not use it.
     pub clock: Option<Clock>,
     /// Receives warnings, in the thread that polls a call.
@@ -52,6 +53,7 @@ impl Settings {
             refusal_memory_ms: 1_000,
             max_identities: DEFAULT_MAX_IDENTITIES,
             max_waiters: DEFAULT_MAX_WAITERS,
+            lockout_ms: None,
             clock: None,
             warn: Arc::new(warn),
         }

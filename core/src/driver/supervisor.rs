@@ -3,9 +3,8 @@
 use super::backend::{Backend, Capabilities};
 use super::call::Call;
 use super::error::CallError;
-use super::limit::Limit;
+use super::limit::{Limit, Numbers};
 use super::operation::{Operation, Reply, validate_time};
-use super::question::Purpose;
 use super::settings::Settings;
 use crate::clock::Clock;
 use crate::decision::Decision;
@@ -28,6 +27,8 @@ pub struct Supervisor {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) settings: Settings,
     capabilities: Capabilities,
+    /// For a view: the handle that has its stats and is closed with it, and its own limits.
+    view: Option<(Arc<Supervisor>, Numbers)>,
     /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
     counts: [AtomicU64; 6],
     closed: AtomicU64,
@@ -45,6 +46,7 @@ impl Supervisor {
             backend,
             settings,
             capabilities,
+            view: None,
             counts: Default::default(),
             closed: AtomicU64::new(0),
             on_drop: None,
@@ -66,6 +68,40 @@ impl Supervisor {
         Ok(Supervisor::new(limit, backend, settings))
     }
 
+    /// Returns a view: the same counts, judged by other limits.
+    ///
+    /// # Errors
+    /// If more than the limits of windows differs, or the store has no views.
+    pub fn with_policies(self: &Arc<Self>, policies: &[Policy]) -> Result<Supervisor, CallError> {
+        let original = self.view.as_ref().map_or(self, |(original, _)| original);
+        let numbers = Numbers::new(self.limit.numbers.records.with_policies(policies)?);
+        let unsupported =
+            CallError::Unsupported("this store judges by its own limits only; open a limiter for each plan");
+        let backend = original.backend.with_policies(policies).ok_or(unsupported)?;
+        let mut view = Supervisor::new(Arc::clone(&self.limit), backend, self.settings.clone());
+        view.view = Some((Arc::clone(original), numbers));
+        Ok(view)
+    }
+
+    /// Returns whether both are known to have the same counts.
+    pub fn shares_counts_with(&self, other: &Supervisor) -> bool {
+        let (own, its) = (self.original(), other.original());
+        let is_same_limit = own.name() == its.name() && own.policies() == its.policies();
+        // Two clients or functions of the user can have the same description.
+        Arc::ptr_eq(&own.limit, &its.limit)
+            || (is_same_limit && !own.is_remote() && own.backend.describe() == its.backend.describe())
+    }
+
+    #[inline]
+    fn original(&self) -> &Supervisor {
+        self.view.as_ref().map_or(self, |(original, _)| original)
+    }
+
+    #[inline]
+    pub(super) fn numbers(&self) -> &Numbers {
+        self.view.as_ref().map_or(&self.limit.numbers, |(_, numbers)| numbers)
+    }
+
     /// Begins an operation. `at_ms` replaces the store's clock.
     #[inline]
     pub fn start(
@@ -74,7 +110,7 @@ impl Supervisor {
         at_ms: Option<u64>,
     ) -> Call<Result<Reply, CallError>> {
         match self.validate(&operation, at_ms) {
-            Ok(()) => self.ask(operation, at_ms, Purpose::Call).map(|outcome| Ok(outcome.reply)),
+            Ok(()) => self.call(operation, at_ms).map(|outcome| Ok(outcome.reply)),
             Err(error) => Call::done(Err(error)),
         }
     }
@@ -82,31 +118,31 @@ impl Supervisor {
     /// Begins an operation that the store has, and whose numbers are in range.
     #[inline]
     pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
-        self.ask(operation, at_ms, Purpose::Call).map(|outcome| outcome.reply)
+        self.call(operation, at_ms).map(|outcome| outcome.reply)
     }
 
     /// Ends the waiting calls of this handle, and lets later ones fail at once.
     pub fn close(&self) {
-        self.closed.store(1, Ordering::SeqCst);
+        self.original().closed.store(1, Ordering::SeqCst);
         self.limit.queue.wake_everyone();
     }
 
     pub fn is_closed(&self) -> bool {
-        self.closed.load(Ordering::SeqCst) != 0
+        self.original().closed.load(Ordering::SeqCst) != 0
     }
 
     pub fn stats(&self) -> Stats {
         let [allowed, denied, saturated, exceeds_limit, busy, failed] =
-            self.counts.each_ref().map(|count| count.load(Ordering::Relaxed));
+            self.original().counts.each_ref().map(|count| count.load(Ordering::Relaxed));
         Stats { allowed, denied, saturated, exceeds_limit, busy, failed }
     }
 
     /// Counts a decision. `was_busy` is set for one without the store.
     #[inline]
     pub(super) fn count(&self, decision: &Decision, was_busy: Option<bool>) {
-        self.counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);
+        self.original().counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);
         if let Some(was_busy) = was_busy {
-            self.counts[if was_busy { 4 } else { 5 }].fetch_add(1, Ordering::Relaxed);
+            self.original().counts[if was_busy { 4 } else { 5 }].fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -122,7 +158,7 @@ impl Supervisor {
     }
 
     pub fn policies(&self) -> &[Policy] {
-        self.limit.records.policies()
+        self.numbers().records.policies()
     }
 
     pub fn capabilities(&self) -> Capabilities {
@@ -170,6 +206,9 @@ impl Supervisor {
                 only_counts,
                 "this store can only count calls: check works, but not peek, remaining, refund, reset and clear",
             ),
+            Operation::Release { .. } | Operation::Charge { .. } | Operation::Block { .. } => {
+                (!self.backend.has_quotas(), "charge, settle and block need one of the built-in stores")
+            }
             Operation::Len => (self.is_remote(), "a server does not tell how many keys a limit has"),
             Operation::Sweep => return Ok(()),
         };

@@ -62,8 +62,9 @@ impl Wait {
     fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
         let (supervisor, cost) = (&self.supervisor, self.caller.cost);
         let (limit, max_waiters) = (&supervisor.limit, supervisor.settings.max_waiters);
+        let numbers = supervisor.numbers();
         // A cost above the limit is refused at once.
-        let is_remote = supervisor.is_remote() && u64::from(cost) <= limit.max_cost;
+        let is_remote = supervisor.is_remote() && cost <= numbers.max_cost;
         loop {
             let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
             self.call = None;
@@ -72,7 +73,7 @@ impl Wait {
                 outcome.reply.decision()
             });
             let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
-            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote };
+            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, limits: numbers.limits };
             let take = match self.caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
                 Next::Look => false,
@@ -89,8 +90,8 @@ impl Wait {
                 supervisor.ask(Operation::Decide { key, cost, take }, None, purpose(self.caller.left_ms(now_ms)))
             } else {
                 // A look sends nothing, or each caller of a long queue would load the store.
-                let known = limit.refusals.lock().last(&Id::new(key), cost, now_ms);
-                let decision = known.unwrap_or_else(|| limit.plain_decision(cost, now_ms));
+                let known = limit.refusals.lock().last(&Id::new(key), numbers.limits, cost, now_ms);
+                let decision = known.unwrap_or_else(|| numbers.plain_decision(cost, now_ms));
                 Call::done(Outcome { reply: Reply::Decision(decision), failure: None })
             });
         }
@@ -139,17 +140,17 @@ pub fn wait_in_memory(limiter: &Arc<Limiter>, key: KeyRef<'_>, cost: u64, timeou
     Call::or_error(|| {
         let mut waiting = Waiting::new(key, cost, timeout)?;
         waiting.poll(&**limiter, Waker::noop())?;
-        Ok(Call::running(InMemory { limiter: Arc::clone(limiter), waiting: Some(waiting) }))
+        Ok(Call::running(MemoryWait { limiter: Arc::clone(limiter), waiting: Some(waiting) }))
     })
 }
 
-struct InMemory {
+struct MemoryWait {
     limiter: Arc<Limiter>,
     /// Nothing after the caller has got its answer.
     waiting: Option<Waiting>,
 }
 
-impl Work<Answer> for InMemory {
+impl Work<Answer> for MemoryWait {
     fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
         let answer = match self.waiting.as_mut().ok_or(Step::Sleep(None))?.poll(&*self.limiter, waker) {
             Ok(queue::Step::Sleep { wait_ms }) => return Err(Step::Sleep(wait_ms)),
@@ -161,7 +162,7 @@ impl Work<Answer> for InMemory {
     }
 }
 
-impl Drop for InMemory {
+impl Drop for MemoryWait {
     fn drop(&mut self) {
         if let Some(waiting) = self.waiting.take() {
             waiting.refund(&*self.limiter);

@@ -324,7 +324,10 @@ mod tests {
             ("bucket 5:s", "policies: expected '/', 'per' or '+' (at offset 8)"),
             ("5/", "policies: expected a number or a unit: ms, s, m, h or d (at offset 2)"),
             ("5/week", "policies: expected a unit: ms, s, m, h or d; for a week write 7d (at offset 2)"),
-            ("5/2 Months", "policies: expected a unit: ms, s, m, h or d; for a month write 30d (at offset 4)"),
+            (
+                "5/2 Months",
+                "policies: expected a unit: ms, s, m, h or d; 30d is 30 days, which is no calendar month (at offset 4)",
+            ),
             ("5/year", "policies: expected a unit: ms, s, m, h or d; for a year write 365d (at offset 2)"),
             ("5/60", "policies: expected a unit: ms, s, m, h or d; for 60 seconds write 60s (at offset 4)"),
             ("5/60x", "policies: expected a unit: ms, s, m, h or d (at offset 4)"),

@@ -1,7 +1,7 @@
 //! Waiters whose tries take a round trip.
 //!
-//! One try after the other would pass only a few calls a second. So waiters of equal cost try at the same time until
-//! their key is refused. After a refusal one tries alone, and its grant shows how many can follow. A grant is kept in
+//! One try after the other would pass only a few calls a second. So waiters of equal cost and limits try together
+//! until their key is refused. After a refusal one tries alone, and its grant shows how many can follow. A grant is kept in
 //! the queue until its waiter is the first one, or the first one takes it after a refusal.
 
 use super::error::WaitError;
@@ -9,6 +9,7 @@ use super::line::{Place, Queue, Turn, wake};
 use super::state::{At, NEVER, State};
 use crate::decision::Decision;
 use crate::key::AsKey;
+use crate::quota::Limits;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::mem;
@@ -18,6 +19,7 @@ use core::task::Waker;
 #[derive(Default)]
 pub(super) struct Remote {
     cost: u32,
+    limits: Limits,
     /// How many waiters can try after this one without its answer. Only the last one that tried has them.
     followers: u32,
     /// Whether its try is under way, or was granted.
@@ -27,15 +29,27 @@ pub(super) struct Remote {
     grant: Option<Box<Decision>>,
 }
 
+impl Remote {
+    fn asks_the_same(&self, other: &Remote) -> bool {
+        (self.cost, self.limits) == (other.cost, other.limits)
+    }
+}
+
 impl Queue {
     /// Adds a caller; returns whether it may try at once.
-    pub(super) fn join_remote(self: &Arc<Queue>, key: impl AsKey, cost: u32, deadline_ms: u64) -> (Place, bool) {
+    pub(super) fn join_remote(
+        self: &Arc<Queue>,
+        key: impl AsKey,
+        cost: u32,
+        limits: Limits,
+        deadline_ms: u64,
+    ) -> (Place, bool) {
         let key = self.hash(key.as_key());
         self.update(|state| {
             let at = state.push(key, deadline_ms);
             let is_first = state.first(key) == Some(at);
             if let Some(remote) = state.remote(at) {
-                (remote.cost, remote.is_passing) = (cost, true);
+                (remote.cost, remote.limits, remote.is_passing) = (cost, limits, true);
                 remote.followers = if is_first { u32::MAX } else { 0 };
                 state.passing += 1;
             }
@@ -116,7 +130,7 @@ impl State {
         let (before, leader) = self.waiters.range(..at).next_back().filter(|(before, _)| before.0 == at.0)?;
         let (leader, own) = (&leader.remote, &self.waiters.get(&at)?.remote);
         let is_refused = !self.waiters.get(&self.first(at.0)?)?.remote.has_tried;
-        let follows = leader.has_tried && leader.followers > 0 && leader.cost == own.cost;
+        let follows = leader.has_tried && leader.followers > 0 && leader.asks_the_same(own);
         (follows && !own.has_tried && !is_refused).then_some(*before)
     }
 
@@ -151,10 +165,10 @@ impl State {
         if self.first(at.0) != Some(at) {
             return if is_at_timeout { self.take_grant(at) } else { None };
         }
-        let cost = self.remote(at)?.cost;
         let owner = {
+            let own = &self.waiters.get(&at)?.remote;
             let mut equal =
-                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.cost == cost);
+                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.asks_the_same(own));
             *equal.find(|(_, waiter)| waiter.remote.grant.is_some())?.0
         };
         let grant = self.take_grant(owner)?;

@@ -109,7 +109,7 @@ impl Waiting {
             return answer.clone().map(Step::Done);
         }
         let (queue, caller, mut decided) = (limiter.queue(), &mut self.caller, None);
-        let line = Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false };
+        let line = Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false, limits: [0; 4] };
         let answer = loop {
             let take = match caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,

@@ -29,7 +29,7 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
     #[inline]
     pub fn new(records: &'a Records) -> Unpacked<'a, G> {
         let algorithm = records.algorithm.with_list();
-        Unpacked { policies: &records.policies, states: algorithm.new_state(), algorithm, clock: KeyClock::default() }
+        Unpacked { policies: &records.original, states: algorithm.new_state(), algorithm, clock: KeyClock::default() }
     }
 
     /// Reads a record; nothing if it is damaged. Its grants follow those that the logs have already. Later times than

@@ -15,6 +15,7 @@ use crate::key::{KeyRef, LONG, RowKey, StoredKey};
 use crate::key::{MIDDLE, SHORT};
 use crate::sync::{AtomicU64, Ordering, Sleepers};
 use alloc::sync::Arc;
+use core::ops::Deref;
 use row_count::RowCount;
 use rows::{Row, Rows, Stripe};
 use sweeper::Sweeper;
@@ -24,7 +25,7 @@ pub(crate) use maintenance::SavedRow;
 /// What a call asks for.
 #[derive(Clone, Copy)]
 pub(crate) struct Request {
-    /// Permits. 0 is always allowed and shows how many are left.
+    /// Permits. 0 shows how many are left.
     pub(crate) cost: u32,
     pub(crate) take: Take,
 }
@@ -46,6 +47,10 @@ impl Request {
         self.take != Take::Nothing
     }
 
+    fn action(self) -> Action {
+        if self.takes() { Action::Take(self.cost) } else { Action::Peek(self.cost) }
+    }
+
     /// Returns what the call adds to a count.
     #[inline(always)]
     fn count(self) -> u64 {
@@ -53,13 +58,20 @@ impl Request {
     }
 }
 
+/// Rows, and the policies that judge them.
 pub(crate) struct Table<A: Algorithm> {
     algorithm: A,
-    seed: Seed,
-    sweeper: Sweeper,
     /// Largest cost that can be allowed.
     max_cost: u32,
     needs_precise_time: bool,
+    lockout_ms: Option<u64>,
+    contents: Arc<Contents<A>>,
+}
+
+/// What a limiter shares with its views.
+pub(crate) struct Contents<A: Algorithm> {
+    seed: Seed,
+    sweeper: Sweeper,
     // Rows by the length of their keys, so that each row contains its key and little room is wasted. Without `std` all
     // are long, which is less code.
     #[cfg(feature = "std")]
@@ -74,6 +86,15 @@ pub(crate) struct Table<A: Algorithm> {
     waited: [AtomicU64; 2],
     /// The callers to wake when a full table has room again.
     sleepers: Arc<dyn Sleepers>,
+}
+
+impl<A: Algorithm> Deref for Table<A> {
+    type Target = Contents<A>;
+
+    #[inline(always)]
+    fn deref(&self) -> &Contents<A> {
+        &self.contents
+    }
 }
 
 /// Calls a method of the table with the rows of the key's size. A key that is too long for a row is replaced by its
@@ -119,12 +140,11 @@ macro_rules! for_each_size {
 use {for_each_size, in_rows, in_size};
 
 impl<A: Algorithm> Table<A> {
-    pub(crate) fn new(algorithm: A, max_rows: u64, sleepers: &Arc<dyn Sleepers>) -> Table<A> {
-        Table {
+    #[cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
+    pub(crate) fn new(algorithm: A, max_rows: u64, lockout_ms: Option<u64>, sleepers: Arc<dyn Sleepers>) -> Table<A> {
+        let contents = Arc::new(Contents {
             seed: Seed::default(),
             sweeper: Sweeper::new(algorithm.period_ms()),
-            max_cost: algorithm.max_cost(),
-            needs_precise_time: algorithm.needs_precise_time(),
             #[cfg(feature = "std")]
             short: Rows::new(max_rows),
             #[cfg(feature = "std")]
@@ -134,9 +154,24 @@ impl<A: Algorithm> Table<A> {
             exceeded: AtomicU64::new(0),
             saturated: AtomicU64::new(0),
             waited: [AtomicU64::new(0), AtomicU64::new(0)],
-            sleepers: Arc::clone(sleepers),
-            algorithm,
+            sleepers,
+        });
+        let (max_cost, needs_precise_time) = (algorithm.max_cost(), algorithm.needs_precise_time());
+        Table { algorithm, max_cost, needs_precise_time, lockout_ms, contents }
+    }
+
+    /// Returns the same rows under policies that differ only in the limits of windows.
+    pub(crate) fn view(&self, algorithm: A) -> Table<A> {
+        Table { max_cost: algorithm.max_cost(), algorithm, contents: Arc::clone(&self.contents), ..*self }
+    }
+
+    /// Charges or blocks a key.
+    pub(crate) fn impose(&self, key: KeyRef<'_>, now_ms: u64, action: Action) -> Decision {
+        if action.least_limit() > self.max_cost {
+            return exceeds_limit(&self.algorithm, action, now_ms);
         }
+        let time = Time::At(self.now_ms(Time::At(now_ms)));
+        in_rows!(self.decide_new(key, time, Request { cost: action.cost(), take: Take::Uncounted }, action))
     }
 
     /// Decides a call.
@@ -166,7 +201,7 @@ impl<A: Algorithm> Table<A> {
         let mut stripe = rows.stripe(hash).lock();
         let Some(row) = stripe.find(hash, &stored) else {
             drop(stripe);
-            return self.decide_new(rows, key, time, request);
+            return self.decide_new(rows, key, time, request, request.action());
         };
         // The sweep time is read under the lock: if a sweep has been here, this call is not decided at an earlier time.
         if let Some(call) = row.call(now_ms.max(self.sweeper.time()), request.cost)
@@ -176,7 +211,7 @@ impl<A: Algorithm> Table<A> {
             drop(stripe);
             return allowed(left, call, now_ms);
         }
-        let decision = self.decide_row(row, time.precise_ms(), request);
+        let decision = self.decide_row(row, time.precise_ms(), request, request.action());
         stripe.count(&decision, request);
         decision
     }
@@ -198,10 +233,20 @@ impl<A: Algorithm> Table<A> {
     }
 
     /// Decides a call for a row at the exact time.
-    fn decide_row<const N: usize>(&self, row: &mut Row<A::State, N>, now_ms: u64, request: Request) -> Decision {
+    #[inline(never)]
+    fn decide_row<const N: usize>(
+        &self,
+        row: &mut Row<A::State, N>,
+        now_ms: u64,
+        request: Request,
+        action: Action,
+    ) -> Decision {
         let mut clock = row.clock();
-        let action = if request.takes() { Action::Take(request.cost) } else { Action::Peek(request.cost) };
-        let decision = self.entry(&mut row.state, &mut clock, now_ms).act(action);
+        let mut entry = self.entry(&mut row.state, &mut clock, now_ms);
+        let mut decision = entry.act(action);
+        if let Some(for_ms) = self.lockout_ms.filter(|_| request.take == Take::Counted && decision.locks_out()) {
+            decision = decision.locked_out(&entry.act(Action::Block(for_ms)));
+        }
         row.set_clock(clock);
         decision
     }
@@ -210,7 +255,7 @@ impl<A: Algorithm> Table<A> {
         Entry { algorithm: &self.algorithm, state, clock, now_ms, sweep_ms: self.sweeper.time() }
     }
 
-    /// Decides a call for a key that had no row a moment ago.
+    /// Decides a call for a key that may need a new row.
     #[inline(never)]
     fn decide_new<const N: usize>(
         &self,
@@ -218,6 +263,7 @@ impl<A: Algorithm> Table<A> {
         key: RowKey<'_>,
         time: Time,
         request: Request,
+        action: Action,
     ) -> Decision {
         let key = StoredKey::new(key);
         let hash = self.seed.hash(key.used_words());
@@ -226,13 +272,13 @@ impl<A: Algorithm> Table<A> {
             let mut stripe = rows.stripe(hash).lock();
             // Another thread may have added the row.
             if let Some(row) = stripe.find(hash, &key) {
-                let decision = self.decide_row(row, now_ms, request);
+                let decision = self.decide_row(row, now_ms, request, action);
                 stripe.count(&decision, request);
                 return decision;
             }
             if if request.takes() { self.row_count.reserve() } else { !self.row_count.is_full() } {
                 let mut row = Row::new(&key, KeyClock::default(), self.algorithm.new_state());
-                let decision = self.decide_row(&mut row, now_ms, request);
+                let decision = self.decide_row(&mut row, now_ms, request, action);
                 stripe.count(&decision, request);
                 let has_grown = request.takes() && stripe.insert(hash, row, &self.seed);
                 drop(stripe);
@@ -254,7 +300,7 @@ impl<A: Algorithm> Table<A> {
     #[inline(never)]
     fn exceeds_limit(&self, time: Time, request: Request) -> Decision {
         self.exceeded.fetch_add(request.count(), Ordering::Relaxed);
-        exceeds_limit(&self.algorithm, Action::Peek(request.cost), time.precise_ms())
+        exceeds_limit(&self.algorithm, request.action(), time.precise_ms())
     }
 
     fn saturated(&self, now_ms: u64, request: Request) -> Decision {

@@ -3,7 +3,7 @@
 use crate::address::Address;
 use crate::source::{Request, Source};
 use ratelimit_core::driver::{
-    Broken, Call, CallError, Capabilities, Operation, Reply, Supervisor, apply_in_memory, wait_in_memory,
+    Broken, Call, CallError, Capabilities, Member, Operation, Reply, Supervisor, apply_in_memory, wait_in_memory,
 };
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
@@ -28,6 +28,8 @@ enum Kind {
 
 struct Stored {
     supervisor: Arc<Supervisor>,
+    /// For a view: the handle that it was made from.
+    original: Option<Arc<Stored>>,
     /// The process that has opened it.
     process: u32,
     /// Nothing for a limiter that the user has opened in another way.
@@ -43,6 +45,7 @@ impl Handle {
     pub(crate) fn stored(supervisor: Arc<Supervisor>, source: Option<Source>) -> Handle {
         Handle(Kind::Stored(Arc::new(Stored {
             supervisor,
+            original: None,
             process: process_id(),
             source,
             in_child: PerProcess::new(),
@@ -128,6 +131,16 @@ impl Handle {
         }
     }
 
+    /// Returns whether both are known to have the same counts.
+    #[must_use]
+    pub fn shares_counts_with(&self, other: &Handle) -> bool {
+        match (&self.0, &other.0) {
+            (Kind::Memory(own), Kind::Memory(its)) => own.shares_counts_with(its),
+            (Kind::Stored(own), Kind::Stored(its)) => own.with(|own| its.with(|its| own.shares_counts_with(its))),
+            _ => false,
+        }
+    }
+
     /// Returns whether other processes can share the counts.
     #[must_use]
     pub fn is_shared(&self) -> bool {
@@ -147,12 +160,31 @@ impl Handle {
                 Address::Cluster => Some("each process joins a cluster by itself"),
             },
             Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),
-            Some(Source::Function) => Some("its store is a function of this process"),
+            Some(Source::Function | Source::Backend(_)) => Some("its store is a function of this process"),
         }
     }
 }
 
 impl Handle {
+    /// Does the same as [`with_limits`](Handle::with_limits), for policies.
+    ///
+    /// # Errors
+    /// If a number is out of range, or more than the limits of windows differs.
+    pub fn with_policies(&self, policies: &[Policy]) -> Result<Handle, CallError> {
+        let original = match &self.0 {
+            Kind::Memory(limiter) => return Ok(Arc::new(limiter.with_policies(policies)?).into()),
+            Kind::Stored(stored) => stored.original.as_ref().unwrap_or(stored),
+        };
+        Ok(Handle(Kind::Stored(Arc::new(Stored {
+            supervisor: Arc::new(original.with(|supervisor| supervisor.with_policies(policies))?),
+            original: Some(Arc::clone(original)),
+            process: process_id(),
+            source: original.source.clone(),
+            in_child: PerProcess::new(),
+            open_again: original.open_again,
+        }))))
+    }
+
     /// Returns the decisions of this handle, counted since it was opened.
     #[must_use]
     pub fn stats(&self) -> Stats {
@@ -189,6 +221,43 @@ impl Handle {
     }
 }
 
+#[doc(hidden)]
+impl Member for Handle {
+    fn policies(&self) -> &[Policy] {
+        self.policies()
+    }
+
+    fn time_ms(&self) -> u64 {
+        match &self.0 {
+            Kind::Memory(limiter) => limiter.time_ms(),
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.time_ms()),
+        }
+    }
+
+    fn shares_counts_with(&self, other: &Handle) -> bool {
+        self.shares_counts_with(other)
+    }
+
+    fn only_counts(&self) -> bool {
+        self.capabilities() == Capabilities::OnlyCounts
+    }
+
+    fn can_release(&self, key: KeyRef<'_>) -> bool {
+        match &self.0 {
+            Kind::Memory(_) => true,
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.backend().can_release(key)),
+        }
+    }
+
+    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
+        self.start(operation, at_ms)
+    }
+
+    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
+        self.wait(key, cost, timeout)
+    }
+}
+
 impl Stored {
     #[inline]
     fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
@@ -201,6 +270,9 @@ impl Stored {
     #[cold]
     fn open_again(&self, source: &Source) -> Supervisor {
         let parent = &self.supervisor;
+        if let Some(original) = &self.original {
+            return original.with(|original| original.with_policies(parent.policies())).expect("it was a view before");
+        }
         let (name, policies, settings) = (parent.name(), parent.policies(), parent.settings());
         let opened = source.open(&Request { name, policies, settings, inherited: Some(parent.backend()) });
         let child = opened.unwrap_or_else(|error| {

@@ -27,15 +27,17 @@ mod handle;
 mod methods;
 mod options;
 mod pending;
+mod quotas;
 mod registry;
 mod source;
 
 pub use handle::Handle;
 pub use options::Options;
 pub use pending::Pending;
+pub use quotas::{check_all, consume_all};
 #[cfg(feature = "cluster")]
 pub use ratelimit_cluster::{Cluster, ClusterConfig, leave_all};
-pub use ratelimit_core::{AsKey, DecidedBy, Decision, Hit, Key, Kind, Policy, Stats, WaitError};
+pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};
 pub use ratelimit_shared::{CallError, Increment, OnStoreError, OpenError, Store};
 #[doc(hidden)]
 pub use ratelimit_shared::{PerProcess, process_id, runtime};

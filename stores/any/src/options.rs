@@ -2,7 +2,7 @@
 
 use crate::handle::Handle;
 use crate::source::{Request, Source};
-use ratelimit_core::driver::Settings;
+use ratelimit_core::driver::{Backend, Settings, parse_lockout, validate_lockout};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_core::{Clock, Error, Field, Policy};
 use ratelimit_shared::{OnStoreError, OpenError, Store, default_settings, validate};
@@ -32,6 +32,7 @@ const OPTIONS: &[(&str, Setter)] = &[
         "max_waiters",
         Setter::Integer(u32::MAX as u64, |settings, most| settings.max_waiters = most.try_into().unwrap_or(0)),
     ),
+    ("lockout_ms", Setter::Text(|options, text| Ok(options.lockout_ms(parse_lockout(text)?)))),
 ];
 
 /// Options of a [`Handle`], with defaults. Every store accepts every option, so a program can change its address alone.
@@ -90,6 +91,21 @@ impl Options {
         self.source(Source::Function)
     }
 
+    /// Sets a store of a binding. `open` gets the name and the policies, again in the child of a fork.
+    #[doc(hidden)]
+    pub fn backend(
+        self,
+        open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Send + Sync + 'static,
+    ) -> Options {
+        self.source(Source::Backend(Arc::new(open)))
+    }
+
+    /// Lets a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks in the block do not extend it.
+    pub fn lockout_ms(mut self, lockout_ms: u64) -> Options {
+        self.settings.lockout_ms = Some(lockout_ms);
+        self
+    }
+
     /// Sets how long a call may wait for the store, connecting included. Default: one second.
     pub fn deadline(mut self, deadline: Duration) -> Options {
         self.settings.deadline_ms = timeout_ms(Some(deadline));
@@ -133,7 +149,7 @@ impl Options {
     }
 
     /// Sets an option from text, as a file of settings has it: `name`, `store`, `deadline_ms`, `on_store_error`,
-    /// `refusal_memory_ms`, `max_identities` or `max_waiters`.
+    /// `refusal_memory_ms`, `max_identities`, `max_waiters` or `lockout_ms`.
     ///
     /// # Errors
     /// If the option is unknown or its value is wrong.
@@ -166,9 +182,14 @@ impl Options {
     /// If a policy, the name or the address is wrong, or a folder cannot be used.
     pub fn open(&self, policies: &[Policy]) -> Result<Handle, OpenError> {
         let request = Request { name: &self.name, policies, settings: &self.settings, inherited: None };
-        let Some(source) = &self.source else { return Ok(request.in_memory(self.settings.clock.clone())?.into()) };
+        let Some(source) = &self.source else { return Ok(request.alone()?.into()) };
         validate(&self.name, policies, self.settings.max_identities)?;
-        Ok(Handle::stored(Arc::new(source.open(&request)?), Some(source.clone())))
+        let locks_out = validate_lockout(self.settings.lockout_ms)?.is_some();
+        let supervisor = source.open(&request)?;
+        if locks_out && !supervisor.backend().has_quotas() {
+            return Err(OpenError::Unsupported("lockout_ms needs one of the built-in stores".into()));
+        }
+        Ok(Handle::stored(Arc::new(supervisor), Some(source.clone())))
     }
 
     fn source(mut self, source: Source) -> Options {

@@ -8,7 +8,7 @@ use tokio::time::{Sleep, sleep};
 
 /// A call that has begun. Write `.await` or [`.wait()`](Pending::wait) for its answer.
 ///
-/// If it is dropped while it waits for its store or for permits, it takes nothing.
+/// If it is dropped while it waits for its store or for permits, a check takes nothing. A charge or a block goes on.
 #[derive(Debug)]
 #[must_use = "write .await or .wait() to get the answer"]
 pub struct Pending<T> {

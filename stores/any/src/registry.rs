@@ -57,7 +57,7 @@ pub(crate) fn open(text: &str, request: &Request<'_>) -> Result<Supervisor, Open
     }
     // Without the lock, because opening can take long and can run the user's code for a warning.
     let counts = match Address::parse(text)? {
-        Address::Memory => Counts::Memory(request.in_memory(None)?),
+        Address::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
         Address::Folder(path) => Counts::Outside { backend: request.in_folder(&path)?, _store: None },
         address => {
             if let Address::Redis = address {
@@ -84,8 +84,10 @@ fn store(address: &Address, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     if let Address::Cluster = address {
         // With the lock, because a process must not join twice.
         return with(|_| {
-            let mut clusters = Stores::clone(&CLUSTERS.load());
-            let cluster = clusters.get(text).map_or_else(|| address.connect(text), |known| Ok(Arc::clone(known)))?;
+            if let Some(known) = CLUSTERS.load().get(text) {
+                return Ok(Arc::clone(known));
+            }
+            let (mut clusters, cluster) = (Stores::clone(&CLUSTERS.load()), address.connect(text)?);
             clusters.insert(text.to_owned(), Arc::clone(&cluster));
             CLUSTERS.store(Arc::new(clusters));
             Ok(cluster)

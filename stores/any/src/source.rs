@@ -16,7 +16,12 @@ pub(crate) enum Source {
     Store(Arc<dyn Store>),
     /// A function that the caller runs.
     Function,
+    /// A store of a binding, such as Redis through the user's client.
+    Backend(Arc<OpenBackend>),
 }
+
+/// Returns the counts of a name and its policies.
+type OpenBackend = dyn Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Send + Sync;
 
 /// The limit that is opened.
 pub(crate) struct Request<'a> {
@@ -34,6 +39,7 @@ impl Source {
             Source::Address(address) => return registry::open(address, request),
             Source::Folder(path) => request.in_folder(path)?,
             Source::Store(store) => request.in_store(&**store)?,
+            Source::Backend(open) => open(name, policies)?,
             Source::Function => Arc::new(Function(Arc::new(Increments::new(name, policies)?), Clock::system())),
         };
         Ok(Supervisor::alone(name, policies, backend, settings.clone())?)
@@ -41,10 +47,18 @@ impl Source {
 }
 
 impl Request<'_> {
-    pub(crate) fn in_memory(&self, clock: Option<Clock>) -> Result<Arc<Limiter>, OpenError> {
+    /// Returns the table of `memory://`. Its handles have their own clock and lockout.
+    pub(crate) fn config(&self) -> Config {
         let Settings { max_identities, max_waiters, .. } = self.settings;
-        let config = Config::with_clock(self.policies, clock.unwrap_or(Clock::system()));
-        Ok(Arc::new(Limiter::from_config(config.max_identities(*max_identities).max_waiters(*max_waiters))?))
+        Config::with_clock(self.policies, Clock::system()).max_identities(*max_identities).max_waiters(*max_waiters)
+    }
+
+    /// Opens a limiter without a store.
+    pub(crate) fn alone(&self) -> Result<Arc<Limiter>, OpenError> {
+        let mut config = self.config();
+        (config.clock, config.lockout_ms) =
+            (self.settings.clock.clone().unwrap_or(config.clock), self.settings.lockout_ms);
+        Ok(Arc::new(Limiter::from_config(config)?))
     }
 
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]

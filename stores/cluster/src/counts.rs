@@ -38,6 +38,9 @@ impl Apply for ClusterCounts {
                 let cost = if decision.is_allowed() { decision.cost } else { 0 };
                 Operation::Refund { key, cost, at_ms: decision.at_ms }
             }
+            driver::Operation::Release { .. } | driver::Operation::Charge { .. } | driver::Operation::Block { .. } => {
+                return Box::pin(ready(Err(StoreError::new("the protocol has no such operation"))));
+            }
             driver::Operation::Reset(key) => Operation::Reset { key },
             driver::Operation::Clear => {
                 wait_ms = wait_ms.min(CLEAR_MS.max(times.deadline_ms));

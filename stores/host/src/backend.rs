@@ -3,15 +3,17 @@
 use crate::options::OpenOptions;
 use crate::store::Store;
 use ratelimit_core::driver::{Backend, Capabilities, Operation, Sent, Settings, Times};
-use ratelimit_core::{KeyRef, Policy};
+use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::{OpenError, validate};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 struct Folder {
-    store: Store,
-    address: String,
+    store: Arc<Store>,
+    /// The limits of a view.
+    view: Option<Records>,
+    address: Arc<str>,
 }
 
 /// Opens the counts of a limit in a folder.
@@ -28,7 +30,7 @@ pub fn open_backend(
     let records = validate(name, policies, settings.max_identities)?;
     let max_identities = u32::try_from(settings.max_identities).unwrap_or(u32::MAX);
     let store = Store::open(path, name, records, max_identities, &OpenOptions { settings: settings.clone() })?;
-    Ok(Arc::new(Folder { store, address: format!("file://{}", path.display()) }))
+    Ok(Arc::new(Folder { store: Arc::new(store), view: None, address: format!("file://{}", path.display()).into() }))
 }
 
 impl Backend for Folder {
@@ -37,11 +39,17 @@ impl Backend for Folder {
     }
 
     fn describe(&self) -> String {
-        self.address.clone()
+        self.address.to_string()
     }
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        Sent::Done(self.store.apply(operation, times.at_ms, Duration::from_millis(times.deadline_ms)))
+        let records = self.view.as_ref().unwrap_or(self.store.records());
+        Sent::Done(self.store.apply(records, operation, times.at_ms, Duration::from_millis(times.deadline_ms)))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        let view = Some(self.store.records().with_policies(policies).ok()?);
+        Some(Arc::new(Folder { store: Arc::clone(&self.store), view, address: Arc::clone(&self.address) }))
     }
 
     fn time_ms(&self) -> Option<u64> {

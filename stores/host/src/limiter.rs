@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// A rate limiter that all processes of a machine share. It has the methods of core's
-/// [`Limiter`](ratelimit_core::Limiter), and decides the same.
+/// [`Limiter`](ratelimit_core::Limiter), and decides the same. For views, charges and blocks use the crate `ratelimit-any`.
 ///
 /// Its clock is Unix time. If the file cannot be used before the deadline,
 /// [`on_store_error`](OpenOptions::on_store_error) decides, and the decision is marked

@@ -32,8 +32,6 @@ pub(crate) struct Store {
     map: Map,
     unix_at_boot_ms: u64,
     max_identities: u32,
-    /// Largest cost that can be allowed.
-    max_cost: u64,
     /// How long a key can be in use after its last allowed call.
     period_ms: u64,
     /// The name and the folder, for a warning.
@@ -66,9 +64,7 @@ impl Store {
         let warner = Warner::from(&options.settings);
         let map = open::open(&Request { folder, name, records: &records, max_identities, warner: &warner })?;
         let unreadable = open::io_error("read", folder);
-        let limits = records.policies().iter().map(|policy| policy.data().limit);
         Ok(Store {
-            max_cost: limits.min().unwrap_or(0),
             period_ms: records.period_ms(),
             unix_at_boot_ms: u64::from_le_bytes(map.constant(offset_of!(State, unix_at_boot_ms)).map_err(&unreadable)?),
             max_identities: u32::from_le_bytes(map.constant(offset_of!(State, max_identities)).map_err(&unreadable)?),
@@ -89,22 +85,34 @@ impl Store {
         self.max_identities
     }
 
-    /// Does an operation, at the current time if none is given. `wait` bounds the whole wait for the lock; zero is one
-    /// try, which goes on with the last wait that failed.
+    pub(crate) fn records(&self) -> &Records {
+        &self.records
+    }
+
+    /// Does an operation under the limits of `records`, at the current time if none is given. `wait` bounds the whole wait
+    /// for the lock; zero is one try, which goes on with the last wait that failed.
     ///
     /// # Errors
     /// `Silence` if one owner had the lock all the time. `Busy` if it had several, or this thread was held up. `Error` if
     /// the file cannot be used.
     pub(crate) fn apply(
         &self,
+        records: &Records,
         operation: Operation<KeyRef<'_>>,
         at_ms: Option<u64>,
         wait: Duration,
     ) -> Result<Reply, Failure> {
+        let act = |key, action| self.act(records, key, at_ms, action, wait).map(Reply::Decision);
+        let give_back = |key, decision, back| self.give_back(records, key, &decision, back, at_ms, wait);
         Ok(match operation {
-            Operation::Decide { key, cost, take } => Reply::Decision(self.decide(key, at_ms, cost, take, wait)?),
-            Operation::Remaining(key) => Reply::Count(self.remaining(key, at_ms, wait)?.into()),
-            Operation::Refund { key, decision } => Reply::Count(self.refund(key, &decision, at_ms, wait)?.into()),
+            Operation::Decide { key, cost, take } => {
+                act(key, if take { Action::Take(cost) } else { Action::Peek(cost) })?
+            }
+            Operation::Charge { key, cost } => act(key, Action::Charge(cost))?,
+            Operation::Block { key, for_ms } => act(key, Action::Block(for_ms))?,
+            Operation::Remaining(key) => Reply::Count(act(key, Action::Peek(1))?.count()),
+            Operation::Refund { key, decision } => Reply::Count(give_back(key, decision, Back::Refund)?.into()),
+            Operation::Release { key, decision } => Reply::Count(give_back(key, decision, Back::Release)?.into()),
             Operation::Reset(key) => Reply::Count(self.reset(key, wait)?.into()),
             Operation::Clear => self.clear(wait).map(|()| Reply::Done)?,
             Operation::Sweep => Reply::Count(self.sweep(at_ms, wait)?),
@@ -165,22 +173,19 @@ impl Store {
         }
     }
 
-    /// Returns the largest cost that would be allowed.
-    fn remaining(&self, key: KeyRef<'_>, now_ms: Option<u64>, wait: Duration) -> Result<u32, Failure> {
-        let decision = self.decide(key, now_ms, 1, false, wait)?;
-        Ok(if decision.is_allowed() { decision.remaining + 1 } else { 0 })
-    }
-
-    /// Decides a call whose cost can be allowed. The supervisor answers the others.
-    fn decide(
+    /// Does an action that exceeds no limit. The supervisor answers the others.
+    fn act(
         &self,
+        records: &Records,
         key: KeyRef<'_>,
         now_ms: Option<u64>,
-        cost: u32,
-        take: bool,
+        action: Action,
         wait: Duration,
     ) -> Result<Decision, Failure> {
-        let key = StoredKey::new(key);
+        let (key, cost) = (StoredKey::new(key), action.cost());
+        // A peek takes from the row too, to see whether there would be room. It stores nothing.
+        let (action, stores) =
+            if let Action::Peek(cost) = action { (Action::Take(cost), false) } else { (action, true) };
         let (mut time, mut is_first) = (now_ms, true);
         self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.now_ms());
@@ -191,25 +196,24 @@ impl Store {
             let at = table.find(&key)?;
             if at == 0 && table.is_full() {
                 if !table.sweep_for_room(now_ms)? {
-                    return Some(Next::Return(self.saturated(table.full_until(), now_ms, cost)));
+                    return Some(Next::Return(saturated(records, table.full_until(), now_ms, cost)));
                 }
                 return Some(Next::Continue);
             }
             let sweep_time = table.state.sweep_time;
-            with_row(table, &self.records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, |row| {
-                // A peek takes from the row too, to see whether there would be room. It stores nothing.
-                let decision = row.state.act(Action::Take(cost), now_ms, sweep_time);
-                if !decision.is_allowed() {
+            with_row(table, records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, |row| {
+                let decision = row.state.act(action, now_ms, sweep_time);
+                if !action.has_changed(&decision) {
                     // Only a log that is out of order denies without a wait.
                     return (decision.retry_after_ms != Some(0)).then_some(Next::Return(decision));
                 }
                 row.plan_moves();
                 row.pack();
                 if let Err(slots) = row.has_room() {
-                    let without_room = self.saturated(now_ms + MIN_INTERVAL_MS, now_ms, cost);
+                    let without_room = saturated(records, now_ms + MIN_INTERVAL_MS, now_ms, cost);
                     return Some(Next::Grow { slots, now_ms, without_room });
                 }
-                if take {
+                if stores {
                     row.store()?;
                 }
                 Some(Next::Return(decision))
@@ -217,37 +221,30 @@ impl Store {
         })
     }
 
-    fn saturated(&self, full_until: u64, now_ms: u64, cost: u32) -> Decision {
-        let wait_ms = full_until.saturating_sub(now_ms).max(1);
-        let limit = self.records.policies().first().map_or(0, |policy| policy.data().limit);
-        let mut decision = Decision::default();
-        (decision.kind, decision.limit) = (Kind::Saturated, u32::try_from(limit).unwrap_or(u32::MAX));
-        (decision.cost, decision.at_ms) = (cost, now_ms);
-        (decision.reset_after_ms, decision.retry_after_ms) = (wait_ms, Some(wait_ms));
-        decision
-    }
-
-    fn refund(
+    fn give_back(
         &self,
+        records: &Records,
         key: KeyRef<'_>,
         decision: &Decision,
+        back: Back,
         now_ms: Option<u64>,
         wait: Duration,
     ) -> Result<u32, Failure> {
         let key = StoredKey::new(key);
-        let is_possible = decision.is_allowed() && u64::from(decision.cost) <= self.max_cost;
         self.run(wait, |table| {
             table.forget_first_end();
-            let Some(at) = table.find_current(&key)?.filter(|_| is_possible) else { return Some(Next::Return(0)) };
+            let Some(at) = table.find_current(&key)?.filter(|_| decision.is_allowed()) else {
+                return Some(Next::Return(0));
+            };
             let now_ms = now_ms.unwrap_or_else(|| self.now_ms()).max(table.state.sweep_time);
             let parts = parts_for(key.length(), (table.slots[at].length as usize).saturating_add(REFUND_BYTES));
             let room = table.has_room(0, parts, parts);
-            with_row(table, &self.records, Whose::At(at), |row| {
+            with_row(table, records, Whose::At(at), |row| {
                 // Asked first, because a refund writes to a tree at once.
                 if let Err(slots) = room {
                     return Some(Next::Grow { slots, now_ms, without_room: 0 });
                 }
-                let permits = row.state.give_back(decision, now_ms, Back::Refund);
+                let permits = row.state.give_back(decision, now_ms, back);
                 row.pack();
                 row.store()?;
                 Some(Next::Return(permits))
@@ -303,4 +300,14 @@ impl Store {
 
 fn error(cause: impl std::fmt::Display) -> Failure {
     Failure::Error(cause.to_string())
+}
+
+fn saturated(records: &Records, full_until: u64, now_ms: u64, cost: u32) -> Decision {
+    let wait_ms = full_until.saturating_sub(now_ms).max(1);
+    let limit = records.policies().first().map_or(0, |policy| policy.data().limit);
+    let mut decision = Decision::default();
+    (decision.kind, decision.limit) = (Kind::Saturated, u32::try_from(limit).unwrap_or(u32::MAX));
+    (decision.cost, decision.at_ms) = (cost, now_ms);
+    (decision.reset_after_ms, decision.retry_after_ms) = (wait_ms, Some(wait_ms));
+    decision
 }

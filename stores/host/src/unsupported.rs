@@ -29,5 +29,6 @@ macro_rules! never {
 never! {
     now_ms() -> u64;
     max_identities() -> u32;
-    apply(Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
+    records() -> &Records;
+    apply(&Records, Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
 }

@@ -105,7 +105,13 @@ impl Script {
             }
             Operation::Reset(key) => (key, Verb::Reset, 0, 0),
             Operation::Clear => return Plan::Clear,
-            Operation::Remaining(_) | Operation::Refund { .. } | Operation::Sweep | Operation::Len => {
+            Operation::Remaining(_)
+            | Operation::Refund { .. }
+            | Operation::Release { .. }
+            | Operation::Charge { .. }
+            | Operation::Block { .. }
+            | Operation::Sweep
+            | Operation::Len => {
                 return Plan::Nothing;
             }
         };

@@ -79,6 +79,7 @@ impl Store for Increment {
     }
 }
 
+#[derive(Clone)]
 struct Counted {
     function: Arc<Function>,
     increments: Arc<Increments>,
@@ -102,6 +103,10 @@ impl Counts for Counted {
 
     fn clear(&self) -> Answer<()> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
+        Some(Arc::new(Counted { increments: Arc::new(self.increments.with_policies(policies).ok()?), ..self.clone() }))
     }
 
     fn only_counts(&self) -> bool {

@@ -5,10 +5,8 @@ mod error;
 mod fallback;
 #[cfg(feature = "network")]
 mod increment;
-mod key;
 #[cfg(feature = "network")]
 mod limiter;
-mod names;
 #[cfg(feature = "network")]
 mod options;
 mod process;
@@ -18,26 +16,26 @@ mod remote;
 mod runtime;
 #[cfg(feature = "network")]
 mod store;
+mod validate;
 
 pub use clock::now_ms;
 pub use error::OpenError;
 pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
 pub use increment::Increment;
-pub use key::StoredKey;
 #[cfg(feature = "network")]
 pub use limiter::Shared;
-pub use names::{hex, identity, plain_letters, validate};
 #[cfg(feature = "network")]
 pub use options::SharedOptions;
 pub use process::{PerProcess, process_id};
-#[doc(inline)]
-pub use ratelimit_core::driver::CallError;
 #[doc(hidden)]
 pub use ratelimit_core::driver::Times;
+#[doc(inline)]
+pub use ratelimit_core::driver::{CallError, StoredKey, hex, identity, plain_letters};
 #[cfg(feature = "network")]
 pub use remote::Remote;
 #[cfg(feature = "runtime")]
 pub use runtime::runtime;
 #[cfg(feature = "network")]
 pub use store::{Answer, Applied, Apply, Counts, Store, StoreError};
+pub use validate::validate;

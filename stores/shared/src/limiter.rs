@@ -1,11 +1,11 @@
 //! The limiter: the verbs of core's `Limiter`, over a store that answers later.
 
 use crate::error::OpenError;
-use crate::names::validate;
 use crate::options::SharedOptions;
 use crate::process::process_id;
 use crate::remote::Remote;
 use crate::store::Store;
+use crate::validate::validate;
 use ratelimit_core::driver::{CallError, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy, Stats};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
 /// A rate limiter that many processes share through a [`Store`]. It has the methods of
-/// [`Limiter`](ratelimit_core::Limiter), and decides the same.
+/// [`Limiter`](ratelimit_core::Limiter), and decides the same. For views, charges and blocks use the crate `ratelimit-any`.
 ///
 /// Each call takes one round trip to the store. While the store is busy, a limiter in this process decides; while it has
 /// failed, [`on_store_error`](SharedOptions::on_store_error) does. Such a decision is marked

@@ -18,10 +18,12 @@ const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 /// The counts of one limit in a store that answers later.
 #[doc(hidden)]
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Remote {
     counts: Arc<dyn Counts>,
-    description: String,
+    /// A view can end with its call, so the counts of its limit try a failed server again.
+    original: Weak<dyn Counts>,
+    description: Arc<str>,
     /// Returns the runtime. Without it each call uses that of its caller.
     runtime: Option<fn() -> Handle>,
 }
@@ -35,7 +37,13 @@ impl Remote {
         policies: &[Policy],
         runtime: Option<fn() -> Handle>,
     ) -> Result<Arc<dyn Backend>, OpenError> {
-        Ok(Arc::new(Remote { counts: store.open(name, policies)?, description: store.describe(), runtime }))
+        let counts = store.open(name, policies)?;
+        Ok(Arc::new(Remote {
+            original: Arc::downgrade(&counts),
+            counts,
+            description: store.describe().into(),
+            runtime,
+        }))
     }
 
     fn run(&self, task: impl Future<Output: Send> + Send + 'static) {
@@ -51,7 +59,7 @@ impl Backend for Remote {
     }
 
     fn describe(&self) -> String {
-        self.description.clone()
+        self.description.to_string()
     }
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
@@ -66,13 +74,25 @@ impl Backend for Remote {
         })))
     }
 
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Remote { counts: self.counts.with_policies(policies)?, ..self.clone() }))
+    }
+
+    fn has_quotas(&self) -> bool {
+        self.counts.has_quotas()
+    }
+
+    fn can_release(&self, key: KeyRef<'_>) -> bool {
+        self.counts.can_release(key)
+    }
+
     fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
         self.counts.health(key)
     }
 
     fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
         if let Some(probing) = health.begin_probing() {
-            self.run(probe(Arc::downgrade(&self.counts), key.map(OwnedKey::new), probing, deadline_ms));
+            self.run(probe(Weak::clone(&self.original), key.map(OwnedKey::new), probing, deadline_ms));
         }
     }
 

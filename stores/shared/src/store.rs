@@ -65,8 +65,29 @@ pub trait Counts: fmt::Debug + Send + Sync {
             }
             Operation::Reset(key) => Box::pin(self.reset(key).map_ok(|was_stored| Reply::Count(was_stored.into()))),
             Operation::Clear => Box::pin(self.clear().map_ok(|()| Reply::Done)),
+            Operation::Release { .. } | Operation::Charge { .. } | Operation::Block { .. } => {
+                Box::pin(std::future::ready(Err(StoreError::new("the store has no charge, settle and block"))))
+            }
             Operation::Sweep | Operation::Len => Box::pin(std::future::ready(Ok(Reply::Count(0)))),
         }
+    }
+
+    /// Returns the same counts under the valid policies of a view.
+    #[doc(hidden)]
+    fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Counts>> {
+        None
+    }
+
+    /// Returns whether `apply` has `Charge`, `Release` and `Block`. If not, the limiter refuses these calls.
+    #[doc(hidden)]
+    fn has_quotas(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the server that has a key knows `Release`.
+    #[doc(hidden)]
+    fn can_release(&self, _key: KeyRef<'_>) -> bool {
+        self.has_quotas()
     }
 
     /// Returns the state of the server that has a key, if the store reports to it. Otherwise the limiter keeps one.
@@ -84,6 +105,30 @@ pub trait Apply: fmt::Debug + Send + Sync {
 
     /// As [`Counts::health`].
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health>;
+
+    /// As [`Counts::with_policies`].
+    fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Apply>> {
+        None
+    }
+
+    /// As [`Counts::can_release`].
+    fn can_release(&self, _key: KeyRef<'_>) -> bool {
+        true
+    }
+}
+
+impl Apply for Arc<dyn Apply> {
+    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        (**self).apply(operation, times)
+    }
+
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
+        (**self).health(key)
+    }
+
+    fn can_release(&self, key: KeyRef<'_>) -> bool {
+        (**self).can_release(key)
+    }
 }
 
 /// Adds the other methods of [`Counts`] to an [`Apply`].
@@ -124,6 +169,18 @@ impl<A: Apply> Counts for Applied<A> {
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
         Some(self.0.health(key))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
+        Some(Arc::new(Applied(self.0.with_policies(policies)?)))
+    }
+
+    fn has_quotas(&self) -> bool {
+        true
+    }
+
+    fn can_release(&self, key: KeyRef<'_>) -> bool {
+        self.0.can_release(key)
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) fn unit(rest: &str, after_number: bool) -> &'static str {
     if starts_with_word(rest, "week") || starts_with_word(rest, "weeks") {
         "a unit: ms, s, m, h or d; for a week write 7d"
     } else if starts_with_word(rest, "month") || starts_with_word(rest, "months") {
-        "a unit: ms, s, m, h or d; for a month write 30d"
+        "a unit: ms, s, m, h or d; 30d is 30 days, which is no calendar month"
     } else if starts_with_word(rest, "year") || starts_with_word(rest, "years") {
         "a unit: ms, s, m, h or d; for a year write 365d"
     } else if !after_number {

@@ -3,7 +3,7 @@
 use super::Store;
 use crate::options::OpenOptions;
 use crate::patience::Patience;
-use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::driver::Failure;
 use ratelimit_core::{Policy, Records};
 use std::path::Path;
 use std::thread;
@@ -15,11 +15,11 @@ fn open(folder: &Path) -> Store {
 }
 
 /// Opens a file and asks it, while another thread has its lock and does `work` again and again.
-fn ask_while_locked(wait: Duration, work: impl Fn(&Store)) -> Result<Reply, Failure> {
+fn ask_while_locked(wait: Duration, work: impl Fn(&Store)) -> Result<u64, Failure> {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let (owner, began) = (open(folder.path()), Instant::now());
     let _locked = owner.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
-    let asking = thread::spawn(move || open(folder.path()).apply(Operation::Len, None, wait));
+    let asking = thread::spawn(move || open(folder.path()).len(wait));
     while !asking.is_finished() {
         work(&owner);
         thread::sleep(Duration::from_millis(1));
@@ -59,7 +59,7 @@ fn a_single_try_notices_that_the_silent_owner_has_gone_on() {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let store = open(folder.path());
     let lock = || store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
-    let is_busy = || store.apply(Operation::Len, None, Duration::ZERO).expect_err("the lock is taken").is_busy();
+    let is_busy = || store.len(Duration::ZERO).expect_err("the lock is taken").is_busy();
     let locked = lock();
     assert!(!is_busy() && !is_busy());
     drop(locked);
@@ -72,11 +72,11 @@ fn a_new_call_gives_way_to_one_that_has_waited_long() {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let store = open(folder.path());
     let locked = store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
-    assert!(store.apply(Operation::Len, None, Duration::from_millis(20)).is_err());
+    assert!(store.len(Duration::from_millis(20)).is_err());
     drop(locked);
     let pauses = || {
         let began = Instant::now();
-        assert!(store.apply(Operation::Len, None, Duration::from_secs(1)).is_ok());
+        assert!(store.len(Duration::from_secs(1)).is_ok());
         began.elapsed() >= Duration::from_millis(2)
     };
     assert!(pauses());

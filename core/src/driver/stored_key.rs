@@ -1,6 +1,6 @@
 //! A key as a store keeps it.
 
-use ratelimit_core::KeyRef;
+use crate::key::KeyRef;
 use sha2::{Digest, Sha256};
 
 /// A key of at most 64 bytes, or the SHA-256 of a longer one. For stores.

@@ -1,19 +1,8 @@
 //! What files and servers call a limiter. The names are part of stored data, so they never change.
 
-use crate::error::OpenError;
-use ratelimit_core::{Field, Policy, Records};
+use crate::policy::Policy;
+use alloc::string::String;
 use sha2::{Digest, Sha256};
-
-/// Validates what each limiter in a store has, before anything is opened.
-///
-/// # Errors
-/// If a number is out of range, or the name is empty.
-#[doc(hidden)]
-pub fn validate(name: &str, policies: &[Policy], max_identities: u64) -> Result<Records, OpenError> {
-    let records = Records::new(policies)?;
-    Field::MaxIdentities.judge(max_identities)?;
-    if name.is_empty() { Err(OpenError::EmptyName) } else { Ok(records) }
-}
 
 /// Returns the SHA-256 of a limiter's name and policies. For stores.
 #[must_use]
@@ -40,5 +29,6 @@ pub fn plain_letters(name: &str) -> String {
 /// Writes bytes as hexadecimal digits. For stores.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    let digit = |value: u8| char::from(if value < 10 { b'0' + value } else { b'a' + value - 10 });
+    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }

@@ -1,0 +1,233 @@
+//! A call over several limiters: it takes the permits of all, or of none.
+
+use super::call::{Call, Step, Work};
+use super::error::CallError;
+use super::member::Member;
+use super::operation::{Operation, OwnedKey, Reply, validate_time};
+use crate::algorithm::{Action, Stack, exceeds_limit, validate};
+use crate::decimal::Decimal;
+use crate::decision::Decision;
+use crate::error::{Error, Field};
+use crate::key::{AsKey, KeyRef};
+use crate::limiter::validate_cost;
+use crate::queue::{timed_out, timeout_ms};
+use crate::sync::Movable;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::task::Waker;
+use core::time::Duration;
+
+type Answer = Result<Decisions, CallError>;
+type PartCall = Call<Result<Reply, CallError>>;
+
+/// The answer to a call over several limiters, such as [`check_all`](crate::check_all).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Decisions {
+    /// The decision of each part, in their order. It is empty after a refusal.
+    pub decisions: Vec<Decision>,
+    /// Of the parts that refuse, the decision with the longest wait.
+    pub refusal: Option<Decision>,
+    /// The part that the refusal belongs to.
+    pub index: Option<usize>,
+}
+
+impl Decisions {
+    /// Returns whether the permits of all parts were taken.
+    #[must_use]
+    pub const fn is_allowed(&self) -> bool {
+        self.refusal.is_none()
+    }
+}
+
+struct Part<M> {
+    member: M,
+    key: OwnedKey,
+    cost: u32,
+    /// What it has taken, and the caller has not received.
+    grant: Option<Decision>,
+}
+
+/// What was asked of a part.
+#[derive(Clone, Copy)]
+enum Asked {
+    Take,
+    Undo,
+    Peek,
+}
+
+/// A call over several limiters that is under way.
+pub struct All<M: Member> {
+    parts: Vec<Part<M>>,
+    at_ms: Option<u64>,
+    /// For a call that waits: its timeout, and its end by the clock of the first part.
+    timeout: Option<(u64, u64)>,
+    /// The part in which it waits before it asks the others.
+    waits_in: Option<usize>,
+    refusal: Option<(usize, Decision)>,
+    /// The next part to peek at after a refusal.
+    unseen: usize,
+    call: Option<(usize, Asked, PartCall)>,
+}
+
+#[allow(private_bounds, reason = "it is Send where there are threads")]
+impl<M: Member + Movable + 'static> All<M> {
+    /// Returns a call that checks each part. It begins when it is polled.
+    pub fn start_check<'a>(parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>, at_ms: Option<u64>) -> Call<Answer> {
+        Call::or_error(|| All::check(parts, at_ms).map(Call::running))
+    }
+
+    /// Returns a call that waits in the part that refused, asks the others, and begins again if one of them refuses.
+    pub fn start_consume<'a>(
+        parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>,
+        timeout: Option<Duration>,
+    ) -> Call<Answer> {
+        Call::or_error(|| {
+            let (mut all, timeout_ms) = (All::check(parts, None)?, timeout_ms(timeout));
+            if all.parts.iter().skip(1).any(|part| part.member.only_counts()) {
+                return Err(CallError::Unsupported("a store that only counts calls cannot wait together with others"));
+            }
+            if let (Some(first), None) = (all.parts.first(), all.refusal) {
+                all.timeout = Some((timeout_ms, first.member.time_ms().saturating_add(timeout_ms)));
+                all.waits_in = Some(0);
+            }
+            Ok(Call::running(all))
+        })
+    }
+}
+
+impl<M: Member> All<M> {
+    /// Validates all parts.
+    pub(crate) fn check<'a>(
+        given: impl Iterator<Item = (M, KeyRef<'a>, u64)>,
+        at_ms: Option<u64>,
+    ) -> Result<All<M>, CallError> {
+        validate_time(at_ms)?;
+        let (mut parts, mut refusal) = (Vec::<Part<M>>::new(), None);
+        for (index, (member, key, cost)) in given.enumerate() {
+            let (key, cost) = (OwnedKey::new(key), validate_cost(cost)?);
+            if parts.iter().any(|part| part.key == key && part.member.shares_counts_with(&member)) {
+                let part = String::from("part ") + Decimal::of(index as u64).as_str();
+                let rule =
+                    "of another limiter or key than the parts before it; write one part with the sum of the costs";
+                return Err(Error::malformed_text(Field::Policies, &part, rule).into());
+            }
+            if parts.last().is_some_and(|part| part.member.only_counts()) || (member.only_counts() && cost != 1) {
+                return Err(CallError::Unsupported(
+                    "a store that only counts calls must be the last part, with cost 1",
+                ));
+            }
+            if refusal.is_none() && member.policies().iter().any(|policy| policy.data().limit < cost.into()) {
+                let (policies, now_ms) = (validate(member.policies())?, at_ms.unwrap_or_else(|| member.time_ms()));
+                refusal = Some((index, exceeds_limit(&Stack::new(policies), Action::Take(cost), now_ms)));
+            }
+            parts.push(Part { member, key, cost, grant: None });
+        }
+        Ok(All { unseen: parts.len(), parts, at_ms, timeout: None, waits_in: None, refusal, call: None })
+    }
+
+    pub(crate) fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        loop {
+            if let Some((index, asked, call)) = &mut self.call {
+                let (index, asked) = (*index, *asked);
+                match call.poll(waker).answer()? {
+                    Ok(reply) => self.receive(index, asked, reply),
+                    Err(error) => return Ok(Err(error)),
+                }
+            }
+            self.call = self.next_call();
+            if self.call.is_none() {
+                let decisions = self.parts.iter_mut().filter_map(|part| part.grant.take()).collect();
+                let (index, refusal) = self.refusal.unzip();
+                return Ok(Ok(Decisions { decisions, refusal, index }));
+            }
+        }
+    }
+
+    fn receive(&mut self, index: usize, asked: Asked, reply: Reply) {
+        let Reply::Decision(decision) = reply else { return };
+        match (asked, self.refusal) {
+            (Asked::Take, _) if decision.is_allowed() => self.parts[index].grant = Some(decision),
+            (Asked::Take, _) => self.refuse(index, decision),
+            (Asked::Peek, Some((_, known))) if decision.retry_after_ms > known.retry_after_ms => {
+                self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
+            }
+            (Asked::Peek | Asked::Undo, _) => {}
+        }
+    }
+
+    fn refuse(&mut self, index: usize, mut decision: Decision) {
+        if self.timeout.is_some_and(|(timeout_ms, _)| timeout_ms > 0) {
+            if !decision.timed_out && self.left_ms() > 0 {
+                self.waits_in = Some(index);
+                return;
+            }
+            decision = timed_out(decision);
+        }
+        (self.refusal, self.unseen) = (Some((index, decision)), index + 1);
+    }
+
+    fn next_call(&mut self) -> Option<(usize, Asked, PartCall)> {
+        if (self.refusal.is_some() || self.waits_in.is_some())
+            && let Some(undo) = self.undo_last()
+        {
+            return Some((0, Asked::Undo, undo));
+        }
+        let (index, asked, wait_ms) = if self.refusal.is_some() {
+            self.parts.get(self.unseen).filter(|part| !part.member.only_counts())?;
+            self.unseen += 1;
+            (self.unseen - 1, Asked::Peek, None)
+        } else if let Some(index) = self.waits_in.take() {
+            (index, Asked::Take, Some(self.left_ms()))
+        } else {
+            // A wait of 0 is a check that locks nobody out.
+            (self.parts.iter().position(|part| part.grant.is_none())?, Asked::Take, self.timeout.map(|_| 0))
+        };
+        let Part { member, key, cost, .. } = &self.parts[index];
+        let (key, cost, take) = (key.as_key(), *cost, matches!(asked, Asked::Take));
+        let call = match wait_ms.map(Duration::from_millis) {
+            None => member.start(Operation::Decide { key, cost, take }, self.at_ms),
+            timeout => member.wait(key, cost.into(), timeout).map(|answer| answer.map(Reply::Decision)),
+        };
+        Some((index, asked, call))
+    }
+
+    fn undo_last(&mut self) -> Option<PartCall> {
+        let undo = |part: &mut Part<M>| Some(part.member.undo(part.key.as_key(), part.grant.take()?, self.at_ms));
+        self.parts.iter_mut().rev().find_map(undo)
+    }
+
+    fn left_ms(&self) -> u64 {
+        match self.timeout {
+            Some((_, u64::MAX)) => u64::MAX,
+            Some((_, ends_ms)) => ends_ms.saturating_sub(self.parts[0].member.time_ms()),
+            None => 0,
+        }
+    }
+}
+
+impl<M: Member + Movable> Work<Answer> for All<M> {
+    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+        self.advance(waker)
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        if let Some((_, _, call)) = &mut self.call {
+            call.counted(count);
+        }
+    }
+}
+
+/// After an error or a cancellation the permits go back. A store goes on with an operation that nobody waits for.
+impl<M: Member> Drop for All<M> {
+    fn drop(&mut self) {
+        while self.undo_last().is_some() {}
+    }
+}
+
+impl<M: Member> fmt::Debug for All<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("All")
+    }
+}

@@ -1,0 +1,80 @@
+//! The rules of views, blocks and lockouts that are the same in every store.
+
+use crate::algorithm::validate;
+use crate::decimal::Decimal;
+use crate::decision::{DecidedBy, Decision, Kind};
+use crate::error::{Error, Field, MAX_WINDOW_MS};
+use crate::policy::Policy;
+use alloc::string::String;
+
+const LOCKOUT_RULE: &str = "an integer from 1 to 31622400000 (366 days) as lockout_ms; leave it out for no lockout";
+
+/// The limit of each policy. Views of one limiter differ in nothing else.
+pub(crate) type Limits = [u32; 4];
+
+pub(crate) fn limits_of(policies: &[Policy]) -> Limits {
+    core::array::from_fn(|index| policies.get(index).and_then(|it| it.data().limit.try_into().ok()).unwrap_or(0))
+}
+
+/// Validates the policies of a view.
+pub(crate) fn validate_view(view: &[Policy], original: &[Policy]) -> Result<(), Error> {
+    validate(view)?;
+    let pairs = || view.iter().map(Policy::data).zip(original.iter().map(Policy::data));
+    let rule = if pairs().any(|(a, b)| a.refill.is_some() && b.refill.is_some() && a != b) {
+        "with the limiter's own bucket, because only the limits of windows can change; use a limiter for each bucket"
+    } else if view.len() != original.len() || pairs().any(|(a, b)| (a.number, a.window_ms) != (b.number, b.window_ms)) {
+        "with the limiter's own algorithms and windows, in the same order; only the limits can change"
+    } else {
+        return Ok(());
+    };
+    let mut text = String::new();
+    for policy in view {
+        text.push_str(if text.is_empty() { "" } else { "; " });
+        let _ = policy.write_to(&mut text);
+    }
+    Err(Error::malformed_text(Field::Policies, &text, rule))
+}
+
+/// Validates the length of a block.
+pub(crate) fn validate_block(ms: u64) -> Result<u64, Error> {
+    validate_length(ms, "from 1 to 31622400000 (366 days)")
+}
+
+/// Validates the option `lockout_ms`.
+///
+/// # Errors
+/// If it is not from 1 ms to 366 days.
+pub fn validate_lockout(ms: Option<u64>) -> Result<Option<u64>, Error> {
+    ms.map(|ms| validate_length(ms, LOCKOUT_RULE)).transpose()
+}
+
+/// Reads the option `lockout_ms` from text.
+///
+/// # Errors
+/// If it is no integer from 1 ms to 366 days.
+pub fn parse_lockout(text: &str) -> Result<u64, Error> {
+    let ms = text.trim().parse().map_err(|_| Error::malformed_text(Field::Ms, text, LOCKOUT_RULE))?;
+    validate_length(ms, LOCKOUT_RULE)
+}
+
+fn validate_length(ms: u64, rule: &'static str) -> Result<u64, Error> {
+    let wrong = || Error::malformed_text(Field::Ms, Decimal::of(ms).as_str(), rule);
+    if (1..=MAX_WINDOW_MS).contains(&ms) { Ok(ms) } else { Err(wrong()) }
+}
+
+impl Decision {
+    /// Returns whether a check with this answer begins a lockout.
+    pub(crate) fn locks_out(&self) -> bool {
+        self.kind == Kind::Denied && !self.blocked && self.decided_by != DecidedBy::Nobody
+    }
+
+    /// Returns the answer of such a check, from that of its block.
+    pub(crate) fn locked_out(self, block: &Decision) -> Decision {
+        let degraded = self.degraded || block.degraded;
+        if !block.blocked {
+            return Decision { degraded, ..self };
+        }
+        let retry_after_ms = self.retry_after_ms.max(block.retry_after_ms);
+        Decision { policy: self.policy, limit: self.limit, cost: self.cost, retry_after_ms, degraded, ..*block }
+    }
+}
