@@ -70,8 +70,9 @@ class Limiter:
         self.counts[made["kind"]] += 1
         if self.lockout_ms and made["kind"] == "denied" and not made.get("blocked"):
             block = self.block(key, now_ms, self.lockout_ms)
-            made.update(blocked=True, remaining=0, at_ms=block["at_ms"], reset_after_ms=block["reset_after_ms"])
-            made["retry_after_ms"] = max(made["retry_after_ms"], block["retry_after_ms"])
+            if block.get("blocked"):
+                made.update(blocked=True, remaining=0, at_ms=block["at_ms"], reset_after_ms=block["reset_after_ms"])
+                made["retry_after_ms"] = max(made["retry_after_ms"], block["retry_after_ms"])
         return made
 
     def peek(self, key, now_ms, cost=1):

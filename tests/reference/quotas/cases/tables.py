@@ -57,6 +57,14 @@ def rows() -> Iterator[World]:
     a.check(500, 1, "A 4 at 2000", key="b")
     yield w
 
+    why = "A lockout that would end before the sweep time blocks nothing, and the refusal says so."
+    w, a = start("sweep-passes-a-lockout", why, "5/minute", lockout_ms=1000)
+    a.check(0, 3, "A 2")
+    a.sweep(2000, 0)
+    a.check(1000, 3, "D 59000 remaining 2")
+    a.check(1001, 3, "D 58999 remaining 0 blocked")
+    yield w
+
     why = "Checks count, also those of views and of check_all. Charges, blocks and peeks do not."
     w, a = start("stats", why, "2/minute", lockout_ms=1000)
     a.settle(0, a.charge(0, 1), 2, 1)
