@@ -67,8 +67,7 @@ impl Connection {
         let Some(settings) = address.tls.clone() else { return Ok(Connection::over(socket)) };
         let config = spawn_blocking(move || tls::configure(&settings)).await??;
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let secured = TlsConnector::from(Arc::new(config)).connect(name, socket).await;
-        secured.map(Connection::over).map_err(|error| io::Error::other(format!("TLS: {error}")))
+        tls::handshake(TlsConnector::from(Arc::new(config)).connect(name, socket)).await.map(Connection::over)
     }
 
     fn over(socket: impl AsyncRead + AsyncWrite + Send + 'static) -> Connection {

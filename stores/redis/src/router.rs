@@ -6,6 +6,7 @@ use crate::call::{Call, end_overdue, fail};
 use crate::lookup::{Layout, News, look_up, watch};
 use crate::pipeline::Peer;
 use crate::server::{Doubts, Server};
+use crate::tls::HEALTH;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
 use ratelimit_redis_script::key;
@@ -189,7 +190,7 @@ impl Router {
             let mut nodes = routes.informants.clone();
             nodes.rotate_left(self.informant % routes.informants.len());
             routes.search.asked(now_ms());
-            self.lookups.start(deadline_ms, look_up(self.address.clone(), nodes));
+            self.lookups.start(deadline_ms, HEALTH.scope(routes.search.clone(), look_up(self.address.clone(), nodes)));
             self.needs_lookup = false;
         }
     }

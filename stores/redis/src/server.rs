@@ -5,6 +5,7 @@ use crate::attempts::{Attempts, lifetime_ms, silence};
 use crate::call::{Call, end_overdue};
 use crate::connection::Connection;
 use crate::pipeline::{Peer, Pipeline};
+use crate::tls::HEALTH;
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::io;
@@ -98,8 +99,8 @@ impl Server {
             doubts.is_troubled |= self.connecting.is_running();
             self.peer.health.asked(now_ms());
             let peer = self.peer.clone();
-            self.connecting
-                .start(call.deadline_ms, async move { Connection::to_server(&peer.address, &peer.node).await });
+            let connect = async move { Connection::to_server(&peer.address, &peer.node).await };
+            self.connecting.start(call.deadline_ms, HEALTH.scope(self.peer.health.clone(), connect));
         }
         while let Some(result) = self.connecting.poll(context) {
             match result {

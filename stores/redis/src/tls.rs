@@ -1,13 +1,27 @@
 //! The settings of TLS. Its files are read for each connection, so renewed certificates are used.
 
 use crate::login::File;
+use ratelimit_core::driver::Health;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// A server without TLS takes a handshake for a command: it waits for the rest, answers an error, or closes.
+const PLAIN_SERVER: &str = "if the server has no TLS at this port, write redis instead of rediss, and no ssl=true";
+/// After this time a handshake is named as the cause of a missed deadline.
+const SLOW: Duration = Duration::from_millis(200);
+
+tokio::task_local! {
+    /// The state that the callers of a connect read. Their deadlines end before it does.
+    pub(crate) static HEALTH: Arc<Health>;
+}
 
 #[derive(Clone)]
 pub(crate) struct Tls {
@@ -16,6 +30,23 @@ pub(crate) struct Tls {
     pub(crate) authorities: Option<File>,
     /// The client's certificate and key.
     pub(crate) client: Option<(File, File)>,
+}
+
+/// Waits for a handshake, and tells the likely cause if the server does not take part.
+pub(crate) async fn handshake<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let note = |cause: &str| HEALTH.try_with(|health| health.note(cause)).unwrap_or_default();
+    let mut handshake = pin!(handshake);
+    let result = match timeout(SLOW, &mut handshake).await {
+        Ok(result) => result,
+        Err(_) => {
+            note(&format!("TLS: no answer to the handshake; {PLAIN_SERVER}"));
+            handshake.await.inspect(|_| note("no answer after a slow handshake of TLS"))
+        }
+    };
+    result.map_err(|error| match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        None | Some(Error::InvalidMessage(_)) => io::Error::other(format!("TLS: {error}; {PLAIN_SERVER}")),
+        Some(_) => io::Error::other(format!("TLS: {error}")),
+    })
 }
 
 /// Reads the files. It blocks.

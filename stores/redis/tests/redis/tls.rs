@@ -1,9 +1,10 @@
 //! Connections with TLS.
 
 use crate::server::{Server, free_port, valkey};
-use crate::{open, take};
+use crate::{limiter, open, take};
 use futures_util::future::join_all;
 use std::process::Command;
+use std::time::Duration;
 use tempfile::TempDir;
 
 /// An authority, and one certificate of it for both the server and the client.
@@ -77,4 +78,16 @@ async fn renewed_certificates_are_used() {
     assert_eq!(server.run(&format!("CONFIG SET tls-cert-file {}", certificates.path("./a.crt"))), "+OK");
     server.run("CLIENT KILL TYPE normal");
     assert_eq!(take_all().await, vec![Ok(98); 2000]);
+}
+
+#[tokio::test]
+async fn a_server_without_tls_is_named_as_the_likely_cause() {
+    let server = Server::start("redis-server", &[]);
+    let errors = ["rediss", "rediss+cluster"].map(|scheme| {
+        let limiter = limiter(&format!("{scheme}://127.0.0.1:{}?ssl_cert_reqs=none", server.port), "1/s");
+        async move { limiter.ready(Duration::from_secs(2)).await.unwrap_err().to_string() }
+    });
+    for error in join_all(errors).await {
+        assert!(error.contains("write redis instead of rediss"), "{error}");
+    }
 }
