@@ -3,31 +3,11 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use ratelimit_core::driver::{StoredKey, hex, identity, plain_letters};
 use ratelimit_core::{KeyRef, Policy};
-use sha2::{Digest, Sha256};
 
 /// The polynomial of the CRC-16 that gives a key its slot.
 const POLYNOMIAL: u16 = 0x1021;
-
-fn identity(name: &str, policies: &[Policy]) -> [u8; 32] {
-    let mut hash = Sha256::new().chain_update((name.len() as u64).to_le_bytes()).chain_update(name);
-    for policy in policies.iter().map(Policy::data) {
-        hash.update([policy.number]);
-        hash.update([policy.limit, policy.window_ms, policy.refill.unwrap_or(0)].map(u64::to_le_bytes).as_flattened());
-    }
-    hash.finalize().into()
-}
-
-fn plain_letters(name: &str) -> String {
-    name.chars()
-        .take(40)
-        .map(|letter| if letter.is_ascii_alphanumeric() || letter == '-' { letter } else { '_' })
-        .collect()
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 /// Returns how the names of all keys of a limiter begin: the number of the format, the plain letters of the limiter's
 /// name, and a part of the SHA-256 of its name and policies.
@@ -37,10 +17,10 @@ pub(crate) fn prefix(name: &str, policies: &[Policy]) -> String {
 
 /// Returns the name of an identity's key. The braces make a cluster choose the node by the identity alone.
 pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
-    let digest = (key.bytes().len() > 64).then(|| hex(&Sha256::digest(key.bytes())));
-    let bytes = digest.as_ref().map_or(key.bytes(), String::as_bytes);
-    let kind =
-        ["{", "parts{", "sha256{", "parts-sha256{"][usize::from(key.is_parts()) + 2 * usize::from(digest.is_some())];
+    let key = StoredKey::new(key);
+    let digest = if key.kind() < 2 { String::new() } else { hex(key.bytes()) };
+    let bytes = if key.kind() < 2 { key.bytes() } else { digest.as_bytes() };
+    let kind = ["{", "parts{", "sha256{", "parts-sha256{"][usize::from(key.kind())];
     [prefix.as_bytes(), kind.as_bytes(), bytes, b"}"].concat()
 }
 

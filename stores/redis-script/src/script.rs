@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Write;
-use ratelimit_core::driver::{Operation, Reply};
+use ratelimit_core::driver::{Operation, Reply, hex};
 use ratelimit_core::{Decision, KeyRef, Kind, Policy, PolicyData};
 use sha1_smol::Sha1;
 
@@ -35,7 +35,7 @@ pub struct Question {
     /// The operation.
     pub verb: Verb,
     cost: u32,
-    /// For a refund the time of the decision.
+    /// The length of a block, or the time of the decision that is given back.
     given_ms: u64,
     /// Replaces the server's clock.
     now_ms: Option<u64>,
@@ -50,6 +50,9 @@ pub enum Verb {
     Peek = b'p',
     Remaining = b'm',
     Refund = b'r',
+    Release = b'l',
+    Charge = b'c',
+    Block = b'b',
     Reset = b'd',
 }
 
@@ -84,7 +87,18 @@ impl Script {
         let used = (1..).zip(ALGORITHMS).filter(|(number, _)| is_used(*number)).map(|(_, text)| text);
         let text: String =
             [lua!("struct"), form, lua!("begin")].into_iter().chain(used).chain([lua!("step")]).collect();
-        Script { prefix, hash: key::hex(&Sha1::from(&text).digest().bytes()).into(), text: text.into(), policies }
+        Script { prefix, hash: hex(&Sha1::from(&text).digest().bytes()).into(), text: text.into(), policies }
+    }
+
+    /// Returns the script of a view: the same keys and text, with other numbers.
+    #[must_use]
+    pub fn with_policies(&self, policies: &[Policy]) -> Script {
+        Script { policies: policies.iter().map(Policy::data).collect(), ..self.clone() }
+    }
+
+    /// Returns whether the calls of two views can be one command.
+    pub fn has_limits_of(&self, other: &Script) -> bool {
+        self.policies.iter().map(|policy| policy.limit).eq(other.policies.iter().map(|policy| policy.limit))
     }
 
     /// Returns the refusal of a cost that a policy can never allow, without its time. The script is not asked for one.
@@ -103,13 +117,16 @@ impl Script {
             {
                 (key, Verb::Refund, decision.cost, decision.at_ms)
             }
+            Operation::Release { key, decision } if decision.cost > 0 => {
+                (key, Verb::Release, decision.cost, decision.at_ms)
+            }
+            Operation::Charge { key, cost } => (key, Verb::Charge, cost, 0),
+            Operation::Block { key, for_ms } => (key, Verb::Block, 1, for_ms),
             Operation::Reset(key) => (key, Verb::Reset, 0, 0),
             Operation::Clear => return Plan::Clear,
             Operation::Remaining(_)
             | Operation::Refund { .. }
             | Operation::Release { .. }
-            | Operation::Charge { .. }
-            | Operation::Block { .. }
             | Operation::Sweep
             | Operation::Len => {
                 return Plan::Nothing;
@@ -155,12 +172,13 @@ impl Script {
     }
 
     fn reply(&self, question: Question, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
-        if let Verb::Refund | Verb::Reset = question.verb {
+        if let Verb::Refund | Verb::Release | Verb::Reset = question.verb {
             return next().map(Reply::Count);
         }
-        let kind = if next()? == 1 { Kind::Allowed } else { Kind::Denied };
+        let flags = next()?;
+        let kind = if flags & 1 == 1 { Kind::Allowed } else { Kind::Denied };
         let mut decision = self.decision(kind, next()?.try_into().ok()?, question.cost)?;
-        decision.remaining = next()?.try_into().ok()?;
+        (decision.blocked, decision.remaining) = (flags & 2 == 2, next()?.try_into().ok()?);
         (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms) = (next()?, Some(next()?), next()?);
         let reply = Reply::Decision(decision);
         Some(if question.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })

@@ -11,20 +11,10 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Shared, Task, Times};
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
-#[cfg(feature = "std")]
-trait Shared: Send + Sync {}
-#[cfg(feature = "std")]
-impl<T: Send + Sync> Shared for T {}
-#[cfg(not(feature = "std"))]
-trait Shared {}
-#[cfg(not(feature = "std"))]
-impl<T> Shared for T {}
-
 /// A client of Redis. It has the connections, and finds the node of a cluster.
-#[allow(private_bounds, reason = "it is Send and Sync where there are threads")]
 pub trait Client: Shared {
     /// Sends a command once, at the latest when the task is polled. Returns the answer, or the message of an error.
     ///
@@ -101,6 +91,10 @@ impl Backend for Through {
             Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
             Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
         }
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Through { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

@@ -28,13 +28,18 @@ impl RedisCounts {
     }
 
     fn start(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        if let Operation::Decide { cost, .. } = operation
+        let plan = self.script.plan(operation, times.at_ms);
+        if let Operation::Decide { cost, take, .. } = operation
             && let Some(mut refusal) = self.script.exceeds_limit(cost)
         {
+            // A failed server is tried with peeks, also by a limit of 0. Its views have to learn that it is back.
+            if let (Plan::Ask(key, question), 1, false) = (plan, cost, take) {
+                drop(self.ask(key, question, times));
+            }
             refusal.at_ms = times.at_ms.unwrap_or_else(now_ms);
             return ready(Ok(Reply::Decision(refusal))).boxed();
         }
-        match self.script.plan(operation, times.at_ms) {
+        match plan {
             Plan::Ask(key, question) => self.ask(key, question, times),
             Plan::Clear => self.clear(times.deadline_ms),
             Plan::Nothing => ready(Ok(Reply::Count(0))).boxed(),
@@ -72,6 +77,10 @@ impl Apply for RedisCounts {
             return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
         }
         self.start(operation, times)
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {
+        Some(Arc::new(RedisCounts { link: self.link.clone(), script: Arc::new(self.script.with_policies(policies)) }))
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {

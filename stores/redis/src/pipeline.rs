@@ -206,7 +206,7 @@ impl Pipeline {
                 && let Some(replies) = first.script.binary_replies(first.question, calls.len(), &answer)
             {
                 // A server that cannot write still answers peeks and refusals, so only a grant ends the errors.
-                if first.question.verb == Verb::Take && replies[0].decision().is_allowed() {
+                if matches!(first.question.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
@@ -263,7 +263,11 @@ fn join(waiting: &mut VecDeque<Call>, joins_keys: bool) -> Vec<Vec<Call>> {
     for call in waiting.drain(..count).filter_map(|call| call.in_time(now_ms)) {
         let group = if joins_keys { call.script.prefix.clone().into() } else { call.key.clone() };
         let index = last.entry(group).or_insert(commands.len());
-        let is_alike = |first: &Call| first.question == call.question && first.redirect == call.redirect;
+        let is_alike = |first: &Call| {
+            first.question == call.question
+                && first.redirect == call.redirect
+                && first.script.has_limits_of(&call.script)
+        };
         match commands.get_mut(*index) {
             Some(calls) if calls.len() < MAX_JOINED && is_alike(&calls[0]) => calls.push(call),
             _ => {

@@ -3,24 +3,26 @@
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/redis.md describes its fields.
 -- ARGV  one text: the letter of the operation (`Verb` in script.rs), and numbers: how often it is done for each key,
---       whether a time replaces the server's clock, that time, the cost, for a refund the time of the decision. Then for
---       each policy its algorithm, limit, window_ms and refill.
--- Returns the answers for all keys as one text of numbers. A decision has six: 1 if allowed, policy, remaining,
--- reset_after_ms, retry_after_ms and at_ms. The others have one: the permits, or 1 if the key was stored.
+--       whether a time replaces the server's clock, that time, the cost, and the length of a block or the time of the
+--       decision that is given back. Then for each policy its algorithm, limit, window_ms and refill.
+-- Returns the answers for all keys as one text of numbers. A decision has six: flags (1 allowed, 2 blocked), policy,
+-- remaining, reset_after_ms, retry_after_ms and at_ms. The others have one: the permits, or 1 if the key was stored.
 --
 -- Every number is an integer below 2^53, which a Lua number holds exactly.
 --
 -- The server runs all of this text for each command, and makes each function and table anew. With small functions that took
--- twice as long as the commands, so there are few.
+-- twice as long as the commands, so there are few. It calls only commands that the manual's ACL line has always had.
 
 local call = redis.call
-local operation, times, has_time, now_ms, cost, refunded_at, policies_at = unpack_numbers('>c1I7I7I7I7I7', argument)
+local operation, times, has_time, now_ms, asked, given_ms, policies_at = unpack_numbers('>c1I7I7I7I7I7', argument)
+local gives_back = operation == 'r' or operation == 'l'
 
--- Each algorithm is a function of (limit, window, refill, state, clock, now, cost, key, index of the policy). `state` is a
--- number, or nil for a new key. `now` is never before `clock`, the time of the key's last allowed call. It returns
+-- Each algorithm is a function of (limit, window, refill, state, clock, now, cost, may_deny, key, index of the policy).
+-- `state` is a number, or nil for a new key; its use can be above the limit. `now` is never before `clock`, the time of the
+-- key's last allowed call or the end of its block. It returns
 --   if it allows the call   the permits left; when there will be more (0 if all are there); the new state; from when on a
---                           new key decides the same as the new state, and as the old; if it keeps more than its
---                           state, a function that writes it
+--                           new key decides the same as the new state, and as the old; if it keeps more than its state,
+--                           a field and its value; if that is not all, a function that writes the rest
 --   if it denies the call   nil, and when it would allow it
---   for a refund            the permits given back, and the new state
+--   if it gives back        the permits, and the new state
 local fixed_window, token_bucket, sliding_window

@@ -1,19 +1,22 @@
-
 -- Fixed window: at most `limit` permits in each window. The state is the count in the window of the key's clock.
-if operation ~= 'r' then
-  function fixed_window(limit, window, _, count, clock, now, cost)
+if not gives_back then
+  function fixed_window(limit, window, _, count, clock, now, cost, may_deny)
     local start = now - now % window
     local ends_at = start + window
-    count = (count and count <= limit and clock >= start and count or 0) + cost
-    if count > limit then
-      return nil, ends_at
+    count = (count and count >= 0 and count < 2 ^ 32 and clock >= start and count or 0) + cost
+    local left = limit - count
+    if left < 0 then
+      if may_deny then
+        return nil, ends_at
+      end
+      left, count = 0, math.min(count, 2 ^ 32 - 1)
     end
-    return limit - count, count == 0 and 0 or ends_at, count, ends_at, clock - clock % window + window
+    return left, count == 0 and 0 or ends_at, count, ends_at, clock - clock % window + window
   end
 else
-  function fixed_window(_, window, _, count, clock, now)
+  function fixed_window(_, window, _, count, clock, now, cost)
     local start = now - now % window
-    if clock < start or refunded_at < start or refunded_at >= start + window then
+    if count < 0 or clock < start or given_ms < start or given_ms >= start + window then
       return 0, count
     end
     local back = math.min(cost, count)

@@ -1,167 +1,150 @@
+-- Sliding window: at most `limit` permits in any span of a window. Its state is 0. It keeps a log of grants, oldest first.
+-- The newest ones are in the policy's field. When there are 32, they move to a field of their own, a chunk. So most calls
+-- read and write at most two chunks of a long log.
+--
+--   a grant             11 bytes, I7I4: time and permits
+--   the policy's field  14 bytes, I5I4I4I1: the sum of the log, the numbers of its first and last chunk, and how many grants
+--                       of the first are over. Then the grants of the last chunk
+--   an earlier chunk    5 bytes, I5: the sum of its grants. Then the grants
+--
+-- These sizes have no names, because the server would allocate each name that a function uses at every call.
 
--- Sliding window: at most `limit` permits in any span of a window. Its state is 0. It keeps a log of grants: time and
--- permits, oldest first, 11 bytes each. The newest ones are in the policy's field, after the log's numbers. When there are
--- 32, they move to a field of their own, a chunk. So a call reads and writes at most two chunks of a long log.
-local GRANT, BYTES, CHUNK = '>I7I4', 11, 32
-local HEAD, HEAD_BYTES = '>I5I4I4I1', 14
-local FULL_BYTES = 5
-
-local function grant(grants, index)
-  return unpack_numbers(GRANT, grants, index * BYTES + 1)
-end
-
-local function chunk_field(log, number)
-  return string.format('%s:%.0f', log.field, number)
-end
-
--- Returns the grants of a chunk and the sum of their permits.
-local function read_chunk(log, number)
-  if number == log.last then
-    return log.grants, 0
+-- Returns the value of the policy's field, and its four numbers.
+local function read_log(key, field, is_stored)
+  local log = is_stored and call('HGET', key, field)
+  if log and #log >= 14 and (#log - 14) % 11 == 0 then
+    local sum, first, last, skip = unpack_numbers('>I5I4I4I1', log)
+    if sum < 2 ^ 32 and first <= last and last - first <= 100000 then
+      return log, sum, first, last, skip
+    end
   end
-  local value = call('HGET', log.key, chunk_field(log, number))
-  if not value or #value < FULL_BYTES then
-    return '', 0
-  end
-  return string.sub(value, FULL_BYTES + 1), (unpack_numbers('>I5', value))
+  return '', 0, 0, 0, 0
 end
 
-local function write_log(log)
-  local numbers = pack(HEAD, log.sum, log.first, log.last, log.skip)
-  call('HSET', log.key, log.field, numbers .. log.grants)
-end
-
--- Passes the oldest grants as long as `passes(time, permits)` holds, with the permits of the grant and all later ones.
--- Returns the place of the next grant (its chunk, its index there, and those permits), its time, and the time of the
--- last one that was passed.
-local function pass(log, place, passes)
-  local number, index, sum, passed = place.chunk, place.index, place.sum, nil
-  while true do
-    local grants, chunk_sum = read_chunk(log, number)
-    local count = math.floor(#grants / BYTES)
-    if index == 0 and count > 0 and number < log.last then
-      -- A log can have a thousand chunks, so one that is passed as a whole is not read grant by grant.
-      local time, permits = grant(grants, count - 1)
-      if passes(time, sum - chunk_sum + permits) then
-        index, sum, passed = count, sum - chunk_sum, time
+if not gives_back then
+  -- A place in the log is a chunk, an index there, and the permits from there on. From a place, this passes the grants up
+  -- to the time `over`, and further ones until at most `most` permits are left. Returns the next place, the time of its
+  -- grant, the time of the last one that was passed, and how many were.
+  local function pass(key, field, log, last, chunk, index, sum, over, most)
+    local passed, passes = nil, 0
+    while true do
+      local value, head = log, 14
+      if chunk < last then
+        value, head = call('HGET', key, string.format('%s:%d', field, chunk)) or '', 5
       end
-    end
-    while index < count do
-      local time, permits = grant(grants, index)
-      if not passes(time, sum) then
-        return { chunk = number, index = index, sum = sum }, time, passed
-      end
-      index, sum, passed = index + 1, sum - permits, time
-    end
-    if number >= log.last then
-      return { chunk = number, index = index, sum = 0 }, nil, passed
-    end
-    number, index = number + 1, 0
-  end
-end
-
--- Returns the place of the oldest grant that still counts, and its time.
-local function oldest(log, now)
-  local place = { chunk = log.first, index = log.skip, sum = log.sum }
-  if log.first == log.last and #log.grants > log.skip * BYTES then
-    -- Most calls find that no grant is out since the last one.
-    local time = grant(log.grants, log.skip)
-    if time + log.window > now then
-      return place, time
-    end
-  end
-  return pass(log, place, function(time)
-    return time + log.window <= now
-  end)
-end
-
-local function read_log(key, index, limit, window, is_stored)
-  local field = string.char(48 + index)
-  local log = { key = key, field = field, window = window, sum = 0, first = 0, last = 0, skip = 0, grants = '' }
-  local value = is_stored and call('HGET', key, field)
-  if value and #value >= HEAD_BYTES and (#value - HEAD_BYTES) % BYTES == 0 then
-    local sum, first, last, skip = unpack_numbers(HEAD, value)
-    if sum <= limit and first <= last and last - first <= 100000 then
-      log.sum, log.first, log.last, log.skip = sum, first, last, skip
-      log.grants = string.sub(value, HEAD_BYTES + 1)
-    end
-  end
-  return log
-end
-
-if operation ~= 'r' then
-  -- Drops the grants before a place, and adds the permits.
-  local function take(log, place, now)
-    for number = log.first, place.chunk - 1 do
-      call('HDEL', log.key, chunk_field(log, number))
-    end
-    log.first, log.skip, log.sum = place.chunk, place.index, place.sum + cost
-    if log.first == log.last then
-      log.grants = log.skip == 0 and log.grants or string.sub(log.grants, log.skip * BYTES + 1)
-      log.first, log.last, log.skip = 0, 0, 0
-    end
-    local count, permits = #log.grants / BYTES, cost
-    if count > 0 then
-      local time, newest = grant(log.grants, count - 1)
-      if time == now then
-        log.grants, permits = string.sub(log.grants, 1, -BYTES - 1), newest + cost
-      elseif count >= CHUNK then
-        local sum = 0
-        for index = 0, count - 1 do
-          local _, each = grant(log.grants, index)
-          sum = sum + each
+      local count = (#value - head) / 11
+      if index == 0 and chunk < last and count >= 1 then
+        -- A log can have a thousand chunks, so one that is passed as a whole is not read grant by grant.
+        local rest, time, permits = sum - unpack_numbers('>I5', value), unpack_numbers('>I7I4', value, #value - 10)
+        if time <= over or rest + permits > most then
+          index, sum, passed, passes = count, rest, time, passes + count
         end
-        call('HSET', log.key, chunk_field(log, log.last), pack('>I5', sum) .. log.grants)
-        log.last, log.grants = log.last + 1, ''
       end
+      while index + 1 <= count do
+        local time, permits = unpack_numbers('>I7I4', value, head + 11 * index + 1)
+        if time > over and sum <= most then
+          return chunk, index, sum, time, passed, passes
+        end
+        index, sum, passed, passes = index + 1, sum - permits, time, passes + 1
+      end
+      if chunk >= last then
+        return chunk, index, 0, nil, passed, passes
+      end
+      chunk, index = chunk + 1, 0
     end
-    log.grants = log.grants .. pack(GRANT, now, permits)
-    write_log(log)
   end
 
-  function sliding_window(limit, window, _, state, clock, now, cost, key, index)
-    local log = read_log(key, index, limit, window, state)
-    local place, time = oldest(log, now)
-    local used = place.sum + cost
-    if used > limit then
-      local _, _, passed = pass(log, place, function(_, permits)
-        return permits > limit - cost
-      end)
-      return nil, (passed or now) + window
+  function sliding_window(limit, window, _, state, clock, now, cost, may_deny, key, policy)
+    local field = policy == 0 and '0' or string.char(48 + policy)
+    local log, stored_sum, first, last, skip = read_log(key, field, state)
+    local chunk, index, sum, oldest = pass(key, field, log, last, first, skip, stored_sum, now - window, 2 ^ 32)
+    if may_deny and sum + cost > limit then
+      if sum + cost > limit + 1 then
+        oldest = select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost))
+      end
+      return nil, (oldest or now) + window
     end
-    return limit - used, used == 0 and 0 or (time or now) + window, 0, now + window, clock + window, function()
-      take(log, place, now)
+
+    -- Grants of one millisecond are one entry. None is later than the clock.
+    local same = 0
+    if now == clock and #log > 14 then
+      local time, permits = unpack_numbers('>I7I4', log, #log - 10)
+      same = time == now and permits or 0
     end
+
+    if sum + cost > limit then
+      cost = math.min(cost, 2 ^ 32 - 1 - sum)
+      -- A log with `limit` entries drops its oldest for a new one. They are counted only if there can be so many.
+      local may_be_full = cost > 0 and same == 0 and sum >= limit and 32 * (last - chunk + 1) >= limit
+      if may_be_full and select(6, pass(key, field, log, last, chunk, index, sum, now, 0)) >= limit then
+        chunk, index, sum = pass(key, field, log, last, chunk, index, sum, oldest, sum)
+      end
+      -- There are more permits only when the use is below the limit again.
+      oldest = cost < limit and select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost - 1))
+    end
+    sum = sum + cost
+    local left, more_at = sum < limit and limit - sum or 0, sum == 0 and 0 or (oldest or now) + window
+    if cost == 0 then
+      return left, more_at, 0, now + window, clock + window
+    end
+
+    local kept, from = chunk, 15
+    if chunk == last then
+      from, chunk, last, index = 15 + 11 * index, 0, 0, 0
+    end
+    local grants, full, write_chunks = string.sub(log, from, same > 0 and -12 or -1), nil, nil
+    if #grants >= 32 * 11 then
+      full, grants, last = grants, '', last + 1
+    end
+    if full or first < kept then
+      function write_chunks()
+        for number = first, kept - 1 do
+          call('HDEL', key, string.format('%s:%d', field, number))
+        end
+        if full then
+          local permits = 0
+          for at = 8, #full, 11 do
+            permits = permits + unpack_numbers('>I4', full, at)
+          end
+          call('HSET', key, string.format('%s:%d', field, last - 1), pack('>I5', permits) .. full)
+        end
+      end
+    end
+    log = pack('>I5I4I4I1', sum, chunk, last, index) .. grants .. pack('>I7I4', now, same + cost)
+    return left, more_at, 0, now + window, clock + window, field, log, write_chunks
   end
 else
-  function sliding_window(limit, window, _, state, _, now, cost, key, policy)
-    local log = read_log(key, policy, limit, window, state)
-    if refunded_at + log.window <= now then
+  function sliding_window(_, window, _, state, _, now, cost, _, key, policy)
+    if given_ms <= now - window then
       return 0, 0
     end
-    for number = log.last, log.first, -1 do
-      local grants, sum = read_chunk(log, number)
-      for index = #grants / BYTES - 1, 0, -1 do
-        local time, permits = grant(grants, index)
-        if time < refunded_at then
+    local field = string.char(48 + policy)
+    local log, sum, first, last, skip = read_log(key, field, state)
+    local newest = string.sub(log, 15)
+    for chunk = last, first, -1 do
+      local name = string.format('%s:%d', field, chunk)
+      local value = chunk < last and (call('HGET', key, name) or '')
+      local grants = value and string.sub(value, 6) or newest
+      for at = #grants - 10, chunk == first and 11 * skip + 1 or 1, -11 do
+        local time, permits = unpack_numbers('>I7I4', grants, at)
+        if time < given_ms then
           return 0, 0
-        elseif time == refunded_at then
+        elseif time == given_ms then
           local back = math.min(cost, permits)
-          local rest = back < permits and pack(GRANT, time, permits - back) or ''
-          grants = string.sub(grants, 1, index * BYTES) .. rest .. string.sub(grants, (index + 1) * BYTES + 1)
-          log.sum = log.sum - back
-          if number == log.last then
-            log.grants = grants
+          local rest = back < permits and pack('>I7I4', time, permits - back) or ''
+          grants = string.sub(grants, 1, at - 1) .. rest .. string.sub(grants, at + 11)
+          if value then
+            call('HSET', key, name, pack('>I5', unpack_numbers('>I5', value) - back) .. grants)
           else
-            call('HSET', log.key, chunk_field(log, number), pack('>I5', sum - back) .. grants)
+            newest = grants
           end
           -- The newest grant is always in the policy's field, so that the next one at the same time is added to it.
-          while log.grants == '' and log.first < log.last do
-            log.grants = read_chunk(log, log.last - 1)
-            log.last = log.last - 1
-            call('HDEL', log.key, chunk_field(log, log.last))
+          while newest == '' and first < last do
+            last, name = last - 1, string.format('%s:%d', field, last - 1)
+            newest = string.sub(call('HGET', key, name) or '', 6)
+            call('HDEL', key, name)
           end
-          write_log(log)
+          call('HSET', key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
           return back, 0
         end
       end

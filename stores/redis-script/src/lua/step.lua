@@ -1,103 +1,140 @@
-
-local algorithms = { fixed_window, token_bucket, sliding_window }
 local count = (#argument - policies_at + 1) / 28
 
 -- A test that gives the time itself can be slower than the times say. So its keys stay longer.
 local margin_ms = 60000
 if has_time == 0 then
   local time = call('TIME')
-  now_ms, margin_ms = time[1] * 1000 + math.floor(time[2] / 1000), 1000
+  local micros = time[2] + 0
+  now_ms, margin_ms = time[1] * 1000 + (micros - micros % 1000) / 1000, 1000
 end
 
 local calls = #keys * times
 local answers = calls > 1 and {}
-for turn = 0, calls - 1 do
+-- A block has an earlier turn for each key, which charges 0 at the block's end. Its answers are those of peeks.
+for turn = operation == 'b' and -#keys or 0, calls - 1 do
   local key, answer = keys[turn % #keys + 1], nil
+  local blocks = turn < 0
+  local charges = blocks or operation == 'c'
+  local takes = charges or operation == 't'
 
   -- The field `s` has the key's clock and a state for each policy. A value that is none of ours counts as a new key.
   local row = redis.pcall('HGET', key, 's')
-  if row and row.err then
+  local clock, first_state
+  if row and #row == 7 * (count + 1) then
+    clock, first_state = unpack_numbers('>I7i7', row)
+  elseif row and row.err then
     if not string.find(row.err, 'WRONGTYPE', 1, true) then
       return row
-    elseif operation == 't' then
+    elseif takes then
       call('DEL', key)
     end
   end
-  local clock = row and #row == 7 * (count + 1) and unpack_numbers('>I7', row)
   if not clock or clock >= 2 ^ 52 then
     row, clock = nil, 0
   end
-  local now = clock > now_ms and clock or now_ms
+  local now = blocks and math.min(now_ms + given_ms, 2 ^ 52 - 1) or now_ms
+  now = clock > now and clock or now
 
   if operation == 'd' then
     answer = write_answer(COUNT, call('DEL', key))
-  elseif operation == 'r' then
+  elseif gives_back then
     local most, new_row = 0, pack('>I7', clock)
     if row then
       for index = 0, count - 1 do
         local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, policies_at + 28 * index)
-        local state = unpack_numbers('>I7', row, 8 + 7 * index)
-        local back, new_state = algorithms[number](limit, window, refill, state, clock, now, cost, key, index)
-        most, new_row = math.max(most, back), new_row .. pack('>I7', new_state)
+        local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
+        local state = unpack_numbers('>i7', row, 8 + 7 * index)
+        local back, new_state = algorithm(limit, window, refill, state, clock, now, asked, false, key, index)
+        most, new_row = math.max(most, back), new_row .. pack('>i7', new_state)
       end
       call('HSET', key, 's', new_row)
     end
     answer = write_answer(COUNT, most)
   else
+    -- The field `b` has the end of the key's last block.
+    local is_blocked = blocks or now_ms < clock and call('HGET', key, 'b') == string.sub(row, 1, 7)
     -- The policy that denies the call for the longest time, or else the first.
-    local denier, retry_at
+    local denier, retry_at = is_blocked and not charges and 0, now
     -- The policy with the fewest permits left. Of several it is the one that has so few for the longest time, or else
     -- the first.
     local tightest, permits, more_at
-    local new_row, ends_at, old_ends_at, writes = pack('>I7', now), 0, 0, nil
-    -- A denied call takes nothing, so a second round finds what is left without its cost.
-    for round = 1, 2 do
-      tightest = nil
+    -- One more field is written together with the row. `writes` is a chain of the others.
+    local new_row, field, value, writes
+    local cost, may_deny, ends_at, old_ends_at = blocks and 0 or asked, not charges, 0, 0
+    while true do
       for index = 0, count - 1 do
         local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, policies_at + 28 * index)
-        local state = row and unpack_numbers('>I7', row, 8 + 7 * index)
-        local left, at, new_state, ends, old_ends, write =
-          algorithms[number](limit, window, refill, state, clock, now, round == 1 and cost or 0, key, index)
+        local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
+        local state = row and (index == 0 and first_state or unpack_numbers('>i7', row, 8 + 7 * index))
+        local left, at, new_state, ends, old_ends, own_field, own_value, write =
+          algorithm(limit, window, refill, state, clock, now, cost, may_deny, key, index)
         if left then
           if not tightest or left < permits or left == permits and at > more_at then
             tightest, permits, more_at = index, left, at
           end
-          new_row = new_row .. pack('>I7', new_state)
+          new_row = new_row and new_row .. pack('>i7', new_state) or pack('>I7i7', now, new_state)
           ends_at, old_ends_at = ends > ends_at and ends or ends_at, old_ends > old_ends_at and old_ends or old_ends_at
-          writes = write and { write, writes } or writes
+          if own_field then
+            writes = (field or write) and { field = field, value = value, write = write, rest = writes } or writes
+            field, value = own_field, own_value
+          end
         elseif not denier or at > retry_at then
           denier, retry_at = index, at
         end
       end
-      if not denier then
+      if not denier or cost == 0 then
+        break
+      elseif cost == 1 then
+        permits, more_at = 0, retry_at
         break
       end
+      -- A denied call takes nothing, so a second round finds what is left without its cost.
+      cost, may_deny, tightest = 0, false, nil
     end
 
-    if operation == 't' and not denier then
+    if takes and not denier then
       while writes do
-        writes[1]()
-        writes = writes[2]
+        if writes.field then
+          call('HSET', key, writes.field, writes.value)
+        end
+        if writes.write then
+          writes.write()
+        end
+        writes = writes.rest
       end
-      call('HSET', key, 's', new_row)
+      -- A later clock ends a block. A grant in the millisecond of its end has to say so, in case the time goes back.
+      local block = blocks and pack('>I7', now) or now_ms == clock and ''
+      if field and block then
+        call('HSET', key, 's', new_row, field, value, 'b', block)
+      elseif field or block then
+        call('HSET', key, 's', new_row, field or 'b', value or block)
+      else
+        call('HSET', key, 's', new_row)
+      end
       -- The expiry is rounded up to four seconds, so that most calls need not set it again.
       ends_at = ends_at - ends_at % 4096
-      if clock == 0 or ends_at ~= old_ends_at - old_ends_at % 4096 then
+      if clock == 0 or charges or ends_at ~= old_ends_at - old_ends_at % 4096 then
         -- Without a format some servers write 1700000000000 as 1.7e+12.
-        call('PEXPIRE', key, string.format('%.0f', ends_at + 4096 - now_ms + margin_ms))
+        call('PEXPIRE', key, string.format('%.0f', ends_at - now_ms + 4096 + margin_ms))
       end
     end
+    if is_blocked and permits > 0 then
+      permits, more_at = 0, now
+    end
+    local flags = (denier and 0 or 1) + (is_blocked and 2 or 0)
     local reset_after, retry_after = more_at > now_ms and more_at - now_ms or 0, denier and retry_at - now_ms or 0
-    answer = write_answer(DECISION, denier and 0 or 1, denier or tightest, permits, reset_after, retry_after, now)
+    answer = write_answer(DECISION, flags, denier or tightest, permits, reset_after, retry_after, now)
     if denier and answers and #keys == 1 then
       -- The rest of a burst is denied in the same way.
       return table.concat(answers) .. string.rep(answer, calls - turn)
     end
   end
 
-  if not answers then
-    return answer
+  if not blocks then
+    if not answers then
+      return answer
+    end
+    answers[turn + 1] = answer
   end
-  answers[turn + 1] = answer
 end
 return table.concat(answers)

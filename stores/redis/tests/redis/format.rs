@@ -1,7 +1,7 @@
 //! Counts that version 1 of the format has in a server.
 
-use crate::open;
 use crate::server::Server;
+use crate::{open, policies};
 use ratelimit_core::AsKey;
 use redis::{Client, cmd};
 use std::fmt::Write;
@@ -10,18 +10,41 @@ const LIMIT: &str = "90/hour; bucket 80 + 1/minute; sliding 70/hour";
 const START_MS: u64 = 1_767_225_600_000;
 /// For each value: the name, the field and the bytes in hexadecimal digits.
 const FIXTURE: &str = include_str!("version-1.txt");
+/// The same for a key that is blocked, and above each of its limits.
+const BLOCKED: &str = include_str!("version-1-blocked.txt");
 
-#[tokio::test]
-async fn counts_of_version_1_are_read() {
+async fn start_with(fixture: &str) -> Server {
     let server = Server::start("redis-server", &[]);
     let client = Client::open(server.url()).unwrap();
     let mut connection = client.get_multiplexed_async_connection().await.unwrap();
-    for line in FIXTURE.lines() {
+    for line in fixture.lines() {
         let [name, field, digits] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
         let pairs = (0..digits.len()).step_by(2).map(|at| &digits[at..at + 2]);
         let bytes: Vec<u8> = pairs.map(|pair| u8::from_str_radix(pair, 16).unwrap()).collect();
         cmd("HSET").arg(name).arg(field).arg(bytes).exec_async(&mut connection).await.unwrap();
     }
+    server
+}
+
+#[tokio::test]
+async fn blocks_and_use_above_the_limit_are_read() {
+    let server = start_with(BLOCKED).await;
+    let counts = open(&server.url(), "login", LIMIT);
+    // The block ends after 10 minutes. Then the key has used 100 permits, so the bucket has one after 21 more.
+    for (fixed, sliding, policy, minutes) in [(90, 70, 2, 70), (100, 101, 0, 60), (101, 101, 1, 31)] {
+        let view = policies(&format!("{fixed}/hour; bucket 80 + 1/minute; sliding {sliding}/hour"));
+        let decision =
+            counts.with_policies(&view).unwrap().decide("ada".as_key(), Some(START_MS), 1, true).await.unwrap();
+        assert_eq!(
+            (decision.blocked, decision.policy, decision.retry_after_ms),
+            (true, policy, Some(minutes * 60_000))
+        );
+    }
+}
+
+#[tokio::test]
+async fn counts_of_version_1_are_read() {
+    let server = start_with(FIXTURE).await;
     let counts = open(&server.url(), "login", LIMIT);
     let decision = counts.decide("ada".as_key(), Some(START_MS + 60_000), 1, true).await.unwrap();
     assert_eq!((decision.is_allowed(), decision.policy, decision.remaining), (true, 2, 19));

@@ -10,6 +10,7 @@ mod connections;
 mod faults;
 mod format;
 mod network;
+mod quotas;
 mod random;
 mod sentinels;
 mod server;

@@ -1,87 +1,119 @@
-//! Random calls on one key are decided as by a limiter in memory.
+//! Random calls on one key are answered as core answers them. Each takes one of three ways to the same counts: our own
+//! connection, a client of the user's, and such a client to a server without `struct`.
 
 use crate::client::{TextClient, apply};
 use crate::policies;
-use crate::server::Server;
-use ratelimit_core::driver::{Backend, Operation};
-use ratelimit_core::{AsKey, Config, Decision, Limiter};
+use crate::server::{Server, valkey};
+use ratelimit_core::driver::{Backend, Operation, Reply};
+use ratelimit_core::{AsKey, Decision, KeyRef, Kind, Records};
 use ratelimit_redis::Redis;
 use ratelimit_shared::Remote;
 use std::sync::Arc;
 
-/// A small generator of numbers below `limit`. The same seed gives the same numbers.
+const LAST_MS: u64 = (1 << 52) - 1;
+const MOST: u64 = u32::MAX as u64;
+
+/// A small generator of numbers. The same seed gives the same numbers.
 struct Random(u64);
 
 impl Random {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
+        (self.0 >> 28) % limit
+    }
+
+    fn one_of<'a, T>(&mut self, all: &'a [T]) -> &'a T {
+        &all[usize::try_from(self.below(all.len() as u64)).unwrap()]
+    }
+
+    fn operation(&mut self, greatest_cost: u64, taken: &[Decision]) -> Operation<KeyRef<'static>> {
+        let key = "ada".as_key();
+        let cost = if self.below(6) == 0 { 1 + self.below(greatest_cost) } else { 1 };
+        let depth = *self.one_of(&[1, 5, 200]);
+        let recent = &taken[taken.len().saturating_sub(depth)..];
+        match self.below(100) {
+            0..12 if !recent.is_empty() => Operation::Refund { key, decision: *self.one_of(recent) },
+            12..24 if !recent.is_empty() => Operation::settle(key, self.one_of(recent), cost - 1, None).unwrap(),
+            24..34 => Operation::charge(key, cost, None).unwrap(),
+            34..37 => Operation::Block { key, for_ms: *self.one_of(&[1, 1, 2, 3, 10, 200]) },
+            37..40 => Operation::Remaining(key),
+            // Such debts would never end.
+            40..44 if greatest_cost == MOST => Operation::Reset(key),
+            number => Operation::decide(key, cost, number < 90, None).unwrap(),
+        }
     }
 }
 
-/// Makes calls, peeks and refunds, and returns how many calls were allowed and denied, and permits given back.
-async fn compare(ways: [Arc<dyn Backend>; 3], limit: &str, greatest_cost: u64, steps: u64) -> [u32; 3] {
-    let mut random = Random(steps + greatest_cost);
-    let memory = Limiter::from_config(Config::stack(policies(limit))).unwrap();
-    let (mut now_ms, mut taken, mut seen) = (1_700_000_000_000, Vec::<Decision>::new(), [0; 3]);
+/// `limits` are those of the limiter and its views.
+async fn compare(ways: [Arc<dyn Backend>; 3], limits: &[&str], greatest_cost: u64, steps: u64) {
+    let (mut random, records) = (Random(steps + greatest_cost), Records::new(&policies(limits[0])).unwrap());
+    let mut time_ms = if greatest_cost == MOST { LAST_MS - 7 * steps } else { 1_700_000_000_000 };
+    let (mut record, mut taken) = (Vec::new(), Vec::new());
+    let [mut denied, mut blocked, mut given_back] = [0; 3];
     for step in 0..steps {
-        // Sometimes several calls in one millisecond, and sometimes a pause in which most of a log ends.
-        now_ms += [0, 0, 1, 1, 2, 3, 10, 40][usize::try_from(random.below(8)).unwrap()];
-        now_ms += if random.below(400) == 0 { random.below(1500) } else { 0 };
-        let cost = if random.below(4) == 0 { 1 + random.below(greatest_cost) } else { 1 };
-        let way = &*ways[usize::try_from(step % 3).unwrap()];
-        let at = format!("{limit}, step {step} at {now_ms} with cost {cost}");
-        if random.below(4) == 0 && !taken.is_empty() {
-            let back = usize::try_from(random.below(taken.len().min(200) as u64)).unwrap();
-            let decision = taken.remove(taken.len() - 1 - back);
-            let expected = memory.refund_at("ada", &decision, now_ms).unwrap();
-            assert_eq!(
-                apply(way, Operation::Refund { key: "ada".as_key(), decision }, Some(now_ms)).await.unwrap().permits(),
-                expected,
-                "{at}: refund"
-            );
-            seen[2] += expected;
-            continue;
+        // Sometimes several calls in one millisecond, a pause in which most of a log ends, or a time that goes back.
+        time_ms += random.one_of(&[0, 0, 1, 1, 2, 3, 10, 40]);
+        time_ms += if random.below(400) == 0 { random.below(1500) } else { 0 };
+        let now_ms = time_ms.min(LAST_MS) - random.one_of(&[0, 0, 0, 0, 0, 0, 2, 20]);
+        let (view, operation) = (policies(random.one_of::<&str>(limits)), random.operation(greatest_cost, &taken));
+        let expected = records.with_policies(&view).unwrap().apply(&mut record, operation, now_ms).unwrap();
+        let mut way = random.one_of(&ways);
+        match (expected, operation) {
+            // For a client, the supervisor answers this.
+            (Reply::Decision(decision), _) if decision.kind == Kind::ExceedsLimit => way = &ways[0],
+            (Reply::Decision(decision), _) if decision.is_allowed() => taken.push(decision),
+            (Reply::Decision(decision), _) if decision.blocked => blocked += 1,
+            (Reply::Decision(_), _) => denied += 1,
+            (Reply::Count(1..), Operation::Refund { .. } | Operation::Release { .. }) => given_back += 1,
+            _ => {}
         }
-        let take = random.below(5) > 0;
-        let expected = if take { memory.check_at("ada", now_ms, cost) } else { memory.peek_at("ada", now_ms, cost) };
-        let expected = expected.unwrap();
-        // The supervisor answers a cost above the limit, before a client is asked.
-        let way = if expected.retry_after_ms.is_some() { way } else { &*ways[0] };
-        let operation = Operation::decide("ada".as_key(), cost, take, None).unwrap();
-        let decision = apply(way, operation, Some(now_ms)).await.unwrap().decision();
-        assert_eq!(decision, expected, "{at}");
-        seen[usize::from(!expected.is_allowed())] += 1;
-        if take && expected.is_allowed() {
-            taken.push(expected);
-        }
+        let reply = apply(&*way.with_policies(&view).unwrap(), operation, Some(now_ms)).await;
+        assert_eq!(reply, Ok(expected), "{view:?}, step {step} at {now_ms}: {operation:?}");
     }
-    seen
+    let seen = [taken.len() / 5, denied, blocked, given_back];
+    assert!(seen.iter().all(|count| *count > 20), "{limits:?}: {seen:?}");
+}
+
+async fn compare_all(program: &str) {
+    let server = Server::start(program, &[]);
+    let redis = Redis::new(&server.url()).unwrap();
+    let stacks = &[
+        "sliding 200/s; bucket 90 + 4/10ms; 3000/minute; sliding 900/5s",
+        "sliding 400/s; bucket 90 + 4/10ms; 9000/minute; sliding 1500/5s",
+    ];
+    let runs: [(&[&str], _, _); 10] = [
+        (&["20/s", "5/s", "90/s"], 25, 800),
+        (&["bucket 30 + 11/100ms"], 35, 1200),
+        (&["sliding 12/s", "sliding 1/s", "sliding 30/s"], 14, 1200),
+        // Longer than a chunk of the log, and than several.
+        (&["sliding 300/s"], 90, 2000),
+        (&["sliding 40/5s", "sliding 70/5s", "sliding 200/5s"], 2, 2000),
+        (&["sliding 2000/10s", "sliding 4000/10s"], 100, 3000),
+        (stacks, 80, 2500),
+        // The largest numbers.
+        (&["4294967295/s", "7/s"], MOST, 800),
+        (&["bucket 142000 + 1/366d; bucket 4294967295 + 4294967295/1000s"], MOST, 800),
+        (&["sliding 4294967295/s", "sliding 7/s"], MOST, 800),
+    ];
+    let runs = runs.map(|(limits, greatest_cost, steps)| {
+        let ways = [
+            Remote::open(&redis, "random", &policies(limits[0]), None).unwrap(),
+            TextClient::new([&server]).open("random", limits[0]),
+            TextClient::new([&server]).without_struct().open("random", limits[0]),
+        ];
+        tokio::spawn(compare(ways, limits, greatest_cost, steps))
+    });
+    for run in runs {
+        run.await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn random_calls_are_decided_as_in_memory() {
-    let server = Server::start("redis-server", &[]);
-    let redis = Redis::new(&server.url()).unwrap();
-    let runs = [
-        ("20/s", 25, 1000),
-        ("bucket 30 + 7/100ms", 35, 1500),
-        ("sliding 12/s", 14, 1000),
-        // Longer than a chunk of the log, and than several.
-        ("sliding 300/s", 90, 3000),
-        ("sliding 2000/10s", 150, 4000),
-        ("sliding 200/s; bucket 90 + 1/10ms; 3000/minute; sliding 900/10s", 80, 3000),
-    ];
-    let runs = runs.map(|(limit, greatest_cost, steps)| {
-        let ways = [
-            Remote::open(&redis, limit, &policies(limit), None).unwrap(),
-            TextClient::new([&server]).open(limit, limit),
-            TextClient::new([&server]).without_struct().open(limit, limit),
-        ];
-        (limit, tokio::spawn(async move { compare(ways, limit, greatest_cost, steps).await }))
-    });
-    for (limit, run) in runs {
-        let [allowed, denied, given_back] = run.await.unwrap();
-        assert!(allowed > 100 && denied > 30 && given_back > 30, "{limit}: {allowed} {denied} {given_back}");
-    }
+async fn redis_answers_random_calls_as_core() {
+    compare_all("redis-server").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn valkey_answers_random_calls_as_core() {
+    compare_all(&valkey()).await;
 }

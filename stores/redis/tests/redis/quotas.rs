@@ -1,0 +1,75 @@
+//! What views, charges and blocks need of a server, beyond right decisions.
+
+use crate::server::{Server, free_port};
+use crate::{open, policies, take, until};
+use futures_util::future::join_all;
+use ratelimit_core::AsKey;
+use ratelimit_core::driver::{Operation, Supervisor};
+use ratelimit_redis::Redis;
+use ratelimit_shared::{Remote, Times, default_settings};
+use std::sync::Arc;
+use tokio::time::sleep;
+
+const TIMES: Times = Times { at_ms: None, deadline_ms: 1000, send_until_ms: u64::MAX };
+const DAY_MS: u64 = 86_400_000;
+
+#[tokio::test]
+async fn calls_are_joined_only_if_their_limits_are_equal() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "plans", "sliding 5/day");
+    let view = |limit| counts.with_policies(&policies(&format!("sliding {limit}/day"))).unwrap();
+    let answers = join_all([10, 10, 100, 100, 2, 10].map(|limit| take(&view(limit), "ada"))).await;
+    assert_eq!(answers, [9, 8, 97, 96, 0, 5].map(Ok));
+    assert_eq!(server.number("cmdstat_eval:calls=") + server.number("cmdstat_evalsha:calls="), 4);
+}
+
+#[tokio::test]
+async fn joined_charges_and_blocks_reach_each_key() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&(server.url() + "?join_keys=true"), "joined", "sliding 10/day");
+    for (keys, left) in [(["a", "b", "a"], [6, 6, 2]), (["c"; 3], [6, 2, 0])] {
+        let charges = keys.map(|key| counts.apply(Operation::Charge { key: key.as_key(), cost: 4 }, TIMES));
+        let blocks = keys.map(|key| counts.apply(Operation::Block { key: key.as_key(), for_ms: DAY_MS }, TIMES));
+        for ((charge, block), left) in charges.into_iter().zip(blocks).zip(left) {
+            let (charge, block) = (charge.await.unwrap().decision(), block.await.unwrap().decision());
+            assert_eq!((charge.remaining, block.blocked, block.retry_after_ms), (left, true, Some(DAY_MS)));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_key_stays_until_its_block_and_its_debt_are_over() {
+    let (server, key) = (Server::start("redis-server", &[]), "ada".as_key());
+    let block = Operation::Block { key, for_ms: DAY_MS };
+    for (limit, operation, stays_ms) in [
+        ("5/s", block, DAY_MS),
+        ("sliding 5/s", block, DAY_MS),
+        ("bucket 5 + 1/s", block, DAY_MS),
+        ("bucket 5 + 1/s", Operation::Charge { key, cost: 86_400 }, DAY_MS),
+        ("bucket 5 + 1/day", Operation::Charge { key, cost: u32::MAX }, 1 << 52),
+    ] {
+        server.run("FLUSHALL");
+        let counts = open(&server.url(), "expiry", limit);
+        take(&counts, "ada").await.unwrap();
+        counts.apply(operation, TIMES).await.unwrap();
+        counts.apply(Operation::Block { key, for_ms: 1 }, TIMES).await.unwrap();
+        let left = server.run(&format!("PTTL {}", server.run("RANDOMKEY").lines().last().unwrap()));
+        assert!(left[1..].parse::<u64>().unwrap().abs_diff(stays_ms) < 60_000, "{limit}: {left}");
+    }
+}
+
+#[tokio::test]
+async fn a_view_of_a_limit_of_0_finds_its_server_again() {
+    let port = free_port();
+    let (redis, closed) = (Redis::new(&format!("redis://127.0.0.1:{port}")).unwrap(), policies("0/day"));
+    let backend = Remote::open(&redis, "plans", &closed, None).unwrap();
+    let limiter = Arc::new(Supervisor::alone("plans", &closed, backend, default_settings()).unwrap());
+    let view = Arc::new(limiter.with_policies(&policies("1000/day")).unwrap());
+    let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
+    let is_degraded = async || view.start_valid(check, None).finish(sleep).await.decision().degraded;
+    for _ in 0..10 {
+        assert!(is_degraded().await);
+    }
+    let _server = Server::start_at(port, "redis-server", &[]);
+    until("the server decides", async || !is_degraded().await).await;
+}
