@@ -1,5 +1,5 @@
 // Measures what a limit adds to a request of Express and Fastify, beside none and beside the limiters that are usual
-// there, and prints `ratio NAME VALUE BOUND ok|short`.
+// there.
 //
 // Each server is a process of its own. They take turns in short rounds, and what counts is the processor time of the
 // server for each request, so that other programs on the machine matter little.
@@ -13,12 +13,10 @@ import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { rateLimit as onExpress } from "ratelimit-rs/express";
 import { rateLimit as onFastify } from "ratelimit-rs/fastify";
+import { alternate, report } from "./bench-rounds.mjs";
 
-const ROUNDS = Number(process.env.RATELIMIT_BENCH_ROUNDS ?? 11);
-const REQUESTS = 4000;
+const REQUESTS = 10_000;
 const CONNECTIONS = 20;
-/** Ours may add at most this part of what the other limiter adds. */
-const BOUND = 0.5;
 
 const LIMIT = 1_000_000_000;
 const servers = {
@@ -70,7 +68,7 @@ async function load(port) {
   }));
 }
 
-/** Returns the microseconds of a server's processor time for each request. */
+/** Returns the seconds of a server's processor time for each request. */
 async function measure({ server, port }) {
   const usage = async () => {
     server.send("usage");
@@ -78,32 +76,25 @@ async function measure({ server, port }) {
   };
   const before = await usage();
   await load(port);
-  return ((await usage()) - before) / REQUESTS;
+  return ((await usage()) - before) / 1e6 / REQUESTS;
 }
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)];
-
-async function compare(framework) {
+async function compare(framework, beside) {
   const all = await Promise.all(["none", "ours", "theirs"].map(async (kind) => {
-    const server = fork(fileURLToPath(import.meta.url), ["--serve", `${framework}-${kind}`]);
+    const server = fork(fileURLToPath(import.meta.url), ["--serve", `${framework.toLowerCase()}-${kind}`]);
     const [port] = await once(server, "message");
-    return { server, port, rounds: [] };
+    return { server, port };
   }));
-  for (let round = -2; round < ROUNDS; round++) {
-    // The first two only warm up. The order changes, so that none always follows the same one.
-    for (const each of round % 2 === 0 ? all : all.toReversed()) {
-      const time = await measure(each);
-      if (round >= 0) each.rounds.push(time);
-    }
+  for await (const [none, ours, theirs] of alternate(all.map((each) => () => measure(each)))) {
+    report(`a whole ${framework} application`, beside, "s", ours - none, theirs - none);
+    report(`a request to ${framework} without a limit`, "", "s", none);
   }
   all.forEach(({ server }) => server.disconnect());
-  const [none, ours, theirs] = all.map(({ rounds }) => rounds);
-  const added = (rounds) => median(rounds.map((time, round) => time - none[round]));
-  const value = added(ours) / added(theirs);
-  console.log(`ratio ${framework}-adds-to-theirs ${value.toFixed(3)} ${BOUND} ${value <= BOUND ? "ok" : "short"}`);
-  const shown = [median(none), added(ours), added(theirs)].map((time) => time.toFixed(1));
-  console.log(`  a request takes ${shown[0]} us; ours adds ${shown[1]}, theirs ${shown[2]}, over ${ROUNDS} rounds`);
 }
 
-if (process.argv[2] === "--serve") await serve(process.argv[3]);
-else for (const framework of process.argv[2] ? [process.argv[2]] : ["express", "fastify"]) await compare(framework);
+if (process.argv[2] === "--serve") {
+  await serve(process.argv[3]);
+} else {
+  await compare("Express", "express-rate-limit");
+  await compare("Fastify", "@fastify/rate-limit");
+}

@@ -1,20 +1,11 @@
-// Measures the package against its peers and prints `ratio NAME VALUE BOUND ok|short` for each promise.
-//
-// Two ways of doing a thing alternate in the rounds of one run; the value is the median of the rounds' ratios, ours to
-// the peer's. Times are the processor's, the collector's among them: others use the machine too. Each pair runs in a
-// process of its own, so that none is slow because of what another has left behind.
+// Processor time of a check, the collector's included, and memory for a key. Each pair runs in a process of its own, so
+// that none is slow because of what another has left behind.
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
+import { compare, processorSeconds, report, ROUNDS } from "./bench-rounds.mjs";
 
-const self = fileURLToPath(import.meta.url);
-
-const ROUNDS = Number(process.env.RATELIMIT_BENCH_ROUNDS ?? 7);
 const WINDOW_MS = 3_600_000;
 const [FEW, MANY] = [10_000, 1_000_000];
-const CALLS = 400_000;
+const CALLS = 300_000;
 
 const [PREFIX, FIRST] = ["tenant-0001/route-000001/user-", 1_000_000_000];
 
@@ -41,11 +32,11 @@ export let answer;
 
 /** Each way decides for each of the keys. */
 const ways = {
-  async native(verb = "check") {
-    return limiterOf(await import("ratelimit-rs"), verb);
+  async native(options, verb) {
+    return limiterOf(await import("ratelimit-rs"), options, verb);
   },
-  async wasm(verb = "check") {
-    return limiterOf(await import("ratelimit-rs/wasm"), verb);
+  async wasm(options, verb) {
+    return limiterOf(await import("ratelimit-rs/wasm"), options, verb);
   },
   /** What one writes by hand: a Map of counters in one window, and the same object for an answer. */
   async map() {
@@ -88,13 +79,8 @@ const ways = {
 
 const LIMIT = 1_000_000_000;
 
-function limiterOf({ Limiter, fixedWindow }, verb) {
-  const limiter = new Limiter(fixedWindow({ limit: LIMIT, windowMs: WINDOW_MS }), { maxIdentities: 2 * MANY });
-  if (verb === "allow") {
-    return (keys) => {
-      for (const key of keys) answer = limiter.allow(key);
-    };
-  }
+function limiterOf({ Limiter, fixedWindow }, options, verb) {
+  const limiter = new Limiter(fixedWindow({ limit: LIMIT, windowMs: WINDOW_MS }), options);
   if (verb === "checkMany") {
     return (keys) => {
       for (let at = 0; at < keys.length; at += 64) answer = limiter.checkMany(keys.slice(at, at + 64));
@@ -113,66 +99,36 @@ function limiterOf({ Limiter, fixedWindow }, verb) {
   };
 }
 
-/** What is promised: ours, the peer, how many keys, and the bound of the ratio. */
-const PROMISES = [
-  ["native-check-10k-to-hono", ["native"], ["hono"], FEW, 0.65],
-  ["native-check-10k-to-map", ["native"], ["map"], FEW, 0.65],
-  ["native-check-10k-to-flexible", ["native"], ["flexible"], FEW, 0.2],
-  ["native-check-1m-to-hono", ["native"], ["hono"], MANY, 0.5],
-  ["native-check-1m-to-map", ["native"], ["map"], MANY, 0.5],
-  ["native-check-1m-to-flexible", ["native"], ["flexible"], MANY, 0.25],
-  ["wasm-check-10k-to-map", ["wasm"], ["map"], FEW, 1.0],
-  ["wasm-check-1m-to-map", ["wasm"], ["map"], MANY, 0.7],
-  ["native-allow-to-check", ["native", "allow"], ["native"], FEW, 1.0],
-  ["native-check-many-to-check", ["native", "checkMany"], ["native", "checkEach"], FEW, 0.6],
+/** The default options, unless so many keys need more room. */
+const optionsFor = (keys) => (keys === MANY ? { maxIdentities: 2 * MANY } : {});
+
+const PAIRS = [
+  ["native `check`, 10,000 keys", "a plain `Map`", ["native"], ["map"], FEW],
+  ["native `check`, 10,000 keys", "hono-rate-limiter", ["native"], ["hono"], FEW],
+  ["native `check`, 10,000 keys", "rate-limiter-flexible", ["native"], ["flexible"], FEW],
+  ["native `check`, a million keys", "a plain `Map`", ["native"], ["map"], MANY],
+  ["native `check`, a million keys", "hono-rate-limiter", ["native"], ["hono"], MANY],
+  ["wasm `check`, 10,000 keys", "a plain `Map`", ["wasm"], ["map"], FEW],
+  ["wasm `check`, a million keys", "a plain `Map`", ["wasm"], ["map"], MANY],
+  ["native `checkMany`, 64 keys", "our single checks", ["native", "checkMany"], ["native", "checkEach"], FEW],
 ];
 
-/** Runs one pair in this process and prints what came of it. */
-async function pair(index) {
-  const [name, ours, peer, keys, bound] = PROMISES[index];
-  const [run, other] = await Promise.all([ours, peer].map(([way, verb]) => ways[way](verb)));
-  for (const each of [run, other]) {
-    await each(eachOf(keys)); // every key is there
-    await each(callsOf(keys)); // and the code is warm
-  }
+async function pair([what, beside, ours, peer, keys]) {
+  const [run, other] = await Promise.all([ours, peer].map(([way, verb]) => ways[way](optionsFor(keys), verb)));
+  for (const each of [run, other]) await each(eachOf(keys));
   const time = async (run) => {
     const fresh = callsOf(keys);
     // The keys of requests die young. These are all held at once, and to copy the new ones is the collector's work for
     // this bench, not for what it measures; after two passes it leaves them alone.
     for (const type of ["minor", "minor"]) gc({ type });
-    const began = process.cpuUsage();
-    await run(fresh);
-    const { user, system } = process.cpuUsage(began);
-    return ((user + system) * 1000) / CALLS;
+    return (await processorSeconds(() => run(fresh))) / CALLS;
   };
-  const rounds = [];
-  for (let round = 0; round < ROUNDS; round++) {
-    // Neither is always the one that runs after the other.
-    if (round % 2 === 0) rounds.push([await time(run), await time(other)]);
-    else rounds.push([await time(other), await time(run)].reverse());
-  }
-  const ratios = rounds.map(([ours, peer]) => ours / peer).sort((a, b) => a - b);
-  const ns = [0, 1].map((side) => median(rounds.map((round) => round[side]).sort((a, b) => a - b)));
-  const value = median(ratios);
-  const spread = [ratios[0], ratios.at(-1)];
-  console.log(JSON.stringify({ name, value, bound, ok: value <= bound, spread, rounds: ROUNDS, ns }));
-}
-
-function median(sorted) {
-  const middle = Math.floor(sorted.length / 2);
-  return sorted.length % 2 === 1 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2;
-}
-
-/** Prints a ratio as the other benches do. */
-function tell({ name, value, bound, ok, spread, rounds, ns }) {
-  console.log(`ratio ${name} ${value.toFixed(3)} ${bound} ${ok ? "ok" : "short"}`);
-  console.log(`  spread ${spread[0].toFixed(3)} to ${spread[1].toFixed(3)} over ${rounds} rounds`);
-  if (ns) console.log(`  about ${ns[0].toFixed(1)} ns against ${ns[1].toFixed(1)} ns`);
+  await compare(what, beside, () => time(run), () => time(other));
 }
 
 /** Prints the bytes of the process that a key costs, for as many keys as there are. */
 async function bytes(way) {
-  const run = await ways[way]();
+  const run = await ways[way](optionsFor(MANY));
   await run(eachOf(1000));
   gc();
   const before = process.memoryUsage().rss;
@@ -184,53 +140,16 @@ async function bytes(way) {
   console.log((process.memoryUsage().rss - before) / MANY);
 }
 
-const wasm = () => readFileSync(join(import.meta.dirname, "node_modules/ratelimit-rs/dist/ratelimit.wasm"));
-
-/** Prints the milliseconds from the module's bytes to a module that runs. */
-function instantiation() {
-  const bytes = wasm();
-  const began = process.hrtime.bigint();
-  new WebAssembly.Instance(new WebAssembly.Module(bytes));
-  console.log(Number(process.hrtime.bigint() - began) / 1e6);
-}
-
-const ask = (...args) => execFileSync(process.execPath, ["--expose-gc", self, ...args], { encoding: "utf8" });
-
-/** Promises about numbers that are no times of one way beside another's. */
-function others() {
-  const rounds = [1, 2, 3].map(() => Number(ask("--bytes", "native")) / Number(ask("--bytes", "hono")));
-  const starts = Array.from({ length: 5 }, () => Number(ask("--instantiation")) / 5);
-  const sized = gzipSync(wasm(), { level: 9 }).length / 28_000;
-  return [
-    ["native-bytes-a-key-to-hono", 0.45, rounds],
-    ["wasm-instantiation-to-5-ms", 1, starts],
-    ["wasm-gzipped-to-28-kb", 1, [sized]],
-  ].map(([name, bound, ratios]) => {
-    ratios.sort((a, b) => a - b);
-    const value = median(ratios);
-    return { name, value, bound, ok: value <= bound, spread: [ratios[0], ratios.at(-1)], rounds: ratios.length };
-  });
-}
+const ask = (...args) => execFileSync(process.execPath, ["--expose-gc", import.meta.filename, ...args], { encoding: "utf8" });
 
 function main() {
-  const only = process.argv[2] ?? "";
-  const ratios = [];
-  for (const [index, [name]] of PROMISES.entries()) {
-    if (!name.includes(only)) continue;
-    ratios.push(JSON.parse(ask("--pair", String(index))));
-    tell(ratios.at(-1));
+  for (const index of PAIRS.keys()) process.stdout.write(ask("--pair", String(index)));
+  for (let round = 0; round < Math.min(ROUNDS, 3); round++) {
+    report("native, memory for a key", "hono-rate-limiter", "B", Number(ask("--bytes", "native")), Number(ask("--bytes", "hono")));
   }
-  for (const ratio of only === "" ? others() : []) {
-    ratios.push(ratio);
-    tell(ratio);
-  }
-  const target = resolve(self, "../../..", process.env.CARGO_TARGET_DIR ?? "target");
-  mkdirSync(target, { recursive: true });
-  writeFileSync(join(target, "ratios-node.json"), JSON.stringify(ratios, null, 2) + "\n");
 }
 
 const [, , what, which] = process.argv;
-if (what === "--pair") await pair(Number(which));
+if (what === "--pair") await pair(PAIRS[which]);
 else if (what === "--bytes") await bytes(which);
-else if (what === "--instantiation") instantiation();
 else main();

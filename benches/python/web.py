@@ -1,0 +1,158 @@
+"""Measures what a limit adds to a request: ours beside slowapi's and Flask-Limiter's, by turns, in one process.
+
+The applications are called without a server, so only they are measured. A round is the median of many short turns, so
+that all sides run under the same conditions.
+"""
+
+import asyncio
+import io
+import time
+from collections.abc import Sequence
+from statistics import median
+from typing import Any
+
+import flask_limiter
+import flask_limiter.util
+import slowapi
+import slowapi.util
+from fastapi import FastAPI, Request, Response
+from flask import Flask
+from ratelimit.web import RateLimit, RateLimitMiddleware
+from slowapi.middleware import SlowAPIASGIMiddleware
+
+from rounds import ROUNDS, Side, alternate, report
+
+TURNS = 15
+REQUESTS = 100
+LIMIT = "1000000000/minute"
+HEADERS = {
+    "host": "example.com",
+    "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0",
+    "accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8",
+    "accept-language": "en-US,en;q=0.5",
+    "accept-encoding": "gzip, deflate, br",
+    "cookie": "session=0123456789abcdef",
+}
+
+
+def asgi(app: Any, is_limited: bool = True) -> Side:
+    """Asks an ASGI application."""
+    seen: list[Any] = []
+
+    async def receive() -> Any:
+        return {"type": "http.request", "body": b"", "more_body": False}
+
+    async def send(message: Any) -> None:
+        seen.append(message)
+
+    async def ask() -> float:
+        headers = [(name.encode(), value.encode()) for name, value in HEADERS.items()]
+        common = {"type": "http", "asgi": {"version": "3.0"}, "http_version": "1.1", "method": "GET", "scheme": "http"}
+        common |= {"path": "/", "raw_path": b"/", "root_path": "", "query_string": b"", "server": ("127.0.0.1", 80)}
+        scopes = [{**common, "headers": headers, "client": (f"192.0.2.{n % 250}", 4711)} for n in range(REQUESTS)]
+        seen.clear()
+        start = time.thread_time()
+        for scope in scopes:
+            await app(scope, receive, send)
+        spent = time.thread_time() - start
+        check(seen[0]["status"], dict(seen[0]["headers"]), b"ratelimit", is_limited)
+        return spent / REQUESTS
+
+    return lambda: asyncio.run(ask())
+
+
+def wsgi(app: Any, is_limited: bool = True) -> Side:
+    """Asks a WSGI application."""
+
+    def ask() -> float:
+        common = {"REQUEST_METHOD": "GET", "PATH_INFO": "/", "SERVER_NAME": "localhost", "SERVER_PORT": "80"}
+        common |= {"HTTP_" + name.upper().replace("-", "_"): value for name, value in HEADERS.items()}
+        started: list[Any] = []
+        body = {"wsgi.url_scheme": "http", "wsgi.input": io.BytesIO()}
+        environs = [{**common, **body, "REMOTE_ADDR": f"192.0.2.{n % 250}"} for n in range(REQUESTS)]
+        start = time.thread_time()
+        for environ in environs:
+            for _ in app(environ, lambda *given: started.append(given)):
+                pass
+        spent = time.thread_time() - start
+        headers = {name.lower(): value for name, value in started[0][1]}
+        check(int(started[0][0][:3]), headers, "ratelimit", is_limited)
+        return spent / REQUESTS
+
+    return ask
+
+
+def check(status: int, headers: dict[Any, Any], name: Any, is_limited: bool) -> None:
+    """Fails if something else was measured than is said."""
+    limits = [header for header in headers if name in header]
+    if status != 200 or bool(limits) != is_limited:
+        raise SystemExit(f"an application answered {status} with {headers}")
+
+
+def fastapi_app(*dependencies: Any) -> FastAPI:
+    app = FastAPI()
+
+    @app.get("/", dependencies=dependencies)
+    async def answer() -> str:
+        return "hello"
+
+    return app
+
+
+def of_slowapi(**options: Any) -> Any:
+    return slowapi.Limiter(slowapi.util.get_remote_address, headers_enabled=True, **options)
+
+
+def fastapi_sides() -> Sequence[Side]:
+    """Limits a whole application."""
+    ours, theirs = fastapi_app(), fastapi_app()
+    ours.add_middleware(RateLimitMiddleware, limit=LIMIT)
+    theirs.state.limiter = of_slowapi(default_limits=[LIMIT])
+    theirs.add_middleware(SlowAPIASGIMiddleware)
+    return asgi(fastapi_app(), False), asgi(ours), asgi(theirs)
+
+
+def fastapi_route_sides() -> Sequence[Side]:
+    """Limits one route."""
+    ours, theirs, limiter = fastapi_app(RateLimit(LIMIT).fastapi()), FastAPI(), of_slowapi()
+    ours.add_middleware(RateLimitMiddleware)
+    theirs.state.limiter = limiter
+
+    @theirs.get("/")
+    @limiter.limit(LIMIT)
+    async def answer(request: Request, response: Response) -> str:
+        return "hello"
+
+    return asgi(fastapi_app(), False), asgi(ours), asgi(theirs)
+
+
+def flask_app() -> Flask:
+    app = Flask("app")
+    app.add_url_rule("/", "answer", lambda: "hello")
+    return app
+
+
+def flask_sides() -> Sequence[Side]:
+    """Limits a whole application."""
+    ours, theirs = flask_app(), flask_app()
+    RateLimit(LIMIT).init_app(ours)
+    flask_limiter.Limiter(
+        flask_limiter.util.get_remote_address,
+        app=theirs,
+        default_limits=[LIMIT],
+        storage_uri="memory://",
+        headers_enabled=True,
+    )
+    return wsgi(flask_app(), False), wsgi(ours), wsgi(theirs)
+
+
+def compare(what: str, beside: str, sides: Sequence[Side]) -> None:
+    for _ in range(ROUNDS):
+        plain, ours, theirs = map(median, zip(*alternate(sides, TURNS), strict=True))
+        report(what, beside, "s", ours - plain, theirs - plain)
+
+
+if __name__ == "__main__":
+    compare("a whole FastAPI application", "slowapi", fastapi_sides())
+    compare("one route of FastAPI", "slowapi", fastapi_route_sides())
+    compare("a whole Flask application", "Flask-Limiter", flask_sides())
