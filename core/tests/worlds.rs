@@ -2,24 +2,11 @@
 
 mod subject;
 
-use ratelimit_testkit::{Way, Worlds, drive_world};
-use std::env;
-use std::time::{SystemTime, UNIX_EPOCH};
+use ratelimit_testkit::{Way, Worlds, drive_world, seed};
 use subject::Core;
 
 /// Without std the decisions are the same code under another lock, which fewer worlds show.
 const WORLDS: usize = if cfg!(feature = "std") { 10_000 } else { 1_000 };
-
-/// The seed of `$RATELIMIT_SEED`, else one taken from the time of day; it is printed so that it can be given.
-fn seed() -> u64 {
-    match env::var("RATELIMIT_SEED") {
-        Ok(seed) => seed.parse().expect("RATELIMIT_SEED is a number below 2^32"),
-        Err(_) => {
-            let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later than 1970");
-            now.subsec_nanos().into()
-        }
-    }
-}
 
 #[test]
 fn random_worlds_come_out_as_the_model_says() {

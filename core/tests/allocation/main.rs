@@ -4,6 +4,7 @@
 mod calls;
 mod memory;
 mod meter;
+mod quotas;
 mod waiting;
 
 use meter::Meter;

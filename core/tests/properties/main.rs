@@ -5,6 +5,7 @@ mod bounds;
 mod logs;
 mod peeks;
 mod policies;
+mod quotas;
 mod refunds;
 mod refusals;
 mod remaining;

@@ -2,6 +2,7 @@
 
 use ratelimit_core as core;
 use ratelimit_core::{AsKey, Config, KeyRef, ManualClock, RestoreError};
+use ratelimit_testkit::quotas::{Decisions, Quotas};
 use ratelimit_testkit::{Decision, Failure, Key, Kind, Limiter, Parsed, Policy, Restored, Stats, Subject};
 use std::time::Duration;
 
@@ -100,6 +101,30 @@ impl Limiter for OnManualClock {
     }
 }
 
+impl Quotas for OnManualClock {
+    fn with_limits(&self, limits: &str) -> Result<Self, Failure> {
+        let limiter = self.limiter.with_limits(limits).map_err(|error| failure(&error))?;
+        Ok(OnManualClock { limiter, clock: self.clock.clone() })
+    }
+
+    fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure> {
+        self.limiter.charge_at(BorrowedKey::of(key), now_ms, cost).map(plain).map_err(|error| failure(&error))
+    }
+
+    fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure> {
+        self.limiter.settle_at(BorrowedKey::of(key), &given(decision), now_ms, cost).map_err(|error| failure(&error))
+    }
+
+    fn block(&self, key: &Key, ms: u64, now_ms: u64) -> Result<Decision, Failure> {
+        self.limiter.block_at(BorrowedKey::of(key), now_ms, ms).map(plain).map_err(|error| failure(&error))
+    }
+
+    fn check_all(parts: &[(&Self, &str, u64)], now_ms: u64) -> Result<Decisions, Failure> {
+        let parts: Vec<_> = parts.iter().map(|(part, key, cost)| (&part.limiter, key.as_key(), *cost)).collect();
+        core::check_all_at(&parts, now_ms).map(plain_all).map_err(|error| failure(&error))
+    }
+}
+
 /// A key in each of the forms in which the crate takes one.
 pub(crate) enum BorrowedKey<'a> {
     Text(&'a str),
@@ -165,7 +190,13 @@ pub(crate) fn plain(made: core::Decision) -> Decision {
         reset_after_ms: made.reset_after_ms,
         retry_after_ms: made.retry_after_ms,
         at_ms: made.at_ms,
+        blocked: made.blocked,
     }
+}
+
+pub(crate) fn plain_all(made: core::Decisions) -> Decisions {
+    let decisions = made.decisions.into_iter().map(plain).collect();
+    Decisions { decisions, index: made.index, refusal: made.refusal.map(plain) }
 }
 
 pub(crate) fn given(decision: &Decision) -> core::Decision {
@@ -184,6 +215,7 @@ pub(crate) fn given(decision: &Decision) -> core::Decision {
     made.reset_after_ms = decision.reset_after_ms;
     made.retry_after_ms = decision.retry_after_ms;
     made.at_ms = decision.at_ms;
+    made.blocked = decision.blocked;
     made
 }
 

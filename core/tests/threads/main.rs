@@ -7,4 +7,5 @@ mod cap;
 mod clears;
 mod crowd;
 mod grants;
+mod quotas;
 mod sweeps;

@@ -6,10 +6,8 @@ use ratelimit_core as core;
 use ratelimit_core::queue::Waiting;
 use ratelimit_core::{Config, ManualClock};
 use ratelimit_testkit::waiting::{Order, Progress, WaitingSubject, WaitingWorld, Waits, drive_waiting, random_worlds};
-use ratelimit_testkit::{Failure, Key, Vectors};
-use std::env;
+use ratelimit_testkit::{Failure, Key, Vectors, seed};
 use std::task::Waker;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 impl WaitingSubject for Core {
     type Limiter = OnManualClock;
@@ -70,10 +68,7 @@ fn every_vector_holds_in_any_order_of_polls() {
 
 #[test]
 fn random_worlds_come_out_as_the_model_says() {
-    let seed = match env::var("RATELIMIT_SEED") {
-        Ok(seed) => seed.parse().expect("RATELIMIT_SEED is a number below 2^32"),
-        Err(_) => SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later than 1970").subsec_nanos().into(),
-    };
+    let seed = seed();
     let failures = failures(&random_worlds(seed, 1_000).unwrap(), &[Order::First]);
     assert!(failures.is_empty(), "RATELIMIT_SEED={seed}: {} failures\n{}", failures.len(), failures[0]);
 }

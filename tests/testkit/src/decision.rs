@@ -26,6 +26,8 @@ pub struct Decision {
     pub reset_after_ms: u64,
     pub retry_after_ms: Option<u64>,
     pub at_ms: u64,
+    #[serde(default)]
+    pub blocked: bool,
 }
 
 /// Counts final decisions by kind.

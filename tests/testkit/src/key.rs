@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 /// Names one identity, in the form in which a caller would give it.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(try_from = "Written")]
 pub enum Key {
     /// Text, which stands for its UTF-8.

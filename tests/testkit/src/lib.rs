@@ -7,6 +7,7 @@
 //! - [`Vectors::load`] and [`Vectors::drive`] run the committed files in every [`Way`];
 //! - [`Vectors::load_saved`] has the cases of saved limiters, for subjects that can save and restore;
 //! - [`waiting`] has those of calls that wait, for subjects whose calls can;
+//! - [`quotas`] has those of views, charges, blocks and `check_all`;
 //! - [`Worlds::stream`] starts the generator of random worlds and hands them over one by one.
 //!
 //! A [`Report`] says how much ran, names what was left out, and holds every failure as text.
@@ -16,6 +17,7 @@ mod decision;
 mod drive;
 pub mod http;
 mod key;
+pub mod quotas;
 mod report;
 mod step;
 mod subject;
@@ -33,4 +35,4 @@ pub use step::{Call, Given, Step};
 pub use subject::{Limiter, Subject};
 pub use vectors::{VectorFile, Vectors};
 pub use way::Way;
-pub use worlds::{Summary, Worlds};
+pub use worlds::{Summary, Worlds, seed};

@@ -92,6 +92,7 @@ impl Expect {
             reset_after_ms: self.reset_after_ms?,
             retry_after_ms: self.retry_after_ms,
             at_ms: self.at_ms?,
+            blocked: false,
         }))
     }
 

@@ -35,6 +35,7 @@ pub(crate) struct Index {
     files: Vec<Listed>,
     saved_files: Vec<Listed>,
     pub(crate) waiting_files: Vec<Listed>,
+    pub(crate) quota_files: Vec<Listed>,
 }
 
 #[derive(Deserialize)]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::io::{Error, Result as IoResult};
+use std::io::Result as IoResult;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Wake, Waker};
 
 use serde::Deserialize;
 
-use crate::worlds::start;
+use crate::worlds::generated;
 use crate::{Decision, Failure, Key, Limiter, Policy, Stats, Vectors};
 
 /// Runs calls that wait for one limiter through steps, in order. The clock begins at 0.
@@ -156,9 +156,7 @@ impl Vectors {
 /// # Errors
 /// Python cannot be started, or a world cannot be read.
 pub fn random_worlds(seed: u64, count: usize) -> IoResult<Vec<WaitingWorld>> {
-    let output = start("--waiting", seed, count)?.wait_with_output()?;
-    let worlds: Vec<_> = serde_json::Deserializer::from_slice(&output.stdout).into_iter().collect::<Result<_, _>>()?;
-    if worlds.len() == count { Ok(worlds) } else { Err(Error::other("the generator failed")) }
+    generated("--waiting", seed, count)
 }
 
 #[derive(Default)]

@@ -4,8 +4,10 @@ use std::env;
 use std::io::{BufRead, BufReader, Error, ErrorKind, Result};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::time::UNIX_EPOCH;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use crate::World;
 
@@ -38,8 +40,20 @@ struct LastLine {
     summary: Summary,
 }
 
+/// Returns the seed of `$RATELIMIT_SEED`, else one taken from the time of day.
+///
+/// # Panics
+/// If the variable is no number.
+#[must_use]
+pub fn seed() -> u64 {
+    match env::var("RATELIMIT_SEED") {
+        Ok(seed) => seed.parse().expect("RATELIMIT_SEED is a number below 2^32"),
+        Err(_) => UNIX_EPOCH.elapsed().unwrap_or_default().subsec_nanos().into(),
+    }
+}
+
 /// Starts `generate.py` with these arguments by the Python that `$PYTHON` names, else `python3`.
-pub(crate) fn start(what: &str, seed: u64, count: usize) -> Result<Child> {
+fn start(what: &str, seed: u64, count: usize) -> Result<Child> {
     let generate = Path::new(env!("CARGO_MANIFEST_DIR")).join("../reference/generate.py");
     let python = env::var_os("PYTHON").unwrap_or_else(|| "python3".into());
     Command::new(&python)
@@ -48,6 +62,14 @@ pub(crate) fn start(what: &str, seed: u64, count: usize) -> Result<Child> {
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|error| Error::new(error.kind(), format!("{}: {error}", python.display())))
+}
+
+/// Reads all worlds of a generator that writes no summary.
+pub(crate) fn generated<W: DeserializeOwned>(what: &str, seed: u64, count: usize) -> Result<Vec<W>> {
+    let output = start(what, seed, count)?.wait_with_output()?;
+    let worlds: Vec<_> =
+        serde_json::Deserializer::from_slice(&output.stdout).into_iter().collect::<serde_json::Result<_>>()?;
+    if worlds.len() == count { Ok(worlds) } else { Err(Error::other("the generator failed")) }
 }
 
 impl Worlds {

@@ -64,6 +64,7 @@ impl OnePermit {
             remaining: 0,
             cost: 1,
             reset_after_ms: 1000,
+            blocked: false,
             retry_after_ms: Some(if free { 0 } else { 1000 }),
             at_ms: 0,
         }
