@@ -1,5 +1,10 @@
 //! Where a limiter reads the time: the system, a manual clock or a function of the caller.
 
+#[cfg(all(feature = "std", target_os = "linux", target_arch = "x86_64", not(miri)))]
+mod recent;
+#[cfg(feature = "std")]
+mod system;
+
 use crate::error::{Error, Field, MAX_NOW_MS};
 #[cfg(feature = "std")]
 use crate::sync::{Lock, Sleepers};
@@ -242,106 +247,4 @@ impl From<ManualClock> for Clock {
     fn from(clock: ManualClock) -> Clock {
         Clock(Source::Manual(clock))
     }
-}
-
-/// Unix time from clocks that nobody can set.
-#[cfg(feature = "std")]
-mod system {
-    use super::{AtomicU64, MAX_NOW_MS, Ordering};
-    use std::time::{SystemTime, UNIX_EPOCH};
-
-    /// Unix time when the boot clock was 0. 0 until the first reading.
-    static UNIX_AT_BOOT_MS: AtomicU64 = AtomicU64::new(0);
-    /// Leaves 70,000 years for the boot clock.
-    const MAX_UNIX_AT_BOOT_MS: u64 = MAX_NOW_MS / 2;
-
-    #[inline(always)]
-    pub(super) fn precise_ms() -> u64 {
-        unix_at_boot_ms() + boot_ms()
-    }
-
-    #[inline(always)]
-    fn unix_at_boot_ms() -> u64 {
-        match UNIX_AT_BOOT_MS.load(Ordering::Relaxed) {
-            0 => anchor(),
-            unix_at_boot_ms => unix_at_boot_ms,
-        }
-    }
-
-    /// Fixes Unix time at boot. If several threads do it at once, the first one's result is used by all.
-    #[cold]
-    fn anchor() -> u64 {
-        let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let unix_ms = u64::try_from(unix.as_millis()).unwrap_or(MAX_NOW_MS);
-        let at_boot = unix_ms.saturating_sub(boot_ms()).clamp(1, MAX_UNIX_AT_BOOT_MS);
-        match UNIX_AT_BOOT_MS.compare_exchange(0, at_boot, Ordering::Relaxed, Ordering::Relaxed) {
-            Ok(_) => at_boot,
-            Err(first) => first,
-        }
-    }
-
-    #[cfg(target_os = "linux")]
-    pub(super) use linux::{coarse_ms, synchronize};
-
-    #[cfg(target_os = "linux")]
-    #[inline(always)]
-    fn boot_ms() -> u64 {
-        linux::read(rustix::time::ClockId::Boottime) / 1_000_000
-    }
-
-    /// Linux has a clock that costs a fifth of the others. It is updated 100 to 1,000 times a second, and it stands
-    /// still while the machine sleeps.
-    #[cfg(target_os = "linux")]
-    mod linux {
-        use super::{AtomicU64, Ordering, unix_at_boot_ms};
-        use rustix::time::{ClockId, clock_gettime};
-
-        /// Unix time when the monotonic clock was 0. 0 until the first reading.
-        static OFFSET_MS: AtomicU64 = AtomicU64::new(0);
-
-        #[inline(always)]
-        pub(crate) fn coarse_ms() -> u64 {
-            let offset_ms = match OFFSET_MS.load(Ordering::Relaxed) {
-                0 => synchronize(),
-                offset_ms => offset_ms,
-            };
-            offset_ms + read(ClockId::MonotonicCoarse) / 1_000_000
-        }
-
-        /// Adds the time that the machine has slept; returns the offset.
-        ///
-        /// The thread can be interrupted between the two readings. Then the difference is too small, so the greatest
-        /// one counts. A difference that is too large would open the next window early.
-        #[cold]
-        pub(crate) fn synchronize() -> u64 {
-            let boot_ns = read(ClockId::Boottime);
-            let slept_ms = boot_ns.saturating_sub(read(ClockId::Monotonic)) / 1_000_000;
-            let offset_ms = unix_at_boot_ms() + slept_ms;
-            OFFSET_MS.fetch_max(offset_ms, Ordering::Relaxed).max(offset_ms)
-        }
-
-        /// Returns a clock's time in nanoseconds.
-        #[inline(always)]
-        pub(super) fn read(clock: ClockId) -> u64 {
-            let time = clock_gettime(clock);
-            // Seconds since boot, so neither is negative.
-            time.tv_sec.cast_unsigned() * 1_000_000_000 + time.tv_nsec.cast_unsigned()
-        }
-    }
-
-    /// Other systems have one clock for both readings.
-    #[cfg(not(target_os = "linux"))]
-    fn boot_ms() -> u64 {
-        use std::{sync::OnceLock, time::Instant};
-        static START: OnceLock<Instant> = OnceLock::new();
-        u64::try_from(START.get_or_init(Instant::now).elapsed().as_millis()).unwrap_or(0)
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    pub(super) fn coarse_ms() -> u64 {
-        precise_ms()
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    pub(super) fn synchronize() {}
 }
