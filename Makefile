@@ -25,7 +25,7 @@ help: ## List the targets
 demo: ## Test three limits on a made-up log, or on yours with LOG=FILE
 ifndef RATELIMIT_BUILT
 	@command -v $(CARGO) >/dev/null || { echo "needs Rust: see https://rustup.rs" >&2; exit 1; }
-	$(CARGO) build --locked --release --package ratelimit-cli
+	$(CARGO) build --locked --release --package ratelimit-cli --no-default-features
 endif
 	@mkdir -p $(TARGET)/demo
 	@test -n "$$LOG" || $(PYTHON) tests/data/generate_log.py --output $(TARGET)/demo/access.log

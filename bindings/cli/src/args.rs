@@ -4,12 +4,13 @@ use crate::key::KeySpec;
 use crate::limit::Limit;
 use crate::log::{Choice, Dates, List};
 use crate::order::Order;
+use crate::stored::KeyCommand;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
 use std::path::PathBuf;
 
-/// Test rate limits on access logs, and explain them
+/// Test rate limits on access logs, explain them, and manage the keys of a service
 #[derive(Debug, Parser)]
 #[command(name = "ratelimit", version, arg_required_else_help = true)]
 pub(crate) struct Cli {
@@ -21,6 +22,8 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     Replay(Box<ReplayArgs>),
     Explain(ExplainArgs),
+    #[command(subcommand)]
+    Key(KeyCommand),
     /// Print a completion script for a shell
     Completions {
         /// The shell

@@ -13,6 +13,9 @@ pub(crate) enum Failure {
     NoLog(String),
     /// Reading or writing failed. Holds the name of the file and the error. Status 1.
     Io(String, io::Error),
+    /// A store did not do what was asked. Status 1.
+    #[allow(dead_code, reason = "the command can be built without stores")]
+    Store(String),
 }
 
 impl Failure {
@@ -35,7 +38,7 @@ impl Failure {
     pub(crate) fn status(&self) -> u8 {
         match self {
             Failure::Usage(_) | Failure::NoLog(_) => 2,
-            Failure::Io(..) => 1,
+            Failure::Io(..) | Failure::Store(_) => 1,
         }
     }
 }
@@ -43,7 +46,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Failure::Usage(text) | Failure::NoLog(text) => f.write_str(text),
+            Failure::Usage(text) | Failure::NoLog(text) | Failure::Store(text) => f.write_str(text),
             Failure::Io(what, error) => write!(f, "{what}: {error}"),
         }
     }

@@ -1,7 +1,7 @@
 //! The `ratelimit` command.
 //!
-//! It tests limits on access logs, and explains limits in words. [`ratelimit_core`] makes all decisions. [`run`] is the
-//! whole interface.
+//! It tests limits on access logs, explains limits in words, and manages keys in a store. [`ratelimit_core`] makes all
+//! decisions. [`run`] is the whole interface.
 
 #![forbid(unsafe_code)]
 
@@ -28,6 +28,7 @@ mod report;
 mod requests;
 mod simulation;
 mod source;
+mod stored;
 mod text;
 mod timeline;
 mod unpack;
@@ -74,6 +75,7 @@ fn execute(command: Command) -> Result<(), Failure> {
     match command {
         Command::Replay(args) => print(&replay_report(&args)?),
         Command::Explain(args) => print(&explanation(&args)?),
+        Command::Key(command) => print(&stored::run(&command)?),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "ratelimit", &mut script);

@@ -4,11 +4,11 @@ use super::backend::Capabilities;
 use super::call::{Call, Step, Work};
 use super::degraded::PAUSE_MS;
 use super::error::CallError;
-use super::operation::{Failure, Operation};
+use super::operation::{Failure, Operation, Reply};
 use super::question::{Outcome, Purpose};
 use super::supervisor::Supervisor;
 use crate::hash::Seed;
-use crate::key::AsKey;
+use crate::key::{AsKey, KeyRef};
 use crate::queue::timeout_ms;
 use alloc::format;
 use alloc::string::String;
@@ -29,6 +29,15 @@ struct Ready {
 }
 
 impl Supervisor {
+    /// Begins a valid operation that nobody answers in the place of the store.
+    pub fn start_strict(self: &Arc<Self>, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
+        let call = self.ask(operation, None, Purpose::Internal { left_ms: self.settings.deadline_ms });
+        call.map(|outcome| match outcome.failure {
+            Some(failure) => Err(CallError::NotReady(format!("the store cannot be used: {}", failure.cause()))),
+            None => Ok(outcome.reply),
+        })
+    }
+
     /// Begins to wait until a write has worked. With a timeout of 0 it tries once, for the deadline.
     pub fn start_ready(self: &Arc<Self>, timeout: Option<Duration>) -> Call<Answer> {
         let now_ms = self.limit.clock.now_ms();

@@ -38,6 +38,8 @@ pub struct Settings {
     pub max_identities: u64,
     pub max_waiters: u32,
     pub lockout_ms: Option<u64>,
+    /// Whether a file is created for a limit that has none.
+    pub creates: bool,
     /// Replaces the store's clock. Deadlines do not use it.
     pub clock: Option<Clock>,
     /// Receives warnings, in the thread that polls a call.
@@ -54,6 +56,7 @@ impl Settings {
             max_identities: DEFAULT_MAX_IDENTITIES,
             max_waiters: DEFAULT_MAX_WAITERS,
             lockout_ms: None,
+            creates: true,
             clock: None,
             warn: Arc::new(warn),
         }

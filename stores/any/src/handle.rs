@@ -71,6 +71,14 @@ impl Handle {
         }
     }
 
+    /// Begins a valid operation that fails if its store does.
+    pub fn start_strict(&self, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
+        match &self.0 {
+            Kind::Memory(_) => self.start(operation, None),
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.start_strict(operation)),
+        }
+    }
+
     /// Begins a check, or without `take` a peek.
     pub fn decide(
         &self,

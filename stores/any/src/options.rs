@@ -112,6 +112,13 @@ impl Options {
         self
     }
 
+    /// Creates no folder and no file. One that an operator owns would stop the service.
+    #[doc(hidden)]
+    pub fn existing_only(mut self) -> Options {
+        self.settings.creates = false;
+        self
+    }
+
     /// Sets what a check answers while the store has failed. Default: it is allowed.
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> Options {
         self.settings.on_failure = on_store_error.into();

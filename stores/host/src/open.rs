@@ -26,14 +26,15 @@ pub(crate) struct Request<'a> {
     pub(crate) name: &'a str,
     pub(crate) records: &'a Records,
     pub(crate) max_identities: u32,
+    pub(crate) creates: bool,
     pub(crate) warner: &'a Warner,
 }
 
 /// Opens the file, or one of its own for this container if processes of another one use it.
 pub(crate) fn open(request: &Request<'_>) -> Result<Map, OpenError> {
     let folder = request.folder;
-    match DirBuilder::new().mode(0o700).create(folder) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+    match request.creates.then(|| DirBuilder::new().mode(0o700).create(folder)) {
+        Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => {
             return Err(io_error("create the folder", folder)(error));
         }
         _ => {}
@@ -45,6 +46,9 @@ pub(crate) fn open(request: &Request<'_>) -> Result<Map, OpenError> {
     match open_file(&path, this, request) {
         Err(OpenError::InUse { by: OTHER_NAMESPACE, .. }) => {
             let own = folder.join(format!("{stem}-{}.limits", this.pid_namespace));
+            if !request.creates && !own.exists() {
+                return Err(in_use(&path, OTHER_NAMESPACE));
+            }
             let (path, place) = (path.display(), own.display());
             request
                 .warner
@@ -76,7 +80,7 @@ fn this_process(request: &Request<'_>) -> io::Result<Start> {
 
 fn open_file(path: &Path, this: Start, request: &Request<'_>) -> Result<Map, OpenError> {
     let began = Instant::now();
-    let options = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).clone();
+    let options = OpenOptions::new().read(true).write(true).create(request.creates).truncate(false).mode(0o600).clone();
     loop {
         let file = options.open(path).map_err(io_error("open", path))?;
         let tries = |operation| match flock(&file, operation) {

@@ -61,8 +61,8 @@ impl Store {
         max_identities: u32,
         options: &OpenOptions,
     ) -> Result<Store, OpenError> {
-        let warner = Warner::from(&options.settings);
-        let map = open::open(&Request { folder, name, records: &records, max_identities, warner: &warner })?;
+        let (warner, creates) = (Warner::from(&options.settings), options.settings.creates);
+        let map = open::open(&Request { folder, name, records: &records, max_identities, creates, warner: &warner })?;
         let unreadable = open::io_error("read", folder);
         Ok(Store {
             period_ms: records.period_ms(),

@@ -1,0 +1,71 @@
+//! `ratelimit key`: one key of a running service, in Redis or a folder.
+
+#![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
+
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod operate;
+
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+pub(crate) use operate::run;
+
+use crate::limit::Limit;
+use clap::{Args, Subcommand};
+use ratelimit_core::Policy;
+
+/// Show, reset or block a key of a running service, in Redis or a folder
+#[derive(Debug, Subcommand)]
+pub(crate) enum KeyCommand {
+    /// Show what a key has left, and whether it is blocked; takes nothing
+    Show(KeyArgs),
+    /// Forget the counts of a key, and end its block
+    Reset(KeyArgs),
+    /// Let nothing pass for a key for some time
+    Block {
+        #[command(flatten)]
+        key: KeyArgs,
+
+        /// How long, such as 30s, 15m, 2h or 7d; a longer block stays
+        #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = milliseconds)]
+        for_ms: u64,
+    },
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct KeyArgs {
+    /// The key, such as an address or a user; several are the parts of one key
+    #[arg(value_name = "KEY", required = true)]
+    parts: Vec<String>,
+
+    /// The store of the service, such as `redis://cache:6379` or `file:///run/app/limits`
+    #[arg(long, value_name = "ADDRESS", env = "RATELIMIT_STORE", hide_env_values = true)]
+    store: String,
+
+    /// The name that the service gives the limit
+    #[arg(long)]
+    name: String,
+
+    /// The limit that the service opens, such as "100/minute"; another one has other counts
+    #[arg(short, long)]
+    limit: Limit,
+
+    /// The limits that the service gives this key by with_limits
+    #[arg(long, value_name = "LIMIT")]
+    with_limits: Option<Limit>,
+
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// Reads a time as the window of a limit is written.
+fn milliseconds(text: &str) -> Result<u64, &'static str> {
+    let window = format!("1/{text}").parse::<Policy>().map(|policy| policy.data().window_ms);
+    window.map_err(|_| "must be from 1ms to 366d, such as 30s, 15m, 2h or 7d")
+}
+
+#[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
+pub(crate) fn run(_: &KeyCommand) -> Result<String, crate::failure::Failure> {
+    let text =
+        "this build of the command has no stores; use that of the Python package, or cargo install ratelimit-cli";
+    Err(crate::failure::Failure::Usage(text.to_owned()))
+}

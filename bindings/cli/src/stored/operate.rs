@@ -1,0 +1,89 @@
+//! Asks the store, and says what it answered. Nothing answers in the place of a store that fails.
+
+use super::{KeyArgs, KeyCommand};
+use crate::failure::Failure;
+use crate::text::{grouped, printable, span};
+use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, OpenError, Options};
+use ratelimit_core::driver::{Operation, Reply};
+use serde_json::json;
+use std::fmt::Display;
+use std::io::{Write, stderr};
+use std::time::Duration;
+
+/// An operator can be far from the store.
+const DEADLINE: Duration = Duration::from_secs(5);
+/// A mistake in them is no error for Redis: it names other counts.
+const UNUSED: &str =
+    "The key had its full limit. If you expected counts, compare it, --name and --limit with the service.\n";
+
+pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
+    let (KeyCommand::Show(args) | KeyCommand::Reset(args) | KeyCommand::Block { key: args, .. }) = command;
+    let (handle, parts) = (open(args)?, Key::parts(&args.parts));
+    let key = if let [plain] = &args.parts[..] { plain.as_key() } else { parts.as_key() };
+    let title = printable(format!("{} in {}", args.parts.join(", "), args.name).as_bytes());
+    if let KeyCommand::Reset(_) = command {
+        return Ok(match ask(&handle, Operation::Reset(key))?.count() > 0 {
+            was_stored if args.json => format!("{}\n", json!({ "was_stored": was_stored })),
+            true => format!("{title}: reset\n"),
+            false => format!("{title}: not stored\n{UNUSED}"),
+        });
+    }
+    let mut decision = ask(&handle, Operation::Decide { key, cost: 1, take: false })?.decision();
+    let is_unused = decision.is_allowed() && decision.remaining + 1 == decision.limit;
+    if let KeyCommand::Block { for_ms, .. } = *command {
+        decision = ask(&handle, Operation::Block { key, for_ms })?.decision();
+        if !decision.blocked {
+            return Err(Failure::Store(format!("{title} was not blocked: {}", state(&decision))));
+        }
+    }
+    if !args.json {
+        return Ok(format!("{title}: {}\n{}", state(&decision), if is_unused { UNUSED } else { "" }));
+    }
+    let Decision { kind, blocked, policy, limit, retry_after_ms, .. } = decision;
+    let (kind, remaining) = (kind.as_str(), Reply::Decision(decision).count());
+    let fields = json!({
+        "kind": kind, "blocked": blocked, "remaining": remaining, "limit": limit, "policy": policy,
+        "retry_after_ms": retry_after_ms,
+    });
+    Ok(format!("{fields}\n"))
+}
+
+fn open(args: &KeyArgs) -> Result<Handle, Failure> {
+    let store = args.store.trim().to_ascii_lowercase();
+    if let Some(scheme) = ["memory://", "cluster://"].into_iter().find(|scheme| store.starts_with(scheme)) {
+        return Err(usage(format!("--store is {scheme}, which only the service reaches; write redis:// or file://")));
+    }
+    let options = Options::new().name(&args.name).address(&args.store).deadline(DEADLINE).existing_only();
+    let options = options.on_warning(|text| drop(writeln!(stderr(), "warning: {text}")));
+    let handle = options.open(&args.limit.policies).map_err(|error| match &error {
+        OpenError::Io { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+            usage(format!("{error}; write --store, --name and --limit as the service does"))
+        }
+        OpenError::Address(_) | OpenError::EmptyName | OpenError::Option(_) => usage(error),
+        _ => Failure::Store(error.to_string()),
+    })?;
+    match &args.with_limits {
+        Some(view) => handle.with_policies(&view.policies).map_err(|error| usage(format!("--with-limits: {error}"))),
+        None => Ok(handle),
+    }
+}
+
+fn ask(handle: &Handle, operation: Operation<KeyRef<'_>>) -> Result<Reply, Failure> {
+    handle.start_strict(operation).wait().map_err(|error| Failure::Store(error.to_string()))
+}
+
+/// Describes the decision of a peek.
+fn state(peek: &Decision) -> String {
+    let (limit, wait) = (grouped(peek.limit.into()), span(peek.retry_after_ms.unwrap_or(0)));
+    match peek.kind {
+        Kind::Allowed => format!("{} of {limit} left", grouped(Reply::Decision(*peek).count())),
+        Kind::Denied if peek.blocked => format!("blocked, the next call passes in {wait}"),
+        Kind::Denied => format!("0 of {limit} left, the next call passes in {wait}"),
+        Kind::Saturated => "the key is new, and the store has no room for it".to_owned(),
+        Kind::ExceedsLimit => "a limit is 0; give the key's own limits with --with-limits".to_owned(),
+    }
+}
+
+fn usage(text: impl Display) -> Failure {
+    Failure::Usage(text.to_string())
+}
