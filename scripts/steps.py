@@ -123,7 +123,8 @@ FRAMEWORKS = " ".join(
 
 # A new file in node/test runs without being named here.
 JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
-JS_RUNTIMES = {name for name, text in JS.items() if re.search('"miniflare"|"playwright-core"', text)} | {"web-next"}
+OTHER_RUNTIME = re.compile('"miniflare"|"playwright-core"|"./workerd.mjs"')
+JS_RUNTIMES = {name for name, text in JS.items() if OTHER_RUNTIME.search(text)} | {"web-next"}
 JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - {"pages"}
 JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
 
@@ -204,11 +205,11 @@ TEST = {
         "build-native",
     ),
     "test-model": Step(unittest("tests/reference")),
-    "test-scripts": Step(unittest("scripts")),
+    "test-scripts": Step(unittest("scripts") + unittest("benches")),
 }
 
 REST = {
-    "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm", wants="chromium"),
+    "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm build-wheel", "redis-server", wants="chromium"),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-native"),
@@ -251,8 +252,8 @@ CHECK = {
         needs="cargo cc rustfmt clippy",
     ),
     "check-python": Step(
-        f""""$BIN/ruff" check --quiet scripts tests/released tests/docs tests/soak tests/web
-        "$BIN/ruff" format --check --quiet scripts tests
+        f""""$BIN/ruff" check --quiet scripts benches tests/released tests/docs tests/soak tests/web
+        "$BIN/ruff" format --check --quiet scripts benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
@@ -269,7 +270,7 @@ PACKAGES = {
 }
 
 FORMAT = build(
-    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts tests
+    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts benches tests
     cd python; {RUFF} check --fix {PYTHON_SOURCES}; {RUFF} format {PYTHON_SOURCES}""",
     "build-venv",
     "cargo rustfmt",
