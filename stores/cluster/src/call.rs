@@ -1,6 +1,6 @@
 //! What a limiter asks of the cluster, and what it gets.
 
-use ratelimit_core::{Decision, Error, KeyRef, Policy, Records};
+use ratelimit_core::{Decision, Error, KeyRef, Kind, Policy, Records, driver};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -53,7 +53,8 @@ impl Call {
             Operation::Take { key, .. }
             | Operation::Peek { key, .. }
             | Operation::Refund { key, .. }
-            | Operation::Reset { key } => Some(key),
+            | Operation::Reset { key }
+            | Operation::Quota { key, .. } => Some(key),
             Operation::Clear => None,
         }
     }
@@ -71,20 +72,64 @@ pub(crate) enum Operation {
     Reset { key: StoredKey },
     /// Forgets all keys of the limiter.
     Clear,
+    /// Only for a decider that knows quotas. `limits` has the limit of each policy in a view, and is otherwise empty.
+    Quota { key: StoredKey, limits: Vec<u64>, action: Action },
+}
+
+impl Operation {
+    /// Returns the form that all releases know, if there is one.
+    pub(crate) fn new(key: StoredKey, limits: &[u64], action: Action) -> Operation {
+        match (limits, action) {
+            ([], Action::Take { cost }) => Operation::Take { key, cost },
+            ([], Action::Peek { cost }) => Operation::Peek { key, cost },
+            ([], Action::Refund { cost, at_ms }) => Operation::Refund { key, cost, at_ms },
+            _ => Operation::Quota { key, limits: limits.to_vec(), action },
+        }
+    }
+}
+
+/// What is done with the counts of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Action {
+    Take { cost: u32 },
+    Peek { cost: u32 },
+    Refund { cost: u32, at_ms: u64 },
+    Release { cost: u32, at_ms: u64 },
+    Charge { cost: u32 },
+    Block { for_ms: u64 },
+}
+
+impl Action {
+    /// Returns the operation that core does for it.
+    pub(crate) fn in_core(self) -> driver::Operation<()> {
+        let grant = |cost, at_ms| {
+            let mut decision = Decision::default();
+            (decision.kind, decision.cost, decision.at_ms) = (Kind::Allowed, cost, at_ms);
+            decision
+        };
+        match self {
+            Action::Take { cost } => driver::Operation::Decide { key: (), cost, take: true },
+            Action::Peek { cost } => driver::Operation::Decide { key: (), cost, take: false },
+            Action::Refund { cost, at_ms } => driver::Operation::Refund { key: (), decision: grant(cost, at_ms) },
+            Action::Release { cost, at_ms } => driver::Operation::Release { key: (), decision: grant(cost, at_ms) },
+            Action::Charge { cost } => driver::Operation::Charge { key: (), cost },
+            Action::Block { for_ms } => driver::Operation::Block { key: (), for_ms },
+        }
+    }
 }
 
 /// What a call returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
-    /// To [`Operation::Take`] and [`Operation::Peek`].
+    /// To a check, a peek, a charge and a block.
     Decision(Decision),
-    /// To [`Operation::Refund`]: the permits that were given back.
+    /// To a refund and a release: the permits that were given back.
     Refunded(u32),
     /// To [`Operation::Reset`]: whether the key was stored.
     Reset(bool),
     /// To [`Operation::Clear`].
     Cleared,
-    /// The process leaves the cluster and takes no more calls, or the policies are not valid.
+    /// The process leaves the cluster and takes no more calls, its decider is too old for this one, or the policies are not valid.
     Refused(&'static str),
     /// The deadline passed before a decider could be asked.
     NotSent,

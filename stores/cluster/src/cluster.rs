@@ -111,7 +111,7 @@ impl Store for Cluster {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
         let limit = Limit::new(name, policies);
         limit.records()?;
-        Ok(Arc::new(Applied(ClusterCounts { cluster: self.clone(), limit })))
+        Ok(Arc::new(Applied(ClusterCounts::new(self.clone(), limit, policies))))
     }
 
     fn describe(&self) -> String {

@@ -1,11 +1,11 @@
 //! The counts of one limiter: its operations become calls of the cluster.
 
-use crate::call::{Call, Limit, Operation, Reply, StoredKey};
+use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
-use ratelimit_core::KeyRef;
 use ratelimit_core::driver::{self, Health};
+use ratelimit_core::{Decision, KeyRef, Policy};
 use ratelimit_shared::{Answer, Apply, StoreError, Times, now_ms};
 use std::future::ready;
 use std::sync::Arc;
@@ -14,10 +14,20 @@ use tokio::sync::oneshot;
 /// `clear` waits so long for a decider, or for the deadline if that is longer.
 const CLEAR_MS: u64 = 10_000;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ClusterCounts {
-    pub(crate) cluster: Cluster,
-    pub(crate) limit: Limit,
+    cluster: Cluster,
+    limit: Limit,
+    /// The policies that name the counts.
+    original: Arc<[Policy]>,
+    /// The limits of a view; empty if they are the original ones.
+    limits: Vec<u64>,
+}
+
+impl ClusterCounts {
+    pub(crate) fn new(cluster: Cluster, limit: Limit, policies: &[Policy]) -> ClusterCounts {
+        ClusterCounts { cluster, limit, original: policies.into(), limits: Vec::new() }
+    }
 }
 
 impl Apply for ClusterCounts {
@@ -30,17 +40,20 @@ impl Apply for ClusterCounts {
             return Box::pin(ready(Err(StoreError::not_sent())));
         };
         let wants_count = matches!(operation, driver::Operation::Remaining(_));
+        let on = |key, action| Operation::new(key, &self.limits, action);
+        let taken = |decision: Decision| if decision.is_allowed() { decision.cost } else { 0 };
         let operation = match operation.map(|key| StoredKey::new(*key)) {
-            driver::Operation::Decide { key, cost, take: true } => Operation::Take { key, cost },
-            driver::Operation::Decide { key, cost, take: false } => Operation::Peek { key, cost },
-            driver::Operation::Remaining(key) => Operation::Peek { key, cost: 1 },
+            driver::Operation::Decide { key, cost, take: true } => on(key, Action::Take { cost }),
+            driver::Operation::Decide { key, cost, take: false } => on(key, Action::Peek { cost }),
+            driver::Operation::Remaining(key) => on(key, Action::Peek { cost: 1 }),
             driver::Operation::Refund { key, decision } => {
-                let cost = if decision.is_allowed() { decision.cost } else { 0 };
-                Operation::Refund { key, cost, at_ms: decision.at_ms }
+                on(key, Action::Refund { cost: taken(decision), at_ms: decision.at_ms })
             }
-            driver::Operation::Release { .. } | driver::Operation::Charge { .. } | driver::Operation::Block { .. } => {
-                return Box::pin(ready(Err(StoreError::new("the protocol has no such operation"))));
+            driver::Operation::Release { key, decision } => {
+                on(key, Action::Release { cost: taken(decision), at_ms: decision.at_ms })
             }
+            driver::Operation::Charge { key, cost } => on(key, Action::Charge { cost }),
+            driver::Operation::Block { key, for_ms } => on(key, Action::Block { for_ms }),
             driver::Operation::Reset(key) => Operation::Reset { key },
             driver::Operation::Clear => {
                 wait_ms = wait_ms.min(CLEAR_MS.max(times.deadline_ms));
@@ -59,6 +72,16 @@ impl Apply for ClusterCounts {
     fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
         self.cluster.health()
     }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {
+        let differs = *policies != *self.original;
+        let limits = policies.iter().filter(|_| differs).map(|policy| policy.data().limit).collect();
+        Some(Arc::new(ClusterCounts { limits, ..self.clone() }))
+    }
+
+    fn can_release(&self, _key: KeyRef<'_>) -> bool {
+        self.cluster.joined().is_ok_and(|joined| joined.service.hub.has_quotas())
+    }
 }
 
 /// A call under way. If it is dropped, permits that it took or will take are given back. Other operations go on.
@@ -66,14 +89,17 @@ struct Waiting {
     hub: Arc<Hub>,
     id: CallId,
     receiver: oneshot::Receiver<Reply>,
-    /// What to give back: the limiter, its time, the key and the permits.
-    taken: Option<(Limit, Option<u64>, StoredKey, u32)>,
+    /// What to give back: the limiter, its time, the key and the limits of the view.
+    taken: Option<(Limit, Option<u64>, StoredKey, Vec<u64>)>,
 }
 
 impl Waiting {
     fn start(hub: Arc<Hub>, call: Call, wait_ms: u64) -> Waiting {
         let taken = match &call.operation {
-            Operation::Take { key, cost } => Some((call.limit.clone(), call.now_ms, key.clone(), *cost)),
+            Operation::Take { key, .. } => Some((call.limit.clone(), call.now_ms, key.clone(), Vec::new())),
+            Operation::Quota { key, limits, action: Action::Take { .. } } => {
+                Some((call.limit.clone(), call.now_ms, key.clone(), limits.clone()))
+            }
             _ => None,
         };
         let (id, receiver) = hub.call(call, wait_ms);
@@ -96,7 +122,7 @@ impl Waiting {
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        let Some((limit, now_ms, key, cost)) = self.taken.take() else { return };
+        let Some((limit, now_ms, key, limits)) = self.taken.take() else { return };
         if self.hub.is_inherited() || self.hub.gone(self.id) {
             return;
         }
@@ -104,7 +130,7 @@ impl Drop for Waiting {
         if let Ok(Reply::Decision(decision)) = self.receiver.try_recv()
             && decision.is_allowed()
         {
-            let operation = Operation::Refund { key, cost, at_ms: decision.at_ms };
+            let operation = Operation::new(key, &limits, Action::Refund { cost: decision.cost, at_ms: decision.at_ms });
             drop(self.hub.call(Call { limit, now_ms, operation }, u64::MAX));
         }
     }

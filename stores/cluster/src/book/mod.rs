@@ -1,5 +1,6 @@
 //! The permits that each process received, and decisions over their sum.
 
+mod backup;
 mod row;
 mod rule;
 mod share;
@@ -9,11 +10,15 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::call::{Call, Limit, Operation, StoredKey};
-use crate::node::{Answer, Book, NodeId, WireDecision};
+use crate::call::{Action, Call, Limit, Operation, StoredKey};
+use crate::node::{Answer, Book, NodeId};
+pub(crate) use backup::Backup;
+#[cfg(test)]
+pub(crate) use backup::Buckets;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
 use ratelimit_core::Error;
+use row::Request;
 pub(crate) use share::{Change, Share};
 #[cfg(test)]
 pub(crate) use share::{Part, State};
@@ -30,6 +35,22 @@ pub(crate) struct Room {
     pub(crate) bytes: usize,
     /// How many keys did not fit.
     pub(crate) left_out: usize,
+}
+
+/// What a call has done.
+#[derive(Debug)]
+pub(crate) struct Done {
+    pub(crate) answer: Answer,
+    /// What it added to the caller's share.
+    pub(crate) taken: Option<Change>,
+    /// Whether [`Books::renew_backup`] has to follow.
+    pub(crate) renews_backup: bool,
+}
+
+impl From<Answer> for Done {
+    fn from(answer: Answer) -> Done {
+        Done { answer, taken: None, renews_backup: false }
+    }
 }
 
 /// The books of all processes that this one counts.
@@ -56,44 +77,32 @@ impl Books {
         Ok(table)
     }
 
-    /// Answers a call of a process. Returns what it took, if it did.
+    /// Answers a call of a process.
     ///
     /// # Errors
     /// If the policies are not valid or a number is out of range.
-    pub(crate) fn answer(
-        &mut self,
-        owner: NodeId,
-        call: &Call,
-        now_ms: u64,
-    ) -> Result<(Answer, Option<Change>), Error> {
+    pub(crate) fn answer(&mut self, owner: NodeId, call: &Call, now_ms: u64) -> Result<Done, Error> {
         let table = self.table(&call.limit)?;
         table.has_own_time |= call.now_ms.is_some();
         let now_ms = call.now_ms.unwrap_or(now_ms);
-        Ok(match &call.operation {
-            Operation::Take { key, cost } => {
-                let (decision, change) = table.decide(owner, key, now_ms, *cost, true)?;
-                (Answer::Decision(WireDecision(decision)), change)
-            }
-            Operation::Peek { key, cost } => {
-                let (decision, _) = table.decide(owner, key, now_ms, *cost, false)?;
-                (Answer::Decision(WireDecision(decision)), None)
-            }
-            Operation::Refund { key, cost, at_ms } => {
-                let (permits, change) = table.refund(owner, key, now_ms, *cost, *at_ms).unwrap_or_default();
-                (Answer::Refunded(permits, change), None)
-            }
-            Operation::Reset { key } => (Answer::Reset(table.reset(key)), None),
+        let (key, view, action) = match call.operation {
+            Operation::Take { ref key, cost } => (key, None, Action::Take { cost }),
+            Operation::Peek { ref key, cost } => (key, None, Action::Peek { cost }),
+            Operation::Refund { ref key, cost, at_ms } => (key, None, Action::Refund { cost, at_ms }),
+            Operation::Quota { ref key, ref limits, action } => (key, table.policies.view(limits)?, action),
+            Operation::Reset { ref key } => return Ok(Answer::Reset(table.reset(key)).into()),
             Operation::Clear => {
                 table.clear();
-                (Answer::Cleared, None)
+                return Ok(Answer::Cleared.into());
             }
-        })
+        };
+        table.answer(key, Request { owner, action, view: view.as_ref(), now_ms })
     }
 
     /// Adds what another process granted to this one.
     pub(crate) fn add(&mut self, owner: NodeId, limit: &Limit, key: StoredKey, change: &Change) {
         if let Ok(table) = self.table(limit) {
-            table.add(owner, key, change);
+            table.edit(owner, key, |share, rules| share.add(rules, change));
         }
     }
 

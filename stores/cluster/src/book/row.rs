@@ -1,16 +1,39 @@
 //! One key: the share of each process, and their sum.
 
+use super::Done;
 use super::rule::Rule;
 use super::share::{Change, Part, Share};
-use super::sum::{last_full, missing, read, sum};
-use crate::node::NodeId;
-use ratelimit_core::{Decision, Error, Kind, RecordError, Records};
+use super::sum::{MAX_UNITS, Sum, Summed, last_full, missing, read, sum};
+use crate::call::Action;
+use crate::node::{Answer, NodeId, WireDecision};
+use ratelimit_core::driver::Reply;
+use ratelimit_core::{Decision, Error, Policy, RecordError, Records};
 
 /// The policies of a limiter, as core and as the shares use them.
 #[derive(Debug)]
 pub(crate) struct Policies {
     pub(crate) records: Records,
     pub(crate) rules: Vec<Rule>,
+}
+
+impl Policies {
+    /// Returns the policies with other limits; none if there are no limits.
+    pub(crate) fn view(&self, limits: &[u64]) -> Result<Option<Records>, Error> {
+        let policies = self.records.policies().iter().zip(limits).filter_map(|(policy, limit)| {
+            let data = policy.data();
+            Policy::from_numbers(data.number, *limit, data.window_ms, data.refill.unwrap_or(0))
+        });
+        (!limits.is_empty()).then(|| self.records.with_policies(&policies.collect::<Vec<_>>())).transpose()
+    }
+}
+
+/// A call of a process for one key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Request<'a> {
+    pub(crate) owner: NodeId,
+    pub(crate) action: Action,
+    pub(crate) view: Option<&'a Records>,
+    pub(crate) now_ms: u64,
 }
 
 /// The shares of a key, and their sum.
@@ -59,32 +82,51 @@ impl Row {
         self.ends_at_ms
     }
 
-    /// Decides a call of a process. Returns what it took, if it did.
-    pub(crate) fn decide(
-        &mut self,
-        owner: NodeId,
-        policies: &Policies,
-        now_ms: u64,
-        cost: u32,
-        take: bool,
-    ) -> Result<(Decision, Option<Change>), Error> {
+    pub(super) fn sum(&mut self, policies: &Policies) -> Sum {
         self.add_up(policies);
-        let decision = match policies.records.decide(&mut self.record, now_ms, cost.into(), take) {
-            Ok(decision) => decision,
+        read(&policies.rules, &self.record)
+    }
+
+    /// Lets core answer a call, at `swept_ms` at the earliest, and books the result in the caller's share.
+    pub(crate) fn answer(&mut self, policies: &Policies, request: Request<'_>, swept_ms: u64) -> Result<Done, Error> {
+        let Request { owner, action, view, now_ms } = request;
+        self.add_up(policies);
+        let is_check = matches!(action, Action::Take { .. } | Action::Peek { .. });
+        let before = (!is_check).then(|| self.sum(policies));
+        let records = view.unwrap_or(&policies.records);
+        let reply = match records.apply_from(&mut self.record, action.in_core(), now_ms, swept_ms) {
+            Ok(reply) => reply,
             Err(RecordError::Argument(error)) => return Err(error),
             // `sum` writes no such record. If it did, the key would start afresh.
             Err(_) => {
                 *self = Row::default();
-                return self.decide(owner, policies, now_ms, cost, take);
+                return self.answer(policies, request, swept_ms);
             }
         };
-        if !take || !decision.is_allowed() {
-            return Ok((decision, None));
+        let mut taken = None;
+        let answer =
+            if let (Action::Refund { at_ms, .. } | Action::Release { at_ms, .. }, Some(before)) = (action, &before) {
+                Answer::Refunded(reply.permits(), self.give_back(owner, policies, before, at_ms))
+            } else {
+                Answer::Decision(WireDecision(reply.decision()))
+            };
+        match (action, reply) {
+            (Action::Take { .. } | Action::Charge { .. }, Reply::Decision(decision)) if decision.is_allowed() => {
+                let change = taken.insert(self.change(policies, &decision));
+                if let Some(before) = &before {
+                    fit_charge(change, &policies.rules, before, &self.sum(policies));
+                }
+                self.share(owner, policies).add(&policies.rules, change);
+            }
+            // The block reaches the shares with the backup. Until then an empty one keeps the row.
+            (Action::Block { .. }, _) => _ = self.share(owner, policies),
+            _ => {}
         }
-        let change = self.change(policies, &decision);
-        self.share(owner, policies).add(&policies.rules, &change);
-        self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
-        Ok((decision, Some(change)))
+        if taken.is_some() || !is_check {
+            self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
+        }
+        let renews_backup = matches!(action, Action::Charge { .. } | Action::Block { .. }) || self.has_backup();
+        Ok(Done { answer, taken, renews_backup })
     }
 
     /// Returns what a decision takes. The shares do not have it yet.
@@ -94,7 +136,8 @@ impl Row {
         let part = |((index, rule), found_full): ((usize, &Rule), &mut bool)| {
             let amount = rule.amount(decision.cost);
             let Rule::Bucket { refill, .. } = *rule else { return Part { amount, ..Part::default() } };
-            let is_full = missing(&shares, index, refill, decision.at_ms) == 0;
+            let missing = missing(&shares, index, refill, decision.at_ms);
+            let (is_full, amount) = (missing == 0, amount.min(MAX_UNITS.saturating_sub(missing)));
             *found_full |= is_full;
             let full_at_ms = if is_full { decision.at_ms } else { last_full(&shares, index) };
             Part { amount, full_at_ms, replaces_older: *found_full }
@@ -104,29 +147,33 @@ impl Row {
         Change { at_ms: decision.at_ms, parts }
     }
 
-    /// Gives back what a process received at `at_ms`. Returns the permits, and what to subtract from its share.
-    pub(crate) fn refund(
-        &mut self,
-        owner: NodeId,
-        policies: &Policies,
-        now_ms: u64,
-        cost: u32,
-        at_ms: u64,
-    ) -> Option<(u32, Change)> {
-        self.add_up(policies);
-        let (_, share) = self.shares.iter_mut().find(|(id, _)| *id == owner)?;
-        let mut decision = Decision::default();
-        (decision.kind, decision.cost, decision.at_ms) = (Kind::Allowed, cost, at_ms);
-        let before = read(&policies.rules, &self.record);
-        let permits = policies.records.refund(&mut self.record, &decision, now_ms).ok()?;
-        let after = read(&policies.rules, &self.record);
-        let part = |(index, (before, after))| {
+    /// Subtracts from a share what core has given back of the permits from `at_ms`, and returns it.
+    ///
+    /// A bucket that was full since then can give back more than the share has. That counts again in the next sum.
+    fn give_back(&mut self, owner: NodeId, policies: &Policies, before: &Sum, at_ms: u64) -> Change {
+        let after = self.sum(policies);
+        let share = self.share(owner, policies);
+        let part = |(index, (before, after)): (usize, (&Summed, &Summed))| {
             let full_at_ms = share.taken(index).last().map_or(0, |(full_at, _)| *full_at);
-            Part { amount: super::sum::difference(before, after, at_ms), full_at_ms, replaces_older: false }
+            Part { amount: before.at(at_ms).saturating_sub(after.at(at_ms)), full_at_ms, replaces_older: false }
         };
-        let change = Change { at_ms, parts: before.iter().zip(&after).enumerate().map(part).collect() };
+        let change = Change { at_ms, parts: before.states.iter().zip(&after.states).enumerate().map(part).collect() };
         share.subtract(&policies.rules, &change);
-        self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
-        Some((permits, change))
+        change
+    }
+}
+
+/// Makes a charge do to the windows of a share what it did to the record: counts have a maximum, and logs a length.
+fn fit_charge(change: &mut Change, rules: &[Rule], before: &Sum, after: &Sum) {
+    let at_ms = change.at_ms;
+    for ((part, rule), (old, new)) in change.parts.iter_mut().zip(rules).zip(before.states.iter().zip(&after.states)) {
+        let amount = new.at(at_ms).saturating_sub(old.at(at_ms));
+        match (rule, new) {
+            (Rule::Window { window_ms }, _) if before.clock_ms / window_ms == at_ms / window_ms => part.amount = amount,
+            (_, Summed::Log(grants)) => {
+                *part = Part { amount, full_at_ms: grants.first().map_or(0, |(time, _)| *time), replaces_older: true };
+            }
+            _ => {}
+        }
     }
 }

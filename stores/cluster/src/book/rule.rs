@@ -6,7 +6,6 @@ use ratelimit_core::PolicyData;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Rule {
     Window {
-        limit: u64,
         window_ms: u64,
     },
     /// A full bucket has `full` units. A permit takes `permit` units, a millisecond brings `refill`.
@@ -16,7 +15,6 @@ pub(crate) enum Rule {
         refill: u64,
     },
     Log {
-        limit: u64,
         window_ms: u64,
     },
 }
@@ -26,15 +24,15 @@ impl Rule {
         let PolicyData { limit, window_ms, .. } = policy;
         match (policy.refill, policy.algorithm) {
             (Some(refill), _) => Rule::Bucket { full: limit * window_ms, permit: window_ms, refill },
-            (None, "sliding_window") => Rule::Log { limit, window_ms },
-            (None, _) => Rule::Window { limit, window_ms },
+            (None, "sliding_window") => Rule::Log { window_ms },
+            (None, _) => Rule::Window { window_ms },
         }
     }
 
     /// Returns what a call of this cost adds to a share.
     pub(crate) fn amount(self, cost: u32) -> u64 {
         match self {
-            Rule::Bucket { permit, .. } => u64::from(cost) * permit,
+            Rule::Bucket { permit, .. } => u64::from(cost).saturating_mul(permit),
             Rule::Window { .. } | Rule::Log { .. } => cost.into(),
         }
     }

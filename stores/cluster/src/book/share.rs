@@ -1,14 +1,16 @@
 //! What the callers of one process received for one key.
 
+use super::backup::Backup;
 use super::rule::Rule;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// What the callers of one process received for one key, as far as it still counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Share {
     /// Time of the last permit.
     pub(crate) clock_ms: u64,
-    /// One state for each policy.
+    /// One state for each policy, then the backup if there is one.
     pub(crate) states: Vec<State>,
 }
 
@@ -20,6 +22,8 @@ pub(crate) enum State {
     Bucket(Vec<(u64, u64)>),
     /// Times and permits of a sliding window, oldest first.
     Log(Vec<(u64, u32)>),
+    /// Only for a process that knows quotas.
+    Backup(Arc<Backup>),
 }
 
 /// What a decision adds to a share, and an undo or a refund subtracts from it.
@@ -35,7 +39,7 @@ pub(crate) struct Change {
 pub(crate) struct Part {
     /// Permits of a window, or units of a token bucket.
     pub(crate) amount: u64,
-    /// The last time at which the bucket was full; 0 for a window.
+    /// The last time at which the bucket was full. After a charge, the oldest time in a log; otherwise 0 for a window.
     pub(crate) full_at_ms: u64,
     /// Whether all permits from before that time were counted then, so that they can be forgotten.
     pub(crate) replaces_older: bool,
@@ -57,6 +61,7 @@ impl Share {
             State::Window(_) => 8,
             State::Bucket(taken) => 8 + 16 * taken.len(),
             State::Log(grants) => 8 + 12 * grants.len(),
+            State::Backup(backup) => backup.size(),
         };
         10 + self.states.iter().map(state).sum::<usize>()
     }
@@ -71,7 +76,8 @@ impl Share {
                     | (State::Log(_), Rule::Log { .. })
             )
         };
-        self.states.len() == rules.len() && self.states.iter().zip(rules).all(is_fit)
+        self.states.len() == rules.len() + usize::from(self.backup().is_some())
+            && self.states.iter().zip(rules).all(is_fit)
     }
 
     /// Returns the permits in the fixed window of `clock_ms`.
@@ -89,35 +95,48 @@ impl Share {
         if let Some(State::Log(grants)) = self.states.get(policy) { grants } else { &[] }
     }
 
-    /// Adds what a decision took.
-    pub(crate) fn add(&mut self, rules: &[Rule], change: &Change) {
-        let now = change.at_ms.max(self.clock_ms);
-        for ((state, rule), part) in self.states.iter_mut().zip(rules).zip(&change.parts) {
+    /// Moves the clock forward, and forgets permits that have left their window.
+    pub(super) fn advance(&mut self, rules: &[Rule], at_ms: u64) {
+        let now = at_ms.max(self.clock_ms);
+        for (state, rule) in self.states.iter_mut().zip(rules) {
             match (state, *rule) {
-                (State::Window(count), Rule::Window { window_ms, .. }) => {
-                    let is_over = self.clock_ms / window_ms != now / window_ms;
-                    *count = part.amount + if is_over { 0 } else { *count };
+                (State::Window(count), Rule::Window { window_ms }) if self.clock_ms / window_ms != now / window_ms => {
+                    *count = 0
                 }
-                (State::Bucket(taken), _) => {
-                    taken.retain(|(full_at, _)| !part.replaces_older || *full_at >= part.full_at_ms);
-                    match taken.binary_search_by_key(&part.full_at_ms, |(full_at, _)| *full_at) {
-                        Ok(at) => taken[at].1 = taken[at].1.saturating_add(part.amount),
-                        Err(at) => taken.insert(at, (part.full_at_ms, part.amount)),
-                    }
-                }
-                (State::Log(grants), Rule::Log { window_ms, .. }) => {
-                    let out = grants.partition_point(|(time, _)| time + window_ms <= now);
-                    grants.drain(..out);
-                    let permits = u32::try_from(part.amount).unwrap_or(u32::MAX);
-                    match grants.last_mut() {
-                        Some((time, sum)) if *time == now => *sum = sum.saturating_add(permits),
-                        _ => grants.push((now, permits)),
-                    }
+                (State::Log(grants), Rule::Log { window_ms }) => {
+                    grants.drain(..grants.partition_point(|(time, _)| time + window_ms <= now));
                 }
                 _ => {}
             }
         }
         self.clock_ms = now;
+    }
+
+    /// Adds what a decision took.
+    pub(crate) fn add(&mut self, rules: &[Rule], change: &Change) {
+        self.advance(rules, change.at_ms);
+        for (state, part) in self.states.iter_mut().zip(&change.parts) {
+            let is_replaced = |time: u64| part.replaces_older && time < part.full_at_ms;
+            match state {
+                State::Window(count) => *count += part.amount,
+                State::Bucket(taken) => {
+                    taken.retain(|(full_at, _)| !is_replaced(*full_at));
+                    match taken.binary_search_by_key(&part.full_at_ms, |(full_at, _)| *full_at) {
+                        Ok(at) => taken[at].1 = taken[at].1.saturating_add(part.amount),
+                        Err(at) => taken.insert(at, (part.full_at_ms, part.amount)),
+                    }
+                }
+                State::Log(grants) if part.amount > 0 => {
+                    grants.drain(..grants.partition_point(|(time, _)| is_replaced(*time)));
+                    let permits = u32::try_from(part.amount).unwrap_or(u32::MAX);
+                    match grants.last_mut() {
+                        Some((time, sum)) if *time == self.clock_ms => *sum = sum.saturating_add(permits),
+                        _ => grants.push((self.clock_ms, permits)),
+                    }
+                }
+                State::Log(_) | State::Backup(_) => {}
+            }
+        }
     }
 
     /// Subtracts what a decision took, as far as it still counts.

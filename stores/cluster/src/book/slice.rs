@@ -1,7 +1,7 @@
 //! Reads the books a part at a time, while they change.
 
-use super::Books;
 use super::row::Row;
+use super::{Books, SWEPT_AT_ONCE};
 use crate::call::{Limit, StoredKey};
 use crate::node::{Book, NodeId};
 use serde::{Deserialize, Serialize};
@@ -40,19 +40,36 @@ impl Books {
                 copy(limit, key, row, &mut books);
             }
         }
-        for (index, (limit, table)) in self.tables[..self.tables.len().min(at.tables as usize)].iter().enumerate().rev()
-        {
-            let tables = count(index);
-            let rows = if tables == at.tables { table.len().min(at.rows as usize) } else { table.len() };
-            for (index, (key, row)) in table.rows[..rows].iter().enumerate().rev() {
-                if bytes == 0 {
-                    return (books, Some(Place { tables, rows: count(index) }));
-                }
-                bytes = bytes.saturating_sub(size(key, row));
-                copy(limit, key, row, &mut books);
+        for (place, limit, key, row) in self.rows_from(at) {
+            if bytes == 0 {
+                return (books, Some(place));
             }
+            bytes = bytes.saturating_sub(size(key, row));
+            copy(limit, key, row, &mut books);
         }
         (books, None)
+    }
+
+    /// Returns at most so many keys that have a backup, and what is left to read.
+    pub(crate) fn backed_up(&self, at: Place, most: usize) -> (Vec<(Limit, StoredKey)>, Option<Place>) {
+        let mut keys = Vec::new();
+        for (read, (place, limit, key, row)) in self.rows_from(at).enumerate() {
+            if keys.len() == most || read == SWEPT_AT_ONCE {
+                return (keys, Some(place));
+            }
+            keys.extend(row.has_backup().then(|| (limit.clone(), key.clone())));
+        }
+        (keys, None)
+    }
+
+    fn rows_from(&self, at: Place) -> impl Iterator<Item = (Place, &Limit, &StoredKey, &Row)> {
+        let tables = self.tables[..self.tables.len().min(at.tables as usize)].iter().enumerate().rev();
+        tables.flat_map(move |(index, (limit, table))| {
+            let tables = count(index);
+            let rows = if tables == at.tables { table.len().min(at.rows as usize) } else { table.len() };
+            let rows = table.rows[..rows].iter().enumerate().rev();
+            rows.map(move |(index, (key, row))| (Place { tables, rows: count(index) }, limit, key, row))
+        })
     }
 }
 

@@ -5,31 +5,57 @@
 use super::rule::Rule;
 use super::share::Share;
 
-/// The version of the records that core writes.
-const VERSION: u8 = 1;
+/// The version of a record that holds every state. Core writes version 1 where that is enough.
+const VERSION: u8 = 2;
+/// Most permits of a window, and most units that a bucket misses.
+const MAX_PERMITS: u64 = u32::MAX as u64;
+pub(crate) const MAX_UNITS: u64 = 1 << 52;
+
+/// What a record says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Sum {
+    /// Time of the last permit, or the end of a block.
+    pub(crate) clock_ms: u64,
+    pub(crate) is_blocked: bool,
+    pub(crate) states: Vec<Summed>,
+}
 
 /// The state of a policy in a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Summed {
-    /// Permits in the window of the key's last permit, or the level of a bucket at that time.
+    /// Permits in the window of the clock, or the units that a bucket misses at that time.
     Number(u64),
     /// Times and permits, oldest first.
     Log(Vec<(u64, u32)>),
 }
 
-/// Adds the shares of a key.
+impl Summed {
+    /// Returns the number that a call at this time has added to.
+    pub(crate) fn at(&self, at_ms: u64) -> u64 {
+        match self {
+            Summed::Number(number) => *number,
+            Summed::Log(grants) => {
+                grants.iter().find(|(time, _)| *time == at_ms).map_or(0, |(_, permits)| (*permits).into())
+            }
+        }
+    }
+}
+
+/// Adds the shares of a key. The result can be above the limit.
 pub(crate) fn sum(rules: &[Rule], shares: &[&Share]) -> Vec<u8> {
-    let clock = shares.iter().map(|share| share.clock_ms).max().unwrap_or(0);
+    let block = shares.iter().filter_map(|share| share.blocked_until_ms()).max();
+    let clock = shares.iter().map(|share| share.clock_ms).chain(block).max().unwrap_or(0);
     let states = rules.iter().enumerate().map(|(index, rule)| match *rule {
-        Rule::Window { limit, window_ms } => {
+        Rule::Window { window_ms } => {
             let in_window = shares.iter().filter(|share| share.clock_ms / window_ms == clock / window_ms);
             let permits = in_window.fold(0, |sum: u64, share| sum.saturating_add(share.count(index)));
-            Summed::Number(permits.min(limit))
+            Summed::Number(permits.min(MAX_PERMITS))
         }
-        Rule::Bucket { full, refill, .. } => Summed::Number(full - missing(shares, index, refill, clock).min(full)),
-        Rule::Log { limit, window_ms } => Summed::Log(merge(shares, index, limit, clock, window_ms)),
+        Rule::Bucket { refill, .. } => Summed::Number(missing(shares, index, refill, clock).min(MAX_UNITS)),
+        Rule::Log { window_ms } => Summed::Log(merge(shares, index, clock, window_ms)),
     });
-    write(clock, &states.collect::<Vec<_>>())
+    // A permit after the end of a block does not end it here: it may be from a decider whose clock is ahead.
+    write(&Sum { clock_ms: clock, is_blocked: block.is_some(), states: states.collect() })
 }
 
 /// Returns the units that a bucket misses at `now`.
@@ -53,12 +79,12 @@ pub(crate) fn last_full(shares: &[&Share], policy: usize) -> u64 {
     last.map(|(full_at, _)| *full_at).max().unwrap_or(0)
 }
 
-/// Returns the newest permits of a sliding window, at most `limit`. Older ones change no decision.
-fn merge(shares: &[&Share], policy: usize, limit: u64, now: u64, window_ms: u64) -> Vec<(u64, u32)> {
+/// Returns the newest permits of a sliding window, as many as a record holds.
+fn merge(shares: &[&Share], policy: usize, now: u64, window_ms: u64) -> Vec<(u64, u32)> {
     let grants = shares.iter().flat_map(|share| share.grants(policy)).copied();
     let mut all: Vec<_> = grants.filter(|(time, _)| time + window_ms > now).collect();
     all.sort_unstable();
-    let (mut merged, mut room) = (Vec::<(u64, u32)>::new(), limit);
+    let (mut merged, mut room) = (Vec::<(u64, u32)>::new(), MAX_PERMITS);
     for (time, permits) in all.into_iter().rev() {
         let permits = u64::from(permits).min(room);
         room -= permits;
@@ -73,15 +99,16 @@ fn merge(shares: &[&Share], policy: usize, limit: u64, now: u64, window_ms: u64)
     merged
 }
 
-fn write(clock: u64, states: &[Summed]) -> Vec<u8> {
+fn write(sum: &Sum) -> Vec<u8> {
     let mut record = vec![VERSION];
     let mut number = |number: u64| {
         let mut buffer = [0; 10];
         // Ten bytes are enough for any number.
         record.extend_from_slice(postcard::to_slice(&number, &mut buffer).unwrap_or_default());
     };
-    number(clock);
-    for state in states {
+    number(sum.clock_ms);
+    number(sum.is_blocked.into());
+    for state in &sum.states {
         match state {
             Summed::Number(value) => number(*value),
             Summed::Log(grants) => {
@@ -98,19 +125,9 @@ fn write(clock: u64, states: &[Summed]) -> Vec<u8> {
     record
 }
 
-/// Returns what a refund of permits from `at_ms` has changed in the state of a policy.
-pub(crate) fn difference(before: &Summed, after: &Summed, at_ms: u64) -> u64 {
-    let number = |state: &Summed| match state {
-        Summed::Number(number) => *number,
-        Summed::Log(grants) => {
-            grants.iter().find(|(time, _)| *time == at_ms).map_or(0, |(_, permits)| (*permits).into())
-        }
-    };
-    number(before).abs_diff(number(after))
-}
-
-/// Reads the states of a record that core wrote.
-pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Vec<Summed> {
+/// Reads a record that core or `sum` wrote. An empty one is a new key.
+pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Sum {
+    let is_version_1 = record.first() == Some(&1);
     let mut rest = record.get(1..).unwrap_or_default();
     let mut number = || match postcard::take_from_bytes::<u64>(rest) {
         Ok((number, after)) => {
@@ -119,7 +136,8 @@ pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Vec<Summed> {
         }
         Err(_) => 0,
     };
-    number();
+    let clock_ms = number();
+    let is_blocked = !is_version_1 && number() == 1;
     let mut state = |rule: &Rule| {
         let first = number();
         let mut time = 0;
@@ -127,11 +145,11 @@ pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Vec<Summed> {
             time += number();
             (time, u32::try_from(number()).unwrap_or(u32::MAX))
         };
-        if let Rule::Log { .. } = rule {
-            Summed::Log((0..first).map(&mut grant).collect())
-        } else {
-            Summed::Number(first)
+        match rule {
+            Rule::Log { .. } => Summed::Log((0..first).map(&mut grant).collect()),
+            Rule::Bucket { full, .. } if is_version_1 => Summed::Number(full - first),
+            Rule::Bucket { .. } | Rule::Window { .. } => Summed::Number(first),
         }
     };
-    rules.iter().map(&mut state).collect()
+    Sum { clock_ms, is_blocked, states: rules.iter().map(&mut state).collect() }
 }

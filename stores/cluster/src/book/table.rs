@@ -1,13 +1,13 @@
 //! The keys of one limiter, up to a number, and the sweeps that remove unused ones.
 
-use super::Room;
-use super::row::{Policies, Row};
+use super::row::{Policies, Request, Row};
 use super::rule::Rule;
 use super::share::{Change, Share};
-use crate::call::{Limit, StoredKey};
-use crate::node::NodeId;
+use super::{Done, Room};
+use crate::call::{Action, Limit, StoredKey};
+use crate::node::{Answer, NodeId, WireDecision};
 use indexmap::IndexMap;
-use ratelimit_core::{Decision, Error, Kind};
+use ratelimit_core::{Decision, Error, Kind, Policy};
 use std::collections::BTreeSet;
 
 /// Shortest and longest time between two sweeps.
@@ -17,11 +17,11 @@ const MAX_INTERVAL_MS: u64 = 60_000;
 /// The keys of one limiter.
 #[derive(Debug)]
 pub(crate) struct Table {
-    policies: Policies,
+    pub(super) policies: Policies,
     max_identities: u64,
     pub(super) rows: IndexMap<StoredKey, Row>,
     /// The processes that had a share at the last sweep or since then.
-    owners: BTreeSet<NodeId>,
+    pub(super) owners: BTreeSet<NodeId>,
     /// See `Books::is_partial`.
     pub(super) is_partial: bool,
     /// When the next sweep is due; 0 before the first call.
@@ -61,52 +61,48 @@ impl Table {
         })
     }
 
-    /// Decides a call of a process. Returns what it took, if it did.
-    pub(crate) fn decide(
-        &mut self,
-        owner: NodeId,
-        key: &StoredKey,
-        now_ms: u64,
-        cost: u32,
-        take: bool,
-    ) -> Result<(Decision, Option<Change>), Error> {
-        let limits = self.policies.records.policies().iter().map(|policy| policy.data().limit);
-        if limits.min().is_some_and(|smallest| u64::from(cost) > smallest) {
-            return Row::default().decide(owner, &self.policies, now_ms, cost, false);
+    /// Answers a call of a process.
+    pub(crate) fn answer(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
+        let (cost, needed) = match request.action {
+            Action::Take { cost } | Action::Peek { cost } => (cost, cost),
+            Action::Charge { cost } => (cost, 1),
+            Action::Block { .. } => (1, 1),
+            Action::Refund { .. } | Action::Release { .. } => return self.give_back(key, request),
+        };
+        if self.policies_of(request).iter().any(|policy| u64::from(needed) > policy.data().limit) {
+            return Ok(Row::default().answer(&self.policies, request, 0)?.answer.into());
         }
-        self.sweep_if_due(now_ms);
-        if !self.rows.contains_key(key) && self.is_full() && !self.make_room(now_ms) {
-            return Ok((self.saturated(now_ms, cost), None));
+        self.sweep_if_due(request.now_ms);
+        if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms) {
+            return Ok(Answer::Decision(WireDecision(self.saturated(request, cost))).into());
         }
-        let late_ms = self.swept_ms.saturating_sub(now_ms);
-        self.owners.insert(owner);
+        self.owners.insert(request.owner);
         let mut new = Row::default();
-        let row = self.rows.get_mut(key).unwrap_or(&mut new);
-        let (decision, change) = row.decide(owner, &self.policies, now_ms + late_ms, cost, take)?;
+        let done = self.rows.get_mut(key).unwrap_or(&mut new).answer(&self.policies, request, self.swept_ms)?;
         if !new.shares.is_empty() {
             self.rows.insert(key.clone(), new);
         }
-        Ok((counted_from(decision, late_ms), change))
+        Ok(done)
     }
 
-    /// Gives back what a process received at `at_ms`. Returns the permits, and what to subtract from its share.
-    pub(crate) fn refund(
-        &mut self,
-        owner: NodeId,
-        key: &StoredKey,
-        now_ms: u64,
-        cost: u32,
-        at_ms: u64,
-    ) -> Option<(u32, Change)> {
+    fn policies_of<'a>(&'a self, request: Request<'a>) -> &'a [Policy] {
+        request.view.unwrap_or(&self.policies.records).policies()
+    }
+
+    /// Gives back permits, if the process has a share of the key.
+    fn give_back(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         self.full_until_ms = 0;
-        self.rows.get_mut(key)?.refund(owner, &self.policies, now_ms.max(self.swept_ms), cost, at_ms)
+        match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
+            Some(row) => row.answer(&self.policies, request, self.swept_ms),
+            None => Ok(Answer::Refunded(0, Change::default()).into()),
+        }
     }
 
-    /// Adds what another process granted to this one.
-    pub(crate) fn add(&mut self, owner: NodeId, key: StoredKey, change: &Change) {
+    /// Changes the share of a process.
+    pub(crate) fn edit(&mut self, owner: NodeId, key: StoredKey, edit: impl FnOnce(&mut Share, &[Rule])) {
         self.owners.insert(owner);
         let row = self.rows.entry(key).or_default();
-        row.share(owner, &self.policies).add(&self.policies.rules, change);
+        edit(row.share(owner, &self.policies), &self.policies.rules);
         row.forget_sum();
     }
 
@@ -262,21 +258,14 @@ impl Table {
         }
     }
 
-    fn saturated(&self, now_ms: u64, cost: u32) -> Decision {
+    fn saturated(&self, request: Request<'_>, cost: u32) -> Decision {
+        let now_ms = request.now_ms;
         let wait_ms = self.room_at_ms().saturating_sub(now_ms).max(1);
-        let limit = self.policies.records.policies().first().map_or(0, |policy| policy.data().limit);
+        let limit = self.policies_of(request).first().map_or(0, |policy| policy.data().limit);
         let mut decision = Decision::default();
         (decision.kind, decision.limit) = (Kind::Saturated, u32::try_from(limit).unwrap_or(u32::MAX));
         (decision.cost, decision.at_ms) = (cost, now_ms);
         (decision.reset_after_ms, decision.retry_after_ms) = (wait_ms, Some(wait_ms));
         decision
     }
-}
-
-/// Counts the waits from the caller's time, if the decision was made at that of a sweep, `late_ms` later.
-fn counted_from(mut decision: Decision, late_ms: u64) -> Decision {
-    for wait_ms in decision.retry_after_ms.iter_mut().chain([&mut decision.reset_after_ms]) {
-        *wait_ms += if *wait_ms == 0 { 0 } else { late_ms };
-    }
-    decision
 }

@@ -1,6 +1,6 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
-use super::{Books, Room};
+use super::{Books, Done, Room};
 use crate::call::{Call, Limit, Operation, StoredKey};
 use crate::node::{Answer, NodeId, WireDecision};
 use crate::random::Random;
@@ -27,8 +27,8 @@ impl Processes {
 
     fn call(&mut self, caller: usize, now_ms: u64, operation: Operation) -> Answer {
         let call = Call { limit: self.limit.clone(), now_ms: None, operation };
-        let (answer, change) = self.counted.answer(id(caller), &call, now_ms).unwrap();
-        if let Some(change) = change {
+        let Done { answer, taken, .. } = self.counted.answer(id(caller), &call, now_ms).unwrap();
+        if let Some(change) = taken {
             self.own[caller].add(id(caller), &self.limit, self.key.clone(), &change);
         }
         if let Answer::Refunded(_, change) = &answer {

@@ -34,6 +34,10 @@ pub(crate) struct Link {
     pub(crate) address: SocketAddr,
     /// Rises with each new connection, so that a short break is noticed.
     pub(crate) number: u64,
+    /// The optional messages in its introduction, for those that reach it only through the sender. These lists follow the
+    /// last link. Older releases neither write nor read them.
+    #[serde(skip)]
+    pub(crate) knows: Vec<String>,
 }
 
 /// A process as foca knows it. The number rises when it was reported as down and is alive.
@@ -69,7 +73,10 @@ impl Frame {
         match self {
             Frame::Node(message) => write(0, &message.encode().ok_or(Damaged)?, out),
             Frame::Member(bytes) => write(1, bytes, out),
-            Frame::Links(links) => write(2, &postcard::to_allocvec(links).map_err(|_| Damaged)?, out),
+            Frame::Links(links) => {
+                let knows: Vec<_> = links.iter().map(|link| &link.knows).collect();
+                write(2, &postcard::to_allocvec(&(links, knows)).map_err(|_| Damaged)?, out)
+            }
             Frame::Relay(relay) => write(3, &postcard::to_allocvec(relay).map_err(|_| Damaged)?, out),
             Frame::Introduction(bytes) => write(INTRODUCTION, bytes, out),
         }
@@ -81,12 +88,19 @@ impl Frame {
         let frame = match kind {
             0 => Frame::Node(Message::decode(content).map_err(|_| Damaged)?),
             1 => Frame::Member(content.to_vec()),
-            2 => Frame::Links(postcard::from_bytes(content).map_err(|_| Damaged)?),
+            2 => Frame::Links(read_links(content)?),
             3 => Frame::Relay(postcard::from_bytes(content).map_err(|_| Damaged)?),
             _ => return Err(Damaged),
         };
         Ok(Some((frame, length)))
     }
+}
+
+fn read_links(content: &[u8]) -> Result<Vec<Link>, Damaged> {
+    let (mut links, rest) = postcard::take_from_bytes::<Vec<Link>>(content).map_err(|_| Damaged)?;
+    let lists: Vec<Vec<String>> = postcard::from_bytes(rest).unwrap_or_default();
+    links.iter_mut().zip(lists).for_each(|(link, knows)| link.knows = knows);
+    Ok(links)
 }
 
 /// Appends one frame.

@@ -6,7 +6,7 @@
 use crate::call::{Call, Reply};
 use crate::net::connection::{Connection, Incoming, lock};
 use crate::net::frame::{Frame, Link, Member};
-use crate::net::introduction::{Introduced, Introduction, SLICES};
+use crate::net::introduction::{Introduced, Introduction};
 use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
 use crate::node::{CallId, Input, NodeId, Now};
@@ -68,6 +68,11 @@ impl Hub {
     /// Returns how foca knows this process.
     pub(crate) fn member(&self) -> Member {
         lock(&self.state).members.me()
+    }
+
+    /// Returns whether the decider knows the messages for quotas.
+    pub(crate) fn has_quotas(&self) -> bool {
+        lock(&self.state).node.has_quotas()
     }
 
     /// Does something with the state, then writes what follows from it.
@@ -241,10 +246,7 @@ impl Hub {
             state.attached.insert(member.id, attached);
             let address = announce.unwrap_or(SocketAddr::new(ip, port));
             state.learn(member.id, address, now);
-            if knows.iter().any(|messages| messages == SLICES) {
-                state.step(Input::KnowsSlices(member.id), now);
-            }
-            let changes = state.routes.connected(Link { member, address, number });
+            let changes = state.routes.connected(Link { member, address, number, knows });
             state.tell_links();
             let events = state.members.found(member, true, now.mono_ms);
             state.events(events, now);

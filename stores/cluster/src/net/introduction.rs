@@ -19,6 +19,8 @@ const MAGIC: &[u8] = b"ratelimit-cluster";
 pub(crate) const VERSION: u8 = 1;
 /// Names the messages ShortHello, ShortYes, Fetch and Slice in an introduction.
 pub(crate) const SLICES: &str = "slices";
+/// Names the operation Quota, the message Backup, backups in shares and blocked decisions.
+pub(crate) const QUOTAS: &str = "quotas";
 const MAX_INTRODUCTION: usize = 1_024;
 /// A stranger can keep a connection for this long.
 const DEADLINE: Duration = Duration::from_secs(2);

@@ -91,6 +91,12 @@ impl Routes {
         self.path(id).is_some()
     }
 
+    /// Returns whether a process has listed these optional messages, here or at a neighbour.
+    pub(crate) fn knows(&self, id: NodeId, messages: &str) -> bool {
+        let links = self.peers.values().flat_map(|peer| peer.direct.iter().chain(&peer.links));
+        links.filter(|link| link.member.id == id).any(|link| link.knows.iter().any(|known| known == messages))
+    }
+
     pub(crate) fn route(&self, to: NodeId) -> Option<Route> {
         let peer = self.peers.get(&to)?;
         match peer.open? {
@@ -225,7 +231,7 @@ mod tests {
     const C: NodeId = NodeId { started_ms: 3, random: 3 };
 
     fn link(id: NodeId, number: u64) -> Link {
-        Link { member: Member { id, renewed: 0 }, address: ([127, 0, 0, 1], 1).into(), number }
+        Link { member: Member { id, renewed: 0 }, address: ([127, 0, 0, 1], 1).into(), number, knows: Vec::new() }
     }
 
     /// A and B cannot connect; C is connected with both.

@@ -4,7 +4,7 @@ use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
-use crate::net::introduction::{Introduction, Refusal, SLICES, introduce};
+use crate::net::introduction::{Introduction, QUOTAS, Refusal, SLICES, introduce};
 use crate::net::tls::{Role, Tls};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -315,7 +315,7 @@ impl Service {
             member: self.hub.member(),
             port: *port,
             announce: *announce,
-            knows: vec![SLICES.into()],
+            knows: vec![SLICES.into(), QUOTAS.into()],
         }
     }
 

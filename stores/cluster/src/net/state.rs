@@ -4,6 +4,7 @@ use crate::net::callers::Callers;
 use crate::net::clock::Clock;
 use crate::net::connection::Connection;
 use crate::net::frame::{Frame, Link, Relay, Relayed};
+use crate::net::introduction::{QUOTAS, SLICES};
 use crate::net::members::{Event, Members};
 use crate::net::routes::{Change, Route, Routes};
 use crate::net::targets::Targets;
@@ -241,7 +242,14 @@ impl State {
                         self.targets.forget(id);
                     }
                 }
-                Change::Opened(id) => self.step(Input::Opened(id), now),
+                Change::Opened(id) => {
+                    for (messages, input) in [(SLICES, Input::KnowsSlices(id)), (QUOTAS, Input::KnowsQuotas(id))] {
+                        if self.routes.knows(id, messages) {
+                            self.step(input, now);
+                        }
+                    }
+                    self.step(Input::Opened(id), now);
+                }
                 Change::Closed(id) => self.step(Input::Closed(id), now),
                 Change::Relay(neighbour, relay) => self.write(neighbour, Frame::Relay(relay)),
             }

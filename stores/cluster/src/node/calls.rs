@@ -2,12 +2,14 @@
 
 use super::message::{Answer, Body, NodeId, Session, WireDecision};
 use super::{CallId, Mode, Node, Output};
-use crate::book::Change;
+use crate::book::{Change, Done};
 use crate::call::{Call, Limit, Operation, Reply, StoredKey};
 
 /// Most calls that are under way to the decider, or decided in one step. More would delay the signs of life, so that a
 /// burst looked like a pause.
 pub(super) const AT_ONCE: usize = 512;
+
+const OLDER_DECIDER: &str = "the process that decides is of an older release, which has no with_limits, charge, settle or block; update all processes";
 
 /// A call that has no answer yet.
 #[derive(Debug)]
@@ -52,6 +54,10 @@ impl Node {
             Mode::Following(decider, session) => {
                 while self.asked.len() < AT_ONCE && !self.backlog.is_empty() {
                     let Some((id, pending)) = self.take_oldest() else { continue };
+                    if matches!(pending.call.operation, Operation::Quota { .. }) && !self.has_quotas() {
+                        self.outputs.push(Output::Reply(id, Reply::Refused(OLDER_DECIDER)));
+                        continue;
+                    }
                     self.send(decider, session, Body::Ask { ask: id, call: pending.call.clone() });
                     self.asked.insert(id, pending);
                 }
@@ -63,8 +69,7 @@ impl Node {
 
     pub(super) fn decide_next(&mut self) {
         if let Some((id, pending)) = self.take_oldest() {
-            let (answer, _) = self.decide(self.id, &pending.call);
-            self.outputs.push(Output::Reply(id, reply(&answer)));
+            self.decide(self.id, &pending.call, |node, answer, _| node.outputs.push(Output::Reply(id, reply(&answer))));
         }
     }
 
@@ -90,17 +95,20 @@ impl Node {
 
     /// Answers a question of a follower.
     fn answer(&mut self, follower: NodeId, session: Session, ask: u64, call: &Call) {
-        let body = match self.decide(follower, call) {
-            (Answer::Decision(decision), Some(change)) => Body::Grant { ask, decision, change },
-            (answer, _) => Body::Answer { ask, answer },
-        };
-        self.send(follower, session, body);
+        self.decide(follower, call, |node, answer, taken| {
+            let body = match (answer, taken) {
+                (Answer::Decision(decision), Some(change)) => Body::Grant { ask, decision, change },
+                (answer, _) => Body::Answer { ask, answer },
+            };
+            node.send(follower, session, body);
+        });
     }
 
-    /// Decides a call of any process. Followers forget keys that were removed, before they get the answer.
-    fn decide(&mut self, owner: NodeId, call: &Call) -> (Answer, Option<Change>) {
-        let Ok((mut answer, change)) = self.books.answer(owner, call, self.now.unix_ms) else {
-            return (Answer::Failed, None);
+    /// Decides a call of any process. Followers forget keys that were removed, before they get the answer. The backup
+    /// comes after it, because it includes the call.
+    fn decide(&mut self, owner: NodeId, call: &Call, respond: impl FnOnce(&mut Node, Answer, Option<Change>)) {
+        let Ok(Done { mut answer, taken, renews_backup }) = self.books.answer(owner, call, self.now.unix_ms) else {
+            return respond(self, Answer::Failed, None);
         };
         if let Answer::Decision(WireDecision(decision)) = &mut answer {
             decision.degraded = self.peers.is_any_lost(self.now.mono_ms);
@@ -109,10 +117,13 @@ impl Node {
         match &call.operation {
             Operation::Reset { key } => self.tell_all(limit, Some(vec![key.clone()])),
             Operation::Clear => self.tell_all(limit, None),
-            Operation::Take { .. } | Operation::Peek { .. } | Operation::Refund { .. } => {}
+            Operation::Take { .. } | Operation::Peek { .. } | Operation::Refund { .. } | Operation::Quota { .. } => {}
         }
         self.tell_removed(limit);
-        (answer, change)
+        respond(self, answer, taken);
+        if let Some(key) = call.key().filter(|_| renews_backup) {
+            self.back_up(limit, key);
+        }
     }
 
     /// Removes unused keys, also of limiters that nobody calls any more.
@@ -143,7 +154,7 @@ impl Node {
         match body {
             Body::Grant { ask, decision, change } => {
                 let Some(Pending { call, is_gone, .. }) = self.asked.remove(&ask) else { return };
-                let Operation::Take { key, .. } = call.operation else { return };
+                let (Operation::Take { key, .. } | Operation::Quota { key, .. }) = call.operation else { return };
                 if is_gone {
                     return self.undo(call.limit, key, change);
                 }
@@ -152,7 +163,7 @@ impl Node {
             }
             Body::Answer { ask, answer } => {
                 let Some(Pending { call, is_gone, .. }) = self.asked.remove(&ask) else { return };
-                if let (Answer::Refunded(_, change), Operation::Refund { key, .. }) = (&answer, &call.operation) {
+                if let (Answer::Refunded(_, change), Some(key)) = (&answer, call.key()) {
                     self.books.subtract(self.id, &call.limit, key, change);
                 }
                 if !is_gone {
@@ -160,6 +171,7 @@ impl Node {
                 }
             }
             Body::Reset { limit, keys } => self.books.reset(&limit, keys.as_deref()),
+            Body::Backup { limit, key, backup } => self.books.keep_backup(self.id, &limit, key, backup),
             _ => {}
         }
     }

@@ -1,6 +1,6 @@
 //! What processes send each other, as bytes.
 
-use crate::book::{Change, Place, Share};
+use crate::book::{Backup, Change, Place, Share};
 use crate::call::{Call, Limit, StoredKey};
 use ratelimit_core::{Decision, Kind};
 use serde::{Deserialize, Serialize};
@@ -67,6 +67,8 @@ pub(crate) enum Body {
     Fetch { at: Place, keys: Vec<(Limit, StoredKey)> },
     /// A part of the sender's book, then of those that it passes on. The last slice has no `next`.
     Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Place> },
+    /// Replaces the backup that a follower keeps of a key. Only for a process that knows quotas.
+    Backup { limit: Limit, key: StoredKey, backup: Option<Arc<Backup>> },
 }
 
 /// What a process says about itself in Hello and Yes.
@@ -105,10 +107,13 @@ pub(crate) struct WireDecision(pub(crate) Decision);
 type Fields = (u8, u8, u32, u32, u32, u64, Option<u64>, u64, bool);
 
 const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
+/// Is added to the kind if the key is blocked. Only for a process that knows quotas.
+const BLOCKED: u8 = 0x80;
 
 impl From<WireDecision> for Fields {
     fn from(WireDecision(made): WireDecision) -> Fields {
         let kind = (0..).zip(KINDS).find(|(_, kind)| *kind == made.kind).map_or(0, |(number, _)| number);
+        let kind = if made.blocked { kind | BLOCKED } else { kind };
         let (reset_after, retry_after) = (made.reset_after_ms, made.retry_after_ms);
         let Decision { policy, limit, remaining, cost, at_ms, degraded, .. } = made;
         (kind, policy, limit, remaining, cost, reset_after, retry_after, at_ms, degraded)
@@ -119,10 +124,10 @@ impl From<Fields> for WireDecision {
     fn from((kind, policy, limit, remaining, cost, reset_after, retry_after, at_ms, degraded): Fields) -> WireDecision {
         let mut made = Decision::default();
         // An unknown kind takes nothing.
-        made.kind = KINDS.get(usize::from(kind)).copied().unwrap_or(Kind::Denied);
+        made.kind = KINDS.get(usize::from(kind & !BLOCKED)).copied().unwrap_or(Kind::Denied);
         (made.policy, made.limit, made.remaining, made.cost) = (policy, limit, remaining, cost);
         (made.reset_after_ms, made.retry_after_ms, made.at_ms) = (reset_after, retry_after, at_ms);
-        made.degraded = degraded;
+        (made.degraded, made.blocked) = (degraded, kind & BLOCKED != 0);
         WireDecision(made)
     }
 }

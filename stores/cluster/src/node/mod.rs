@@ -5,12 +5,13 @@
 mod calls;
 mod message;
 mod peers;
+mod quotas;
 mod slices;
 mod states;
 #[cfg(test)]
 mod tests;
 
-use crate::book::Books;
+use crate::book::{Books, Place};
 use crate::call::{Call, Reply};
 use calls::Pending;
 use message::Body;
@@ -50,6 +51,8 @@ pub(crate) enum Input {
     Ended(NodeId),
     /// A process was found whose introduction lists the messages for slices.
     KnowsSlices(NodeId),
+    /// The same for the messages for quotas.
+    KnowsQuotas(NodeId),
     /// Messages can be sent to a process and come from it, in order, until the next `Closed`.
     Opened(NodeId),
     /// A connection ended. Messages that were under way may be lost.
@@ -109,6 +112,8 @@ pub(crate) struct Node {
     early: Vec<(NodeId, Message)>,
     round: Option<Round>,
     slice_bytes: usize,
+    /// The keys whose backups were not renewed since the last book arrived.
+    backups_from: Option<Place>,
     /// The time of this step.
     now: Now,
     /// When Hello or Probe is sent again.
@@ -133,6 +138,7 @@ impl Node {
             early: Vec::new(),
             round: None,
             slice_bytes: SLICE_BYTES,
+            backups_from: None,
             now,
             repeat_at_ms: now.mono_ms,
             outputs: Vec::new(),
@@ -161,6 +167,10 @@ impl Node {
                 self.find(peer);
                 self.peers.get(peer).knows_slices = true;
             }
+            Input::KnowsQuotas(peer) => {
+                self.find(peer);
+                self.peers.get(peer).knows_quotas = true;
+            }
             Input::Opened(peer) => self.meet(peer),
             Input::Closed(peer) => {
                 self.peers.set_closed(peer);
@@ -169,7 +179,10 @@ impl Node {
             Input::Received(peer, message) => self.receive(peer, message),
             Input::Call(id, call, until_ms) => self.call(id, call, until_ms),
             Input::Gone(id) => self.drop_call(id),
-            Input::Tick => self.work_off_backlog(),
+            Input::Tick => {
+                self.work_off_backlog();
+                self.spread_backups();
+            }
             Input::Leave => self.leave(),
         }
         self.decide_if_complete();
@@ -203,7 +216,8 @@ impl Node {
         self.mode == Mode::Deciding && !self.is_fetching()
     }
 
-    fn send(&mut self, to: NodeId, session: Session, body: Body) {
+    fn send(&mut self, to: NodeId, session: Session, mut body: Body) {
+        self.adapt(to, &mut body);
         self.outputs.push(Output::Send(to, Message { from: self.session, to: session, body }));
     }
 }

@@ -25,6 +25,9 @@ pub(super) struct Peer {
     /// Whether its port shows that it no longer runs. A process that is only down may come back.
     has_ended: bool,
     pub(super) knows_slices: bool,
+    pub(super) knows_quotas: bool,
+    /// Whether the log has said that it does not.
+    pub(super) is_reported: bool,
     /// Whether slices of the book of `session` are missing, and how far they are while calls wait for them.
     pub(super) is_partial: bool,
     pub(super) transfer: Option<Transfer>,
@@ -74,6 +77,14 @@ impl Peers {
 
     pub(super) fn has_left(&self, id: NodeId) -> bool {
         self.0.get(&id).is_some_and(|peer| peer.is_leaving && !peer.is_up)
+    }
+
+    pub(super) fn is_open(&self, id: NodeId) -> bool {
+        self.0.get(&id).is_some_and(|peer| peer.is_open)
+    }
+
+    pub(super) fn knows_quotas(&self, id: NodeId) -> bool {
+        self.0.get(&id).is_some_and(|peer| peer.knows_quotas)
     }
 
     pub(super) fn transfers(&mut self) -> impl Iterator<Item = (NodeId, Session, &mut Transfer)> {

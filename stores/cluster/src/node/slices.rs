@@ -34,7 +34,7 @@ enum Turn {
 /// The calls that are decided after the next slices.
 #[derive(Debug)]
 pub(super) struct Round {
-    keys: Vec<(Limit, StoredKey)>,
+    pub(super) keys: Vec<(Limit, StoredKey)>,
     /// The last call of this process, and the number of messages of followers.
     last_own: Option<CallId>,
     early: usize,
@@ -127,6 +127,7 @@ impl Node {
                 self.books.load(*id, book);
             }
         }
+        self.use_backups_of(books);
         if let Some(next) = next {
             self.peers.get(from).transfer = Some(Transfer { next, turn: Turn::Answered, ..transfer });
             return;

@@ -25,6 +25,7 @@ impl Node {
         self.round = None;
         self.forget_others();
         self.is_served = false;
+        self.expect_charges();
         self.backlog.extend(std::mem::take(&mut self.asked).into_iter().filter(|(_, pending)| !pending.is_gone));
         // At the end of this step Hello is sent, if the process still waits.
         self.repeat_at_ms = self.now.mono_ms;
@@ -240,6 +241,7 @@ impl Node {
         if session > peer.session || (peer.is_partial && !peer.has_joined) {
             peer.set_whole(session);
             self.books.replace(from, &greeting.book);
+            self.use_backups();
             self.compare_clocks(&greeting.book);
         }
     }
@@ -247,6 +249,8 @@ impl Node {
     /// Warns if permits of a process are from the future. Its keys get new permits only when that time has come.
     pub(super) fn compare_clocks(&self, book: &Book) {
         let shares = book.iter().flat_map(|(_, shares)| shares);
+        // A charge in a block has the time of its end.
+        let shares = shares.filter(|(_, share)| share.blocked_until_ms().is_none());
         let latest_ms = shares.map(|(_, share)| share.clock_ms).max().unwrap_or(0);
         let ahead_ms = latest_ms.saturating_sub(self.now.unix_ms);
         if ahead_ms >= MAX_AHEAD_MS {
@@ -273,6 +277,7 @@ impl Node {
             }
         } else if self.has_searched {
             (self.mode, self.repeat_at_ms) = (Mode::Deciding, self.now.mono_ms);
+            self.use_backups();
         }
     }
 

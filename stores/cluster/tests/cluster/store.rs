@@ -1,5 +1,6 @@
 //! What a limiter gets from a cluster. Here the members are in one process.
 
+use crate::worker::free_ports;
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::driver::{Failure, Operation};
 use ratelimit_core::{AsKey, Policy};
@@ -70,4 +71,24 @@ async fn a_process_of_the_first_release_hands_over_its_counts() {
     for counts in &limiters {
         assert_eq!(counts.decide("ada".as_key(), Some(taken_ms), 1, false).await.unwrap().remaining, 1);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_block_reaches_the_decider_through_a_third_process() {
+    let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [port] = free_ports();
+    let third = format!("127.0.0.1:{port}");
+    let hidden = |number: usize| {
+        let announce = silent[number].local_addr().unwrap().to_string();
+        Cluster::join(ClusterConfig::new([&third]).listen("127.0.0.1:0").announce(announce)).unwrap()
+    };
+    let times = Times { at_ms: None, deadline_ms: 1_000, send_until_ms: u64::MAX };
+    let block = |key: &'static str| Operation::Block { key: key.as_key(), for_ms: 3_600_000 };
+    let decider = open(&hidden(0), "sliding 5/hour");
+    decider.apply(block("ada"), times).await.unwrap();
+    let between = open(&Cluster::join(ClusterConfig::new([&third]).listen(&third)).unwrap(), "sliding 5/hour");
+    between.decide("ada".as_key(), None, 1, false).await.unwrap();
+    let follower = open(&hidden(1), "sliding 5/hour");
+    assert!(follower.apply(block("bob"), times).await.unwrap().decision().blocked);
+    assert!(follower.can_release("bob".as_key()));
 }

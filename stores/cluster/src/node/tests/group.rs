@@ -12,6 +12,8 @@ pub(super) struct Group {
     pub(super) inputs: VecDeque<(usize, Input)>,
     pub(super) next_call: CallId,
     pub(super) replies: Vec<(CallId, Reply)>,
+    /// Processes that reach only each other.
+    pub(super) apart: Vec<usize>,
 }
 
 pub(super) fn id(number: usize) -> NodeId {
@@ -23,7 +25,8 @@ impl Group {
     pub(super) fn new(size: usize, max_identities: u64) -> Group {
         let now = Now { unix_ms: 1_000, mono_ms: 1 };
         let nodes = (0..size).map(|number| Node::new(id(number), max_identities, now)).collect();
-        let mut group = Group { nodes, now, inputs: VecDeque::new(), next_call: 0, replies: Vec::new() };
+        let mut group =
+            Group { nodes, now, inputs: VecDeque::new(), next_call: 0, replies: Vec::new(), apart: Vec::new() };
         for number in 0..size {
             for other in (0..size).filter(|other| *other != number) {
                 group.step(number, Input::Opened(id(other)));
@@ -52,7 +55,9 @@ impl Group {
                     Output::Send(to, message) => {
                         let message = super::through_bytes(&message);
                         let to = self.nodes.iter().position(|node| node.id == to).unwrap();
-                        self.inputs.push_back((to, Input::Received(from, message)));
+                        if self.apart.contains(&number) == self.apart.contains(&to) {
+                            self.inputs.push_back((to, Input::Received(from, message)));
+                        }
                     }
                     Output::Reply(id, reply) => self.replies.push((id, reply)),
                     Output::Search | Output::Left => {}

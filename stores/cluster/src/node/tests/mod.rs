@@ -3,6 +3,7 @@ mod group;
 mod leaving;
 mod model;
 mod network;
+mod quotas;
 mod rules;
 mod simulation;
 #[path = "../../../../../core/tests/subject/mod.rs"]

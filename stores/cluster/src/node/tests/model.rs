@@ -56,6 +56,7 @@ fn kind(message: &Message) -> Option<Kind> {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Slice { .. } => {
             panic!("no process has said that it knows slices")
         }
+        Body::Backup { .. } => panic!("no process has said that it knows quotas"),
     })
 }
 

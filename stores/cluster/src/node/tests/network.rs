@@ -2,7 +2,8 @@
 
 use super::event::Event;
 use super::through_bytes;
-use crate::call::{Call, Limit, Operation, Reply, StoredKey};
+use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
+use crate::node::quotas::remove_quotas;
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
 use std::cmp::Reverse;
@@ -48,6 +49,8 @@ pub(super) struct Network {
     /// How often a group of processes came apart.
     pub(super) splits: u32,
     pub(super) slice_bytes: usize,
+    /// Whether every fourth process is of the first release.
+    pub(super) is_mixed: bool,
     groups: u32,
     links: BTreeMap<(usize, usize), Link>,
     under_way: HashMap<(usize, usize, u64), VecDeque<Message>>,
@@ -59,9 +62,12 @@ pub(super) struct Network {
     calls: HashMap<CallId, (usize, u8)>,
 }
 
-/// Every fourth process is of the first release.
-fn know_slices(a: usize, b: usize) -> bool {
-    a % 4 != 3 && b % 4 != 3
+fn is_new(body: &Body) -> bool {
+    match body {
+        Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Backup { .. } => true,
+        Body::Ask { call, .. } => matches!(call.operation, Operation::Quota { .. }),
+        _ => remove_quotas(&mut body.clone()),
+    }
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -81,6 +87,7 @@ impl Network {
             quiet_from_ms: u64::MAX,
             splits: 0,
             slice_bytes: usize::MAX,
+            is_mixed: true,
             groups: 1,
             links: BTreeMap::new(),
             under_way: HashMap::new(),
@@ -92,6 +99,10 @@ impl Network {
         };
         network.schedule(0, Event::Supervise);
         network
+    }
+
+    fn are_new(&self, a: usize, b: usize) -> bool {
+        !self.is_mixed || (a % 4 != 3 && b % 4 != 3)
     }
 
     fn schedule(&mut self, after_ms: u64, event: Event) {
@@ -241,7 +252,11 @@ impl Network {
             Event::Opened(process, other, link) => {
                 self.processes[process].links.insert(other, link);
                 let id = self.processes[other].node.id;
-                self.input(process, if know_slices(process, other) { Input::KnowsSlices(id) } else { Input::Up(id) });
+                self.input(process, Input::Up(id));
+                if self.are_new(process, other) {
+                    self.input(process, Input::KnowsSlices(id));
+                    self.input(process, Input::KnowsQuotas(id));
+                }
                 self.input(process, Input::Opened(id));
             }
             Event::Closed(process, other, link) => {
@@ -324,21 +339,34 @@ impl Network {
         }
         if !self.processes[process].is_paused {
             let at = usize::try_from(self.random.below(self.limits.len() as u64)).unwrap();
-            let key = u8::try_from(self.random.below(2)).unwrap();
+            let key = u8::try_from(self.random.below(4)).unwrap();
             self.number += 1;
             let id = self.number;
             self.calls.insert(id, (at, key));
             // Without faults every call has to be answered, even if messages are slow.
             let deadline_ms = if self.now_ms < self.quiet_from_ms { DEADLINE_MS } else { 20 * DEADLINE_MS };
             self.schedule(deadline_ms, Event::Deadline(process, id));
-            let operation = Operation::Take { key: StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), cost: 1 };
-            self.input(
-                process,
-                Input::Call(id, Call { limit: self.limits[at].clone(), now_ms: None, operation }, u64::MAX),
-            );
+            // Some calls are of a view with a lower limit. The last limit is a bucket, which has no views.
+            let limits: &[u64] = if at + 1 < self.limits.len() && self.random.one_in(4) { &[5] } else { &[] };
+            self.ask(process, id, (at, key), limits, Action::Take { cost: 1 });
         }
-        let after_ms = 20 + self.random.below(200);
+        let after_ms = 10 + self.random.below(140);
         self.schedule(after_ms, Event::Call(process));
+    }
+
+    fn ask(&mut self, process: usize, id: CallId, (at, key): (usize, u8), limits: &[u64], action: Action) {
+        let operation = Operation::new(StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), limits, action);
+        let call = Call { limit: self.limits[at].clone(), now_ms: None, operation };
+        self.input(process, Input::Call(id, call, u64::MAX));
+    }
+
+    /// Lets any process do something with a key, and waits for that.
+    pub(super) fn act(&mut self, place: (usize, u8), action: Action) {
+        let alive = self.alive();
+        let process = *self.random.pick(&alive);
+        self.number += 1;
+        self.ask(process, self.number, place, &[], action);
+        self.run_until(self.now_ms + 300);
     }
 
     fn input(&mut self, process: usize, input: Input) {
@@ -371,8 +399,7 @@ impl Network {
     fn send(&mut self, from: usize, to: NodeId, message: &Message) {
         let to = self.processes.iter().position(|process| process.node.id == to).expect("the process was started");
         let Some(&link) = self.processes[from].links.get(&to) else { return };
-        let is_new = matches!(message.body, Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. });
-        assert!(!is_new || know_slices(from, to), "an unknown message ends the connection");
+        assert!(self.are_new(from, to) || !is_new(&message.body), "an unknown message ends the connection");
         let slow_ms = if self.random.one_in(50) { 60 } else { 4 };
         let earliest = self.now_ms + self.random.below(slow_ms);
         let last = self.last_arrival.entry((from, to, link)).or_default();

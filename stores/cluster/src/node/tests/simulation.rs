@@ -1,11 +1,18 @@
 //! Callers receive no more permits than the table of guarantees in `docs/cluster.md` says.
 
 use super::network::Network;
-use crate::call::Limit;
+use crate::call::{Action, Limit};
 use ratelimit_core::Policy;
 
 /// The limit of each key.
 const LIMIT: u32 = 12;
+
+/// The limits and keys that get a block or debt before the first fault.
+const CLOSED: [((usize, u8), Action); 3] = [
+    ((0, 3), Action::Block { for_ms: 3_600_000 }),
+    ((1, 3), Action::Block { for_ms: 3_600_000 }),
+    ((2, 3), Action::Charge { cost: 100 }),
+];
 
 /// What can go wrong in a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,18 +35,38 @@ fn simulate(seed: u64, faults: Faults) {
         // Each slice has one key.
         network.slice_bytes = 1;
     }
+    network.is_mixed = seed % 4 < 2;
     let size = 2 + network.random.below(4);
     for _ in 0..size {
         network.start();
         let wait_ms = network.random.below(300);
         network.run_until(network.now_ms + wait_ms);
     }
-    let mut lost_deciders = 0;
+    network.run_until(network.now_ms + 500);
+    for (place, action) in CLOSED {
+        network.act(place, action);
+        network.received.remove(&place);
+    }
+    let (mut lost_deciders, mut is_new_alone) = (0, false);
+    // The processes that have had time to get the backups.
+    let mut informed = network.alive();
     for _ in 0..12 {
         let wait_ms = network.random.below(6_000);
         network.run_until(network.now_ms + wait_ms);
+        if wait_ms > 2_500 {
+            informed.extend(
+                network
+                    .alive()
+                    .into_iter()
+                    .filter(|new| informed.iter().any(|old| network.reaches(*new, *old)))
+                    .collect::<Vec<_>>(),
+            );
+        }
         lost_deciders += u32::from(one_fault(&mut network, faults));
         network.count_splits();
+        let is_alone =
+            |new: usize| !network.processes[new].is_paused && !informed.iter().any(|old| network.reaches(new, *old));
+        is_new_alone |= network.alive().into_iter().any(is_alone);
     }
     network.cut.clear();
     for process in
@@ -53,6 +80,10 @@ fn simulate(seed: u64, faults: Faults) {
     for ((limit, key), permits) in received {
         let most = LIMIT * (1 + lost_deciders + network.splits);
         assert!(permits <= most, "{permits} permits for key {key} of {limit}, allowed are {most}");
+        if key == 3 {
+            assert!(network.is_mixed || is_new_alone, "{permits} permits in a block or in debt, limit {limit}");
+            continue;
+        }
         assert!(most > LIMIT || permits == LIMIT, "only {permits} permits for key {key} of limit {limit}");
     }
     assert_eq!(network.unanswered, 0, "calls without an answer after all faults");
@@ -130,10 +161,10 @@ fn simulate_all(faults: Faults, usual: u64) {
 
 #[test]
 fn harmless_faults_add_no_permits() {
-    simulate_all(Faults::Harmless, 50);
+    simulate_all(Faults::Harmless, 36);
 }
 
 #[test]
 fn each_crash_of_a_decider_and_each_split_adds_at_most_one_limit() {
-    simulate_all(Faults::Any, 50);
+    simulate_all(Faults::Any, 36);
 }

@@ -1,0 +1,111 @@
+//! Charges, blocks and views among processes: who keeps their backups, and what older releases get instead.
+
+use super::calls::AT_ONCE;
+use super::message::{Answer, Body, Book, Session, WireDecision};
+use super::{Mode, Node, NodeId};
+use crate::book::Place;
+use crate::call::{Action, Limit, Operation, StoredKey};
+use std::sync::Arc;
+
+impl Node {
+    /// Returns whether the decider knows the messages for quotas. While there is none, all processes must know them.
+    pub(crate) fn has_quotas(&self) -> bool {
+        match self.mode {
+            Mode::Deciding => true,
+            Mode::Following(decider, _) => self.peers.knows_quotas(decider),
+            Mode::Waiting | Mode::Left => self.peers.iter().all(|(_, peer)| !peer.is_up || peer.knows_quotas),
+        }
+    }
+
+    /// Brings the backup of a key up to date, here and in all followers that can keep it.
+    pub(super) fn back_up(&mut self, limit: &Limit, key: &StoredKey) {
+        let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined && peer.knows_quotas && !peer.is_leaving);
+        let keepers: Vec<_> = followers.map(|(id, _)| id).chain([self.id]).collect();
+        let Some((backup, outdated)) = self.books.renew_backup(limit, key, &keepers) else { return };
+        for keeper in outdated {
+            if let Some(session) = self.peers.session_of(keeper) {
+                self.send(
+                    keeper,
+                    session,
+                    Body::Backup { limit: limit.clone(), key: key.clone(), backup: backup.clone() },
+                );
+            }
+        }
+    }
+
+    /// Uses the backups after books were stored. Their processes may lack some, or have some that others lack.
+    pub(super) fn use_backups(&mut self) {
+        if self.mode == Mode::Deciding {
+            self.books.restore_all(|id| id != self.id && !self.peers.is_open(id));
+            self.backups_from = Some(Place::START);
+        }
+    }
+
+    /// Does the same for the keys of a slice and of its round.
+    pub(super) fn use_backups_of(&mut self, books: &[(NodeId, Session, Book)]) {
+        let is_missing = |id| id != self.id && !self.peers.is_open(id);
+        for (limit, shares) in books.iter().flat_map(|(.., book)| book) {
+            self.books.restore(limit, shares.iter().map(|(key, _)| key), is_missing);
+        }
+        for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
+            self.books.restore(limit, [key], is_missing);
+        }
+        self.backups_from = Some(Place::START);
+    }
+
+    /// Notes in the book which charges the last decider has not answered.
+    pub(super) fn expect_charges(&mut self) {
+        for pending in self.asked.values() {
+            if let Operation::Quota { key, action: Action::Charge { .. }, .. } = &pending.call.operation {
+                self.books.expect_charge(self.id, &pending.call.limit, key.clone());
+            }
+        }
+    }
+
+    /// Renews some of the backups that may not have reached every process.
+    pub(super) fn spread_backups(&mut self) {
+        let Some(at) = self.backups_from.filter(|_| self.decides_at_once()) else { return };
+        let (keys, next) = self.books.backed_up(at, AT_ONCE);
+        self.backups_from = next;
+        for (limit, key) in keys {
+            self.back_up(&limit, &key);
+        }
+    }
+
+    /// Removes from a message what its receiver could not read.
+    pub(super) fn adapt(&mut self, to: NodeId, body: &mut Body) {
+        if !self.peers.knows_quotas(to)
+            && remove_quotas(body)
+            && !std::mem::replace(&mut self.peers.get(to).is_reported, true)
+        {
+            log::warn!(
+                "ratelimit cluster: a process of an older release ignores blocks and debt if it decides; update it"
+            );
+        }
+    }
+}
+
+/// Makes a message one that all releases read. Returns whether it had backups.
+pub(super) fn remove_quotas(body: &mut Body) -> bool {
+    let has_backup =
+        |book: &Book| book.iter().flat_map(|(_, shares)| shares).any(|(_, share)| share.backup().is_some());
+    let (own, others) = match body {
+        Body::Hello(greeting) | Body::Yes(greeting)
+            if has_backup(&greeting.book) || greeting.others.iter().any(|(.., book)| has_backup(book)) =>
+        {
+            let greeting = Arc::make_mut(greeting);
+            (Some(&mut greeting.book), &mut greeting.others)
+        }
+        Body::Slice { books, .. } if books.iter().any(|(.., book)| has_backup(book)) => (None, books),
+        Body::Answer { answer: Answer::Decision(WireDecision(decision)), .. } => {
+            decision.blocked = false;
+            return false;
+        }
+        _ => return false,
+    };
+    for (_, shares) in others.iter_mut().map(|(.., book)| book).chain(own).flatten() {
+        // A share with only a backup stays, so that the decider tells when the key is swept.
+        shares.iter_mut().for_each(|(_, share)| share.set_backup(None));
+    }
+    true
+}
