@@ -130,3 +130,20 @@ pub(crate) fn split(bytes: &[u8], max: usize) -> Result<Option<Part<'_>>, Damage
     let Some(frame) = rest.get(..length) else { return Ok(None) };
     Ok(Some(Part { kind: frame[0], content: &frame[1..], length: LENGTH + length }))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Frame, Link, Member, NodeId, read_links};
+
+    #[test]
+    fn links_keep_their_bytes_with_and_without_their_lists() {
+        let (older, lists) = (b"\x01\x05\x06\x07\x00\x7f\x00\x00\x01\x08\x09", b"\x01\x01\x06quotas");
+        let member = Member { id: NodeId { started_ms: 5, random: 6 }, renewed: 7 };
+        let link = |knows| vec![Link { member, address: ([127, 0, 0, 1], 8).into(), number: 9, knows }];
+        let (frame, mut bytes) = (Frame::Links(link(vec!["quotas".into()])), Vec::new());
+        frame.write(&mut bytes).unwrap();
+        assert_eq!(bytes[5..], [&older[..], lists].concat());
+        assert_eq!(Frame::read(&bytes), Ok(Some((frame, bytes.len()))));
+        assert_eq!(read_links(older), Ok(link(Vec::new())));
+    }
+}

@@ -177,9 +177,9 @@ impl Message {
 #[cfg(test)]
 mod tests {
     use super::{Answer, Body, Greeting, KINDS, MAX_BYTES, Message, MessageError, NodeId, VERSION, WireDecision};
-    use crate::book::{Change, Part, Place, Share, State};
-    use crate::call::{Call, Limit, Operation, StoredKey};
-    use ratelimit_core::{AsKey, Decision, Key, Policy};
+    use crate::book::{Backup, Buckets, Change, Part, Place, Share, State};
+    use crate::call::{Action, Call, Limit, Operation, StoredKey};
+    use ratelimit_core::{AsKey, Decision, Key, Kind, Policy};
     use std::sync::Arc;
 
     fn examples() -> Vec<Message> {
@@ -219,9 +219,44 @@ mod tests {
         bodies.into_iter().chain(decisions).map(|body| Message { from: 3, to: 0, body }).collect()
     }
 
+    fn quota_examples() -> Vec<Message> {
+        let limit = Limit::new("login", &Policy::parse_stack("5/minute; bucket 3 + 1/s").unwrap());
+        let (key, id) = (StoredKey::new("ada".as_key()), NodeId { started_ms: 5, random: 6 });
+        let (cost, at_ms) = (7, 8);
+        let actions = [
+            Action::Take { cost },
+            Action::Peek { cost },
+            Action::Refund { cost, at_ms },
+            Action::Release { cost, at_ms },
+            Action::Charge { cost },
+            Action::Block { for_ms: 9 },
+        ];
+        let asks = actions.map(|action| {
+            let operation = Operation::new(key.clone(), &[50, 3], action);
+            Body::Ask { ask: 1, call: Call { limit: limit.clone(), now_ms: None, operation } }
+        });
+        let buckets = Buckets { clock_ms: 11, taken: vec![Vec::new(), vec![(10, 9_000)]] };
+        let backup = Arc::new(Backup { blocked_until_ms: Some(12), debts: vec![(id, buckets)] });
+        let states = vec![State::Window(9), State::Bucket(vec![(0, 0)]), State::Backup(backup.clone())];
+        let book = vec![(limit.clone(), vec![(key.clone(), Share { clock_ms: 11, states })])];
+        let blocked = |kind| {
+            let mut decision = Decision::default();
+            (decision.kind, decision.blocked) = (kind, true);
+            WireDecision(decision)
+        };
+        let others = [
+            Body::Grant { ask: 1, decision: blocked(Kind::Allowed), change: Change::default() },
+            Body::Answer { ask: 1, answer: Answer::Decision(blocked(Kind::Denied)) },
+            Body::Hello(Arc::new(Greeting { leaving: false, book, others: Vec::new() })),
+            Body::Backup { limit: limit.clone(), key: key.clone(), backup: Some(backup) },
+            Body::Backup { limit, key, backup: None },
+        ];
+        asks.into_iter().chain(others).map(|body| Message { from: 3, to: 4, body }).collect()
+    }
+
     #[test]
     fn a_message_is_read_as_it_was_written() {
-        for message in examples() {
+        for message in [examples(), quota_examples()].concat() {
             assert_eq!(Message::decode(&message.encode().unwrap()), Ok(message));
         }
     }
@@ -229,14 +264,19 @@ mod tests {
     /// Processes of other releases read these bytes. A line of the file never changes.
     #[test]
     fn messages_keep_the_bytes_of_protocol_1() {
-        let written: Vec<_> =
-            examples().iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
-        assert_eq!(written, include_str!("../../tests/fixtures/protocol-1-messages.txt").lines().collect::<Vec<_>>());
+        for (messages, file) in [
+            (examples(), include_str!("../../tests/fixtures/protocol-1-messages.txt")),
+            (quota_examples(), include_str!("../../tests/fixtures/protocol-1-quotas.txt")),
+        ] {
+            let written: Vec<_> =
+                messages.iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
+            assert_eq!(written, file.lines().collect::<Vec<_>>());
+        }
     }
 
     #[test]
     fn damaged_bytes_are_refused() {
-        for message in examples() {
+        for message in [examples(), quota_examples()].concat() {
             let bytes = message.encode().unwrap();
             for length in 0..bytes.len() {
                 assert_eq!(Message::decode(&bytes[..length]), Err(MessageError::Damaged), "{length} of {message:?}");
