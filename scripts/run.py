@@ -3,7 +3,7 @@
     run.py NAME...            groups or single steps, one after the other
     run.py --tools NAME...    only installs their tools, with sudo or brew
 
-The output of each step is in target/logs. docs/testing.md lists the variables.
+The output of each step is in target/logs. docs/internals/testing.md lists the variables.
 """
 
 import os

@@ -74,7 +74,7 @@ class GoModule(unittest.TestCase):
         print(run("go", "test", "-count=1", "./..."))
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
-        [first, *_] = programs((ROOT / "docs/go.md").read_text())
+        [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())
         folder = self.project(first)
         run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
         run("go", "mod", "tidy", cwd=folder)
@@ -85,7 +85,7 @@ class GoModule(unittest.TestCase):
         self.assertEqual(run(folder / "static", LD_LIBRARY_PATH=""), "ok, 4 left\n")
 
     def test_a_program_uses_the_module_in_a_git_repository(self) -> None:
-        [first, *_] = programs((ROOT / "docs/go.md").read_text())
+        [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())
         folder = self.project(first)
         repository = folder / "repository"
         shutil.copytree(HERE, repository / "bindings/go")
@@ -111,7 +111,7 @@ class GoModule(unittest.TestCase):
         self.assertEqual(run("go", "run", ".", cwd=folder), "ok\n")
 
     def test_the_examples_of_the_page_compile(self) -> None:
-        for program in programs((ROOT / "docs/go.md").read_text()):
+        for program in programs((ROOT / "docs/languages/go.md").read_text()):
             folder = self.project(program)
             run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
             run("go", "mod", "tidy", cwd=folder)

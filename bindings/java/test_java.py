@@ -109,7 +109,7 @@ class JavaLibrary(unittest.TestCase):
         sources = folder / "src/main/java"
         sources.mkdir(parents=True)
         (folder / "pom.xml").write_text(PROJECT)
-        for name, text in programs((ROOT / "docs/java.md").read_text()).items():
+        for name, text in programs((ROOT / "docs/languages/java.md").read_text()).items():
             (sources / f"{name}.java").write_text(text)
         maven("compile", cwd=folder)
 

@@ -1,4 +1,4 @@
-//! The state of one key as bytes. `docs/saved-format.md` describes them.
+//! The state of one key as bytes. `docs/internals/saved-format.md` describes them.
 
 use crate::algorithm::{KeyClock, MAX_UNITS, Saved};
 use crate::error::MAX_NOW_MS;

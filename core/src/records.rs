@@ -18,7 +18,8 @@ use core::fmt;
 /// Decides calls over records: the state of one key as bytes, which the caller keeps.
 ///
 /// There is no table, no clock and no cap here. Use it to build a store; use a [`Limiter`](crate::Limiter) for
-/// everything else. `docs/saved-format.md` describes the bytes: one byte for the version, then the state of a key.
+/// everything else. `docs/internals/saved-format.md` describes the bytes: one byte for the version, then the
+/// state of a key.
 ///
 /// ```
 /// use ratelimit_core::{Policy, Records};

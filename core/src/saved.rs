@@ -1,4 +1,4 @@
-//! A limiter as bytes, so that its counts survive a restart. `docs/saved-format.md` describes the format.
+//! A limiter as bytes, so that its counts survive a restart. `docs/internals/saved-format.md` describes the format.
 
 use crate::decimal::Decimal;
 use crate::error::{Error, Field};

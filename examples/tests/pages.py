@@ -1,4 +1,4 @@
-"""Runs the programs in docs/other-languages.md and the README files beside the examples.
+"""Runs the programs in docs/languages/other.md and the README files beside the examples.
 
 The programs of the page are in three languages and share one limit.
 """
@@ -40,7 +40,7 @@ def main() -> None:
         for language, (name, _, before) in LANGUAGES.items():
             [program] = blocks(language, f"examples/{name}/README.md")
             run(language, before + program, folder)
-        page = {language: blocks(language, "docs/other-languages.md") for language in LANGUAGES}
+        page = {language: blocks(language, "docs/languages/other.md") for language in LANGUAGES}
         shutil.rmtree(f"{folder}/limits")
         said = [run(language, program, folder) for _ in range(3) for language in page for program in page[language]]
     assert said[:5] == ["ok\n"] * 5, said

@@ -39,7 +39,7 @@ function documented(source) {
 }
 
 /** This page needs frameworks, so web-recipes.test.mjs runs it. */
-const WEB = "docs/javascript-web.md";
+const WEB = "docs/languages/javascript-web.md";
 const folder = join(modules, ".pages");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -55,7 +55,7 @@ test("the JavaScript of every page runs", async () => {
     await run(text);
     ran.push(page);
   }
-  for (const page of ["README.md", "docs/javascript.md", "node/README.md", "node/usage-rules.md"]) {
+  for (const page of ["README.md", "docs/languages/javascript.md", "node/README.md", "node/usage-rules.md"]) {
     assert.ok(ran.includes(page), `${page} has an example`);
   }
 });

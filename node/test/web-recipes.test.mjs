@@ -1,4 +1,4 @@
-// Runs each recipe of docs/javascript-web.md, and sends requests until one is refused.
+// Runs each recipe of docs/languages/javascript-web.md, and sends requests until one is refused.
 import { createAdaptorServer } from "@hono/node-server";
 import { HttpException } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
@@ -23,7 +23,7 @@ after(() => {
 });
 
 // The periods are made long, so that no window ends and no bucket fills during a test.
-const page = readFileSync(join(import.meta.dirname, "../../docs/javascript-web.md"), "utf8")
+const page = readFileSync(join(import.meta.dirname, "../../docs/languages/javascript-web.md"), "utf8")
   .replaceAll("redis://127.0.0.1:6379", redis.url)
   .replace(/(?<=\d\/)(minute|hour|day)(?=")/g, "366d")
   .replace(/(?<=\d\/)(10)?s(?=")/g, "day")

@@ -82,7 +82,12 @@ def test_the_example_program_does_what_it_says() -> None:
 
 
 def test_there_are_pages_with_python() -> None:
-    assert set(PAGES) >= {"README.md", "docs/python.md", "python/README.md", "python/ratelimit/usage-rules.md"}
+    assert set(PAGES) >= {
+        "README.md",
+        "docs/languages/python.md",
+        "python/README.md",
+        "python/ratelimit/usage-rules.md",
+    }
 
 
 def test_the_stub_has_the_same_documentation_as_the_module() -> None:

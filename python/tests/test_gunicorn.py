@@ -100,7 +100,7 @@ def test_workers_share_a_limit_that_outlasts_a_reload(
         listen = f"127.0.0.1:{free_port()}"
         address = f"cluster://?listen={listen}"
         if not loading:
-            # HUP ends all workers at once, so the master keeps the counts, as docs/cluster.md advises.
+            # HUP ends all workers at once, so the master keeps the counts, as docs/reference/cluster.md advises.
             joins = f"def on_starting(server):\n    server.cluster = Cluster.join([], listen={listen!r})\n"
             (tmp_path / "gunicorn.conf.py").write_text(f"from ratelimit import Cluster\n{joins}")
     else:

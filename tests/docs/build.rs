@@ -9,7 +9,7 @@ use std::path::Path;
 use std::{env, fs};
 
 /// Folders whose pages may have Rust examples.
-const FOLDERS: [&str; 4] = [".", "core", "docs", "docs/decisions"];
+const FOLDERS: [&str; 5] = [".", "core", "docs", "docs/languages", "docs/reference"];
 
 const OK: &str = "# Ok::<(), ratelimit_core::Error>(())\n";
 

@@ -72,7 +72,7 @@ class PagesOfC(unittest.TestCase):
                     run(self.build(f"{page.replace('/', '-').removesuffix('.md')}-{number}", text))
                 tried.append(page)
         self.assertIn("README.md", tried)
-        self.assertIn("docs/c.md", tried)
+        self.assertIn("docs/languages/c.md", tried)
         print(f"{len(tried)} C programs of pages were run")
 
     def test_an_assertion_that_does_not_hold_fails(self):

@@ -1,4 +1,4 @@
-"""Saved limiters as bytes, versions 1 and 2, as docs/saved-format.md describes them.
+"""Saved limiters as bytes, versions 1 and 2, as docs/internals/saved-format.md describes them.
 
 A row is (key, clock, states, blocked): the key as identity.row_key returns it, and the states as algorithms.py
 stores them. Bytes that `encode` cannot have written are damaged, also if their checksum is right.

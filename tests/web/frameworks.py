@@ -19,7 +19,7 @@ Command = Sequence[str | Path]
 
 
 class Framework(NamedTuple):
-    """docs/http.md lists each trait among the differences.
+    """docs/reference/http.md lists each trait among the differences.
 
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
     - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.

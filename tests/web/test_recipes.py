@@ -7,10 +7,15 @@ from frameworks import ROOT
 
 # A page, the heading of its part about the web, the language, and the file with the copies.
 COPIES = [
-    ("docs/go.md", "## Web servers", "go", "bindings/go/web/recipes_test.go"),
-    ("docs/java.md", "## Web servers", "java", "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java"),
-    ("docs/http.md", "## Example", "rust", "bindings/tower/tests/server/recipes.rs"),
-    ("docs/http.md", "### Function", "rust", "bindings/tower/tests/server/recipes.rs"),
+    ("docs/languages/go.md", "## Web servers", "go", "bindings/go/web/recipes_test.go"),
+    (
+        "docs/languages/java.md",
+        "## Web servers",
+        "java",
+        "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java",
+    ),
+    ("docs/reference/http.md", "## Example", "rust", "bindings/tower/tests/server/recipes.rs"),
+    ("docs/reference/http.md", "### Function", "rust", "bindings/tower/tests/server/recipes.rs"),
 ]
 # A test has its own imports, and listens on a free port.
 IGNORED = re.compile(r"(^|\s)///? .*|^use .*|^.*ListenAndServe.*", re.MULTILINE)

@@ -1,6 +1,6 @@
 package web_test
 
-// The recipes of docs/go.md. tests/web/test_recipes.py checks that they are the same here.
+// The recipes of docs/languages/go.md. tests/web/test_recipes.py checks that they are the same here.
 
 import (
 	"log"

@@ -1,4 +1,4 @@
-"""The recipes of docs/python-web.md refuse the requests that they should. The code is read from the page."""
+"""The recipes of docs/languages/python-web.md refuse the requests that they should. The code is read from the page."""
 
 import functools
 import re
@@ -24,7 +24,7 @@ from starlette.routing import Route
 import ratelimit
 from ratelimit.web import RateLimit, _limiters, by_header
 
-TEXT = (Path(__file__).parents[3] / "docs/python-web.md").read_text(encoding="utf-8")
+TEXT = (Path(__file__).parents[3] / "docs/languages/python-web.md").read_text(encoding="utf-8")
 PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```$", TEXT, re.MULTILINE | re.DOTALL))
 
 

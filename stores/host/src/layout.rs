@@ -1,4 +1,4 @@
-//! The bytes of the file. `docs/host-file.md` describes them; change the version there and here.
+//! The bytes of the file. `docs/internals/host-file.md` describes them; change the version there and here.
 //!
 //! Every value of every field can be read, so a damaged file causes no undefined behavior.
 

@@ -14,8 +14,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `docs/shared.md` says how to choose the folder, and what happens when a process dies or is stopped. Only Linux is
-//! supported. On other systems `open` returns an error.
+//! `docs/reference/folder.md` says how to choose the folder, and what happens when a process dies or is stopped.
+//! Only Linux is supported. On other systems `open` returns an error.
 
 mod any;
 mod backend;

@@ -2,7 +2,7 @@
 //!
 //! Three processes share a limit of two permits for one key, in a window that never ends. Messages arrive in any order.
 //! Links break, and processes crash, are paused or leave. [`Search`] visits every state and checks the promises of
-//! `docs/cluster.md`.
+//! `docs/reference/cluster.md`.
 
 mod normal;
 mod promises;

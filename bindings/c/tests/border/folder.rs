@@ -14,7 +14,7 @@ use std::sync::Mutex;
 
 const POLICY: ratelimit_policy = ratelimit_policy { algorithm: 1, limit: 10, window_ms: 60_000, refill: 0 };
 
-/// Where the file has its number of slots: see `docs/host-file.md`.
+/// Where the file has its number of slots: see `docs/internals/host-file.md`.
 const SLOTS_AT: u64 = 324;
 
 fn config(path: &str, name: &str) -> ratelimit_config {

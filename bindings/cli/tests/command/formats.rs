@@ -190,7 +190,7 @@ fn an_unknown_json_field_for_the_time_is_asked_for() {
 #[test]
 fn help_and_documentation_name_every_format() {
     let help = ratelimit(&["replay", "--help"]).ok();
-    let page = fs::read_to_string(root("docs/cli.md")).unwrap();
+    let page = fs::read_to_string(root("docs/reference/cli.md")).unwrap();
     for name in ["combined", "common", "json", "w3c", "alb", "elb", "s3", "haproxy", "envoy", "istio"] {
         assert!(help.lines().any(|line| line.trim_start().starts_with(name)), "{name}: {help}");
         assert!(page.contains(&format!("| `{name}` |")), "{name}");

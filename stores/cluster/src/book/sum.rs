@@ -1,6 +1,7 @@
 //! The sum of the shares of all processes, as a record that core decides over.
 //!
-//! `docs/saved-format.md` describes the record. Its numbers are those of postcard, so postcard writes and reads them.
+//! `docs/internals/saved-format.md` describes the record. Its numbers are those of postcard, so postcard writes
+//! and reads them.
 
 use super::rule::Rule;
 use super::share::Share;

@@ -1,6 +1,6 @@
 //! The rules of one process, as a function of its state, an input and the time. There is no I/O and no clock here.
 //!
-//! One process decides and the others ask it. `docs/cluster.md` describes the states.
+//! One process decides and the others ask it. `docs/reference/cluster.md` describes the states.
 
 mod calls;
 mod message;

@@ -1,4 +1,4 @@
-//! How many permits the processes grant together. `docs/cluster.md` has the table of guarantees.
+//! How many permits the processes grant together. `docs/reference/cluster.md` has the table of guarantees.
 
 use crate::proxy::Proxy;
 use crate::worker::{Process, free_ports};

@@ -1,7 +1,7 @@
 -- One atomic step of a shared limit: decides a call for each key, or gives permits back. The script consists of
 -- struct.lua, binary.lua or plain.lua, this file, those of the algorithms that the limit uses, and step.lua.
 --
--- KEYS  one hash for each identity, all with the same policies. docs/redis.md describes its fields.
+-- KEYS  one hash for each identity, all with the same policies. docs/internals/redis-keys.md describes its fields.
 -- ARGV  one text: the letter of the operation (`Verb` in script.rs), and numbers: how often it is done for each key,
 --       whether a time replaces the server's clock, that time, the cost, and the length of a block or the time of the
 --       decision that is given back. Then for each policy its algorithm, limit, window_ms and refill.

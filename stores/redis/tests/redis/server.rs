@@ -84,8 +84,9 @@ impl Server {
 
     /// Makes the user `limits` with the line that the manual has for it.
     pub(crate) fn add_documented_user(&self) {
-        let line =
-            include_str!("../../../../docs/redis.md").lines().find(|line| line.starts_with("ACL SETUSER limits"));
+        let line = include_str!("../../../../docs/reference/redis.md")
+            .lines()
+            .find(|line| line.starts_with("ACL SETUSER limits"));
         assert_eq!(self.run(line.unwrap()), "+OK");
     }
 

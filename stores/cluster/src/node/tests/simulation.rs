@@ -1,4 +1,4 @@
-//! Callers receive no more permits than the table of guarantees in `docs/cluster.md` says.
+//! Callers receive no more permits than the table of guarantees in `docs/reference/cluster.md` says.
 
 use super::network::Network;
 use crate::call::{Action, Limit};

@@ -154,7 +154,7 @@ class RateLimitFilterTest {
         assertEquals(statuses, got);
     }
 
-    /** The recipe of docs/java.md. tests/web/test_recipes.py checks that it is the same here. */
+    /** The recipe of docs/languages/java.md. tests/web/test_recipes.py checks that it is the same here. */
     private static void recipe(ServletContext context) {
         // There is one proxy in front of the server.
         RequestKey byIp = RequestKey.byIp(ClientOptions.behind(1));
