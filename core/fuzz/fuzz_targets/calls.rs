@@ -3,7 +3,7 @@
 
 use arbitrary::Arbitrary;
 use libfuzzer_sys::fuzz_target;
-use ratelimit_core::{Config, Decision, Limiter, Policy};
+use ratelimit_core::{AsKey, Config, Decision, Limiter, Policy, check_all_at};
 use std::time::Duration;
 
 #[derive(Arbitrary, Debug)]
@@ -18,6 +18,12 @@ enum Call {
     Check { key: u8, step_ms: i32, cost: u8 },
     CheckAnywhere { key: u8, now_ms: u64, cost: u64 },
     Refund { key: u8, back: u8 },
+    Charge { key: u8, cost: u32 },
+    Settle { key: u8, back: u8, cost: u32 },
+    Block { key: u8, ms: u64 },
+    CheckAll { parts: Vec<([u8; 1], u8)> },
+    View { limits: [u32; 4] },
+    SaveAndRestore,
     Remaining { key: u8 },
     Reset { key: u8 },
     Sweep,
@@ -28,6 +34,7 @@ enum Call {
 struct World {
     rules: Vec<Rule>,
     max_identities: u8,
+    lockout_ms: Option<u32>,
     start_ms: u32,
     calls: Vec<Call>,
 }
@@ -42,11 +49,16 @@ fn policy(rule: &Rule) -> Policy {
     }
 }
 
-/// Checks, after a peek that has to say the same.
+/// Checks, after a peek that has to say the same unless the check locks out.
 fn check(limiter: &Limiter, key: u8, now_ms: u64, cost: u64) -> Option<Decision> {
     let peeked = limiter.peek_at([key], now_ms, cost);
     let decision = limiter.check_at([key], now_ms, cost);
-    assert_eq!(peeked, decision);
+    match (&peeked, &decision) {
+        (Ok(peeked), Ok(made)) if made.blocked && !peeked.blocked => {
+            assert!(!peeked.is_allowed() && made.retry_after_ms >= peeked.retry_after_ms);
+        }
+        _ => assert_eq!(peeked, decision),
+    }
     let decision = decision.ok()?;
     assert!(decision.remaining <= decision.limit);
     assert!(decision.at_ms >= now_ms);
@@ -55,8 +67,9 @@ fn check(limiter: &Limiter, key: u8, now_ms: u64, cost: u64) -> Option<Decision>
 
 fuzz_target!(|world: World| {
     let policies: Vec<Policy> = world.rules.iter().map(policy).collect();
-    let config = Config::stack(policies).max_identities(world.max_identities.into());
-    let Ok(limiter) = Limiter::from_config(config) else { return };
+    let mut config = Config::stack(policies).max_identities(world.max_identities.into());
+    config.lockout_ms = world.lockout_ms.map(u64::from);
+    let Ok(mut limiter) = Limiter::from_config(config) else { return };
     let mut now_ms = u64::from(world.start_ms);
     let mut decisions = Vec::new();
     for call in world.calls {
@@ -71,6 +84,38 @@ fuzz_target!(|world: World| {
                     let given = limiter.refund_at([key], decision, now_ms).expect("the time is in range");
                     assert!(given <= decision.cost);
                 }
+            }
+            Call::Charge { key, cost } => decisions.extend(limiter.charge_at([key], now_ms, cost.into())),
+            Call::Settle { key, back, cost } => {
+                if let Some(decision) = decisions.iter().rev().nth(back.into()) {
+                    let change = limiter.settle_at([key], decision, now_ms, cost.into()).expect("all is in range");
+                    assert!((-i64::from(decision.cost)..=cost.into()).contains(&change));
+                }
+            }
+            Call::Block { key, ms } => {
+                if let Ok(decision) = limiter.block_at([key], now_ms, ms) {
+                    assert!(!decision.blocked || decision.retry_after_ms >= Some(ms));
+                }
+            }
+            Call::CheckAll { parts } => {
+                let parts: Vec<_> =
+                    parts.iter().map(|(key, cost)| (&limiter, key.as_key(), u64::from(*cost))).collect();
+                if let Ok(got) = check_all_at(&parts, now_ms) {
+                    assert_eq!(got.decisions.len(), if got.is_allowed() { parts.len() } else { 0 });
+                    decisions.extend(got.decisions);
+                }
+            }
+            Call::View { limits } => {
+                let mut policies = limiter.policies().to_vec();
+                for (policy, new) in policies.iter_mut().zip(limits) {
+                    if let Policy::FixedWindow { limit, .. } | Policy::SlidingWindow { limit, .. } = policy {
+                        *limit = new.into();
+                    }
+                }
+                limiter = limiter.with_policies(&policies).unwrap_or(limiter);
+            }
+            Call::SaveAndRestore => {
+                limiter.restore_at(&limiter.save(), now_ms).expect("a limiter reads what it has saved");
             }
             Call::Remaining { key } => {
                 let remaining = limiter.remaining_at([key], now_ms).expect("the time is in range");
