@@ -9,6 +9,7 @@
 mod core_crate;
 mod host;
 mod http;
+mod quotas;
 mod saved;
 mod store_crates;
 mod tower;
