@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use subject::{OnManualClock, failure, given, plain};
 
-const RANDOM: usize = if cfg!(feature = "std") { 900 } else { 150 };
+const RANDOM: usize = if cfg!(feature = "std") { 600 } else { 150 };
 
 static WORLDS: LazyLock<Vec<QuotaWorld>> = LazyLock::new(|| worlds(seed(), RANDOM).expect("the model runs"));
 

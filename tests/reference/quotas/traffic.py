@@ -71,6 +71,11 @@ class Traffic:
             self.now -= self.span(caller)
         self.now = max(0, min(MAX_NOW_MS, self.now))
 
+    def crowd(self) -> None:
+        """Makes more rows than one slice of a sweep tests, so that later calls meet an unfinished sweep."""
+        for number in range(300):
+            self.dice.one_of((Caller.charge, Caller.block))(self.limiters[0], self.now, 1, key=f"key {number}")
+
     def step(self) -> None:
         dice = self.dice
         caller = self.view(dice.one_of(self.limiters))
@@ -139,6 +144,8 @@ def random_quotas(seed: int, index: int) -> World:
     dice = Dice(seed, index)
     world = World(f"random-{seed}-{index}", f"Random world {index} of seed {seed}.")
     traffic = Traffic(dice, world, portable=index % 2 == 0, composed=index % 6 > 0)
+    if index % 30 == 29:
+        traffic.crowd()
     for _ in range(dice.between(20, 80)):
         traffic.step()
     return world
