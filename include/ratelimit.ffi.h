@@ -146,6 +146,18 @@ typedef struct {
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
 
 typedef struct {
+  ratelimit_limiter *limiter;
+  ratelimit_key key;
+  uint64_t cost;
+} ratelimit_request;
+
+typedef void (*ratelimit_consume_all_fn)(void *context,
+                                         int32_t status,
+                                         const ratelimit_decision *decisions,
+                                         size_t count,
+                                         size_t index);
+
+typedef struct {
   uint64_t allowed;
   uint64_t denied;
   uint64_t saturated;
@@ -270,9 +282,73 @@ ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
                                             ratelimit_decision *decision,
                                             uint64_t *ticket);
 
+ratelimit_status ratelimit_check_or_start(ratelimit_limiter *limiter,
+                                          const ratelimit_key *key,
+                                          uint64_t cost,
+                                          ratelimit_consume_fn done,
+                                          void *context,
+                                          ratelimit_decision *decision,
+                                          uint64_t *ticket);
+
 ratelimit_status ratelimit_consume_cancel(uint64_t ticket, bool *cancelled);
 
 ratelimit_status ratelimit_close(ratelimit_limiter *limiter);
+
+ratelimit_status ratelimit_with_limits(ratelimit_limiter *limiter,
+                                       const char *text,
+                                       size_t length,
+                                       ratelimit_limiter **view);
+
+ratelimit_status ratelimit_with_policies(ratelimit_limiter *limiter,
+                                         const ratelimit_policy *policies,
+                                         size_t count,
+                                         ratelimit_limiter **view);
+
+ratelimit_status ratelimit_charge(ratelimit_limiter *limiter,
+                                  const ratelimit_key *key,
+                                  uint64_t cost,
+                                  uint64_t now_ms,
+                                  ratelimit_decision *decision);
+
+ratelimit_status ratelimit_settle(ratelimit_limiter *limiter,
+                                  const ratelimit_key *key,
+                                  const ratelimit_decision *decision,
+                                  uint64_t cost,
+                                  uint64_t now_ms,
+                                  int64_t *change);
+
+ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
+                                const ratelimit_key *key,
+                                const ratelimit_decision *decision,
+                                uint64_t now_ms,
+                                uint32_t *refunded);
+
+ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
+                                 const ratelimit_key *key,
+                                 uint64_t ms,
+                                 uint64_t now_ms,
+                                 ratelimit_decision *decision);
+
+ratelimit_status ratelimit_check_all(const ratelimit_request *requests,
+                                     size_t count,
+                                     uint64_t now_ms,
+                                     ratelimit_decision *decisions,
+                                     size_t *index);
+
+ratelimit_status ratelimit_consume_all(const ratelimit_request *requests,
+                                       size_t count,
+                                       uint64_t timeout_ms,
+                                       ratelimit_decision *decisions,
+                                       size_t *index);
+
+ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *requests,
+                                                size_t count,
+                                                uint64_t timeout_ms,
+                                                ratelimit_consume_all_fn done,
+                                                void *context,
+                                                ratelimit_decision *decisions,
+                                                size_t *index,
+                                                uint64_t *ticket);
 
 ratelimit_status ratelimit_reset(ratelimit_limiter *limiter, const ratelimit_key *key, bool *had_row);
 
@@ -317,6 +393,8 @@ ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
                                     size_t *length);
 
 int32_t ratelimit_decided_by(const ratelimit_decision *decision);
+
+bool ratelimit_is_blocked(const ratelimit_decision *decision);
 
 bool ratelimit_is_degraded(const ratelimit_decision *decision);
 

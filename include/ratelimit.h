@@ -416,7 +416,8 @@ typedef struct {
   const ratelimit_cluster *cluster;
   /**
    * Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
-   * "local"), refusal_memory_ms, max_identities and max_waiters. May be NULL if `option_count` is 0.
+   * "local"), refusal_memory_ms, max_identities, max_waiters, and lockout_ms: a check that is denied then blocks its
+   * key for so long, as ratelimit_block does. May be NULL if `option_count` is 0.
    */
   const ratelimit_option *options;
   /** How many options there are. */
@@ -456,7 +457,10 @@ typedef struct {
   uint32_t remaining;
   /** The cost of the request. */
   uint32_t cost;
-  /** Read it with ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it in a copy. */
+  /**
+   * Read it with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it
+   * in a copy.
+   */
   uint32_t reserved;
   /** Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated. */
   uint64_t reset_after_ms;
@@ -467,7 +471,7 @@ typedef struct {
   uint64_t retry_after_ms;
   /**
    * The time of the decision: the latest of now_ms, the key's last allowed request and the last sweep. When
-   * saturated or exceeds_limit: now_ms.
+   * saturated or exceeds_limit: now_ms. When blocked: the end of the block.
    */
   uint64_t at_ms;
 } ratelimit_decision;
@@ -482,6 +486,26 @@ typedef struct {
  * exception, no longjmp, no exit of the thread.
  */
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
+
+/** The permits that ratelimit_check_all or ratelimit_consume_all asks of one limiter. */
+typedef struct {
+  /** The limiter, in any store. One with config.increment must be the last, and cannot wait together with others. */
+  ratelimit_limiter *limiter;
+  /** The key. */
+  ratelimit_key key;
+  /** Permits, 1 to 2^32 - 1. */
+  uint64_t cost;
+} ratelimit_request;
+
+/**
+ * Receives the answer of ratelimit_consume_all_or_start, under the rules of ratelimit_consume_fn. `decisions` and `index`
+ * are those of ratelimit_check_all. After an error they are NULL and 0, and `count` is 0.
+ */
+typedef void (*ratelimit_consume_all_fn)(void *context,
+                                         int32_t status,
+                                         const ratelimit_decision *decisions,
+                                         size_t count,
+                                         size_t index);
 
 /** How many decisions of each kind a limiter has made. Peeks are not counted. */
 typedef struct {
@@ -677,9 +701,9 @@ ratelimit_status ratelimit_new_from_text(const char *text,
                                          ratelimit_limiter **limiter);
 
 /**
- * Frees a limiter and all its keys. NULL is allowed and does nothing.
+ * Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
  *
- * Waits that ratelimit_consume_start has started end before, with RATELIMIT_CLOSED.
+ * Waits that ratelimit_consume_start has started with this pointer end before, with RATELIMIT_CLOSED.
  *
  * No other call may use the limiter at the same time or later. Later calls return RATELIMIT_FREED. This is safe until
  * at least 1,024 more limiters have been freed; then the memory can belong to a new limiter.
@@ -810,7 +834,7 @@ ratelimit_status ratelimit_consume(ratelimit_limiter *limiter,
 
 /**
  * Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
- * answer. With a timeout of 0 this is a check that does not block for a server or a cluster.
+ * answer. A wait never begins a lockout, not even with a timeout of 0: see ratelimit_check_or_start.
  *
  * - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
  * - `context`: is passed to `done`.
@@ -849,7 +873,23 @@ ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
                                             uint64_t *ticket);
 
 /**
- * Ends a wait that ratelimit_consume_start or ratelimit_consume_or_start has started. It then takes nothing.
+ * Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
+ * are those of ratelimit_consume_or_start.
+ *
+ * Fails as ratelimit_check does. Then `done` is not called.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_check_or_start(ratelimit_limiter *limiter,
+                                          const ratelimit_key *key,
+                                          uint64_t cost,
+                                          ratelimit_consume_fn done,
+                                          void *context,
+                                          ratelimit_decision *decision,
+                                          uint64_t *ticket);
+
+/**
+ * Ends the started call that has this ticket. It then takes nothing.
  *
  * - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
  *   may be NULL.
@@ -867,6 +907,167 @@ ratelimit_status ratelimit_consume_cancel(uint64_t ticket,
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
  */
 RATELIMIT_API ratelimit_status ratelimit_close(ratelimit_limiter *limiter);
+
+/* ---- The same counts under other limits ---- */
+
+/**
+ * Makes a view: a limiter with the counts, options, waiting calls and statistics of another one, but other limits, such
+ * as those of a customer's plan. It asks no store, so a program can make one for each request.
+ *
+ * Free it with ratelimit_free, before or after the original. The functions of the original's config must stay valid until
+ * both are freed. ratelimit_close closes both.
+ *
+ * - `text`: `length` bytes, such as "50/second; 80000/day". It has the algorithms and windows of the original in the same
+ *   order. The limit of a window can be any, also 0. A bucket must be the same.
+ * - `view`: receives the view.
+ *
+ * Fails as ratelimit_policies_from_text does, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
+ * RATELIMIT_NOT_A_LIMITER.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_with_limits(ratelimit_limiter *limiter,
+                                       const char *text,
+                                       size_t length,
+                                       ratelimit_limiter **view);
+
+/**
+ * Does the same as ratelimit_with_limits with `count` policies.
+ *
+ * Fails as ratelimit_new does for its policies, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
+ * RATELIMIT_NOT_A_LIMITER.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_with_policies(ratelimit_limiter *limiter,
+                                         const ratelimit_policy *policies,
+                                         size_t count,
+                                         ratelimit_limiter **view);
+
+/* ---- True costs and blocks ---- */
+
+/**
+ * Takes permits even if the key then has used more than its limit. It is for a cost that is known only afterwards.
+ * A bucket carries the debt on; a window forgets it when it ends.
+ *
+ * - `cost`, `now_ms`: as for ratelimit_check.
+ * - `decision`: receives an allowed decision. Nothing is taken only if the table has no room for the key
+ *   (RATELIMIT_SATURATED) or the limit is 0 (RATELIMIT_EXCEEDS_LIMIT).
+ *
+ * Fails as ratelimit_check does, and with RATELIMIT_UNSUPPORTED (config.increment).
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_charge(ratelimit_limiter *limiter,
+                                  const ratelimit_key *key,
+                                  uint64_t cost,
+                                  uint64_t now_ms,
+                                  ratelimit_decision *decision);
+
+/**
+ * Corrects the estimate that a decision took: charges what is missing, or gives back what was too much. Call it once for
+ * a decision. A window that has ended gets nothing back.
+ *
+ * - `key`, `decision`, `now_ms`: as for ratelimit_refund.
+ * - `cost`: the true cost, 0 to 2^32 - 1.
+ * - `change`: receives how many permits were taken, or below 0 given back; may be NULL.
+ *
+ * Fails as ratelimit_refund does, and with RATELIMIT_MALFORMED (`cost`), RATELIMIT_UNSUPPORTED (config.increment).
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_settle(ratelimit_limiter *limiter,
+                                  const ratelimit_key *key,
+                                  const ratelimit_decision *decision,
+                                  uint64_t cost,
+                                  uint64_t now_ms,
+                                  int64_t *change);
+
+/**
+ * Gives back the permits of a request that a later limit has refused. It is ratelimit_settle with a cost of 0, or
+ * ratelimit_refund if the store cannot settle. A refund alone would lose what a bucket has refilled since the decision.
+ *
+ * Arguments and failures are those of ratelimit_refund.
+ */
+RATELIMIT_API
+ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
+                                const ratelimit_key *key,
+                                const ratelimit_decision *decision,
+                                uint64_t now_ms,
+                                uint32_t *refunded);
+
+/**
+ * Denies all requests of a key for a time: see ratelimit_is_blocked. Its counts stay. Of several blocks the latest end
+ * holds. ratelimit_reset ends a block.
+ *
+ * - `ms`: how long, from 1 ms to 366 days.
+ * - `now_ms`: as for ratelimit_check.
+ * - `decision`: receives that of a ratelimit_peek afterwards. With RATELIMIT_SATURATED the key is not blocked.
+ *
+ * Fails as ratelimit_check does, and with RATELIMIT_MALFORMED (`ms`), RATELIMIT_UNSUPPORTED (config.increment).
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
+                                 const ratelimit_key *key,
+                                 uint64_t ms,
+                                 uint64_t now_ms,
+                                 ratelimit_decision *decision);
+
+/* ---- Several limits at once: all or nothing ---- */
+
+/**
+ * Takes the permits of all requests, or of none. It checks them in order, and gives back the earlier ones after a refusal.
+ * Until then other calls can be refused for those, so put the narrowest limit first. Warnings go to the first limiter that
+ * has a store.
+ *
+ * - `requests`: `count` of them; may be NULL if `count` is 0.
+ * - `now_ms`: as for ratelimit_check. With RATELIMIT_NOW each limiter reads its own clock.
+ * - `decisions`: receives `count` decisions. Either all are allowed, or each is the refusal with the longest wait.
+ * - `index`: receives the index of the request with that refusal, or `count` if all are allowed.
+ *
+ * Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests have the same counts and key, and with
+ * RATELIMIT_UNSUPPORTED (config.increment). Then nothing is taken.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_check_all(const ratelimit_request *requests,
+                                     size_t count,
+                                     uint64_t now_ms,
+                                     ratelimit_decision *decisions,
+                                     size_t *index);
+
+/**
+ * Waits until ratelimit_check_all allows the requests, and blocks the thread. It holds no permits while it waits, and
+ * promises no order among such calls.
+ *
+ * `timeout_ms` is that of ratelimit_consume. Fails as ratelimit_check_all and ratelimit_consume do.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_consume_all(const ratelimit_request *requests,
+                                       size_t count,
+                                       uint64_t timeout_ms,
+                                       ratelimit_decision *decisions,
+                                       size_t *index);
+
+/**
+ * Does the same as ratelimit_consume_all, but blocks no thread. `done`, `context` and `ticket` are those of
+ * ratelimit_consume_or_start: `decisions` and `index` are written only if the ticket is 0. The wait ends with
+ * RATELIMIT_CLOSED if one of its limiters is freed.
+ *
+ * Fails as ratelimit_consume_all does. Then `done` is not called.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *requests,
+                                                size_t count,
+                                                uint64_t timeout_ms,
+                                                ratelimit_consume_all_fn done,
+                                                void *context,
+                                                ratelimit_decision *decisions,
+                                                size_t *index,
+                                                uint64_t *ticket);
 
 /* ---- Statistics and maintenance ---- */
 
@@ -1070,6 +1271,9 @@ ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
 
 /** Returns who made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY. */
 RATELIMIT_API RATELIMIT_MUST_USE int32_t ratelimit_decided_by(const ratelimit_decision *decision);
+
+/** Returns whether the key is blocked, by ratelimit_block or the option lockout_ms. It is false for NULL. */
+RATELIMIT_API RATELIMIT_MUST_USE bool ratelimit_is_blocked(const ratelimit_decision *decision);
 
 /**
  * Returns whether a decision may not be exact: the store was busy or had failed, or a cluster has lost a process.

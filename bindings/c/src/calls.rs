@@ -38,7 +38,7 @@ pub unsafe extern "C" fn ratelimit_check(
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let given = unsafe { (quiet(limiter), self::key(key).ok(), Answer::new(decision, "decision").ok()) };
         if let ((Some(limiter), Some(key), Some(answer)), 1, RATELIMIT_NOW) = (given, cost, now_ms) {
-            answer.put(ratelimit_decision::without_flags(&limiter.check(key)));
+            answer.put(ratelimit_decision::in_memory(&limiter.check(key)));
             return Ok(());
         }
         // SAFETY: the header requires the same.
@@ -142,7 +142,7 @@ fn decide(
         (true, _) => limiter.check_at(key, now_ms, cost),
         (false, _) => limiter.peek_at(key, time(limiter, now_ms), cost),
     };
-    answer.put(ratelimit_decision::without_flags(&decided?));
+    answer.put(ratelimit_decision::in_memory(&decided?));
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use crate::increment::{Increment, ratelimit_increment_fn};
 use crate::memory;
 use crate::option::{named, ratelimit_option};
 use crate::policy::{policies, ratelimit_policy};
-use crate::store::Store;
+use crate::store::{Functions, Store};
 use crate::warning::{Receiver, keep, ratelimit_warning_fn, receive_log, reported};
 use core::ffi::{c_char, c_void};
 use core::mem::offset_of;
@@ -93,7 +93,8 @@ pub struct ratelimit_config {
     /// NULL for none. Not together with `path`, `store` or `increment`.
     pub cluster: *const ratelimit_cluster,
     /// Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
-    /// "local"), refusal_memory_ms, max_identities and max_waiters. May be NULL if `option_count` is 0.
+    /// "local"), refusal_memory_ms, max_identities, max_waiters, and lockout_ms: a check that is denied then blocks its
+    /// key for so long, as ratelimit_block does. May be NULL if `option_count` is 0.
     pub options: *const ratelimit_option,
     /// How many options there are.
     pub option_count: usize,
@@ -131,7 +132,7 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
     let receiver = Receiver::new(config.warning, config.warning_context);
     let handle = reported(receiver, || options.open(&policies))?;
     let increment = Increment { function: config.increment, context: config.increment_context };
-    Ok(Store { handle, increment, receiver })
+    Ok(Store { handle, functions: Functions { increment, receiver } })
 }
 
 /// Reads the fields that concern a store. Together with the options by name they must have at most one store.

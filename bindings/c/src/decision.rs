@@ -53,7 +53,8 @@ pub struct ratelimit_decision {
     pub remaining: u32,
     /// The cost of the request.
     pub cost: u32,
-    /// Read it with ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it in a copy.
+    /// Read it with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it
+    /// in a copy.
     pub reserved: u32,
     /// Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated.
     pub reset_after_ms: u64,
@@ -61,7 +62,7 @@ pub struct ratelimit_decision {
     /// RATELIMIT_NEVER when exceeds_limit. When saturated: the time until there can be room.
     pub retry_after_ms: u64,
     /// The time of the decision: the latest of now_ms, the key's last allowed request and the last sweep. When
-    /// saturated or exceeds_limit: now_ms.
+    /// saturated or exceeds_limit: now_ms. When blocked: the end of the block.
     pub at_ms: u64,
 }
 
@@ -88,17 +89,18 @@ fn apart<T: Copy>(field: &T) -> T {
 impl From<&Decision> for ratelimit_decision {
     #[inline(always)]
     fn from(decision: &Decision) -> ratelimit_decision {
-        let reserved = u32::from(apart(&decision.degraded))
+        let mut converted = ratelimit_decision::in_memory(decision);
+        converted.reserved |= u32::from(apart(&decision.degraded))
             | u32::from(apart(&decision.timed_out)) << 1
             | (apart(&decision.decided_by) as u32) << 2;
-        ratelimit_decision { reserved, ..ratelimit_decision::without_flags(decision) }
+        converted
     }
 }
 
 impl ratelimit_decision {
-    /// Converts all but the reserved field, which is 0 for a check in memory.
+    /// Converts the decision of a check in memory, whose only flag is `blocked`.
     #[inline(always)]
-    pub(crate) fn without_flags(decision: &Decision) -> ratelimit_decision {
+    pub(crate) fn in_memory(decision: &Decision) -> ratelimit_decision {
         let kind = match decision.kind {
             Kind::Allowed => ratelimit_kind::RATELIMIT_ALLOWED,
             Kind::Denied => ratelimit_kind::RATELIMIT_DENIED,
@@ -111,7 +113,7 @@ impl ratelimit_decision {
             limit: apart(&decision.limit),
             remaining: apart(&decision.remaining),
             cost: apart(&decision.cost),
-            reserved: 0,
+            reserved: u32::from(apart(&decision.blocked)) << 4,
             reset_after_ms: decision.reset_after_ms,
             retry_after_ms: decision.retry_after_ms.unwrap_or(RATELIMIT_NEVER),
             at_ms: decision.at_ms,
@@ -128,9 +130,14 @@ impl ratelimit_decision {
         self.reserved & 2 != 0
     }
 
-    /// Bits 2 and 3 of the reserved field. The higher bits are 0.
+    /// Bits 2 and 3 of the reserved field.
     fn decided_by(self) -> DecidedBy {
         DecidedBy::ALL.get((self.reserved >> 2 & 3) as usize).copied().unwrap_or(DecidedBy::Nobody)
+    }
+
+    /// Bit 4 of the reserved field. The higher bits are 0.
+    fn is_blocked(self) -> bool {
+        self.reserved & 16 != 0
     }
 
     /// Returns core's decision, or an error if no limiter can have written this one.
@@ -162,7 +169,7 @@ impl ratelimit_decision {
         decision.retry_after_ms = Some(self.retry_after_ms).filter(|wait| *wait != RATELIMIT_NEVER);
         decision.at_ms = self.at_ms;
         (decision.degraded, decision.timed_out) = (self.is_degraded(), self.is_timed_out());
-        decision.decided_by = self.decided_by();
+        (decision.decided_by, decision.blocked) = (self.decided_by(), self.is_blocked());
         Ok(decision)
     }
 }
@@ -173,6 +180,14 @@ impl ratelimit_decision {
 pub unsafe extern "C" fn ratelimit_decided_by(decision: *const ratelimit_decision) -> i32 {
     // SAFETY: the header requires NULL or a decision.
     unsafe { memory::read(decision, "decision") }.map_or(DecidedBy::Nobody, ratelimit_decision::decided_by) as i32
+}
+
+/// Returns whether the key is blocked, by ratelimit_block or the option lockout_ms. It is false for NULL.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_is_blocked(decision: *const ratelimit_decision) -> bool {
+    // SAFETY: the header requires NULL or a decision.
+    unsafe { memory::read(decision, "decision") }.is_ok_and(ratelimit_decision::is_blocked)
 }
 
 /// Returns whether a decision may not be exact: the store was busy or had failed, or a cluster has lost a process.

@@ -17,6 +17,12 @@ mod calls;
 
 mod waiting;
 
+mod view;
+
+mod quotas;
+
+mod all;
+
 mod housekeeping;
 
 mod saved;
@@ -56,7 +62,9 @@ mod failure;
 mod memory;
 mod started;
 mod store;
+mod users;
 
+pub use all::*;
 pub use calls::*;
 pub use client::ratelimit_http_client_options;
 pub use clock::{RATELIMIT_NOW, ratelimit_clock_fn};
@@ -66,8 +74,8 @@ pub use cluster::{
 };
 pub use config::{RATELIMIT_DEFAULT_MAX_IDENTITIES, ratelimit_config, ratelimit_on_store_error};
 pub use decision::{
-    RATELIMIT_NEVER, ratelimit_decided_by, ratelimit_decider, ratelimit_decision, ratelimit_is_degraded,
-    ratelimit_is_timed_out, ratelimit_kind,
+    RATELIMIT_NEVER, ratelimit_decided_by, ratelimit_decider, ratelimit_decision, ratelimit_is_blocked,
+    ratelimit_is_degraded, ratelimit_is_timed_out, ratelimit_kind,
 };
 pub use error::*;
 pub use housekeeping::*;
@@ -81,9 +89,11 @@ pub use key::*;
 pub use limiter::*;
 pub use option::ratelimit_option;
 pub use policy::*;
+pub use quotas::*;
 pub use response::{ratelimit_http_respond, ratelimit_http_response};
 pub use saved::*;
 pub use status::*;
 pub use version::*;
+pub use view::*;
 pub use waiting::*;
 pub use warning::{ratelimit_on_warning, ratelimit_warning, ratelimit_warning_fn};

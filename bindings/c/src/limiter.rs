@@ -1,14 +1,12 @@
 //! Make and free a limiter.
 
-use crate::callbacks::run_pending;
 use crate::config::{open, ratelimit_config};
 use crate::failure::{Failure, guarded};
-use crate::increment::Increment;
 use crate::memory::Answer;
 use crate::policy::stack;
-use crate::started::lock;
 use crate::status::ratelimit_status;
 use crate::store::Store;
+use crate::users::Users;
 use crate::warning::{Receiver, Warner};
 use core::cell::UnsafeCell;
 use core::ffi::c_char;
@@ -18,8 +16,7 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use ratelimit_any::PerProcess;
 use ratelimit_core::{Config, Limiter};
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// A limiter. Make one and share it: all threads may use it at the same time.
 #[derive(Debug)]
@@ -43,45 +40,11 @@ pub(crate) struct Inside {
     users: PerProcess<Users>,
 }
 
-/// Counts the started waits of a limiter, so that it is not freed before they end.
-#[derive(Default)]
-struct Users {
-    count: Mutex<usize>,
-    changed: Condvar,
-}
-
-/// The caller's functions for a started wait. `ratelimit_free` does not return while this exists, so they stay valid.
-pub(crate) struct InUse {
-    pub(crate) increment: Increment,
-    pub(crate) receiver: Receiver,
-    users: Arc<Users>,
-}
-
-impl Drop for InUse {
-    fn drop(&mut self) {
-        *lock(&self.users.count) -= 1;
-        self.users.changed.notify_all();
-    }
-}
-
 impl Inside {
     fn new(store: Store) -> Inside {
         // If the processes share the limit after a fork, there is no warning.
-        let warner = Warner::new(if store.handle.is_shared() { Receiver::NONE } else { store.receiver });
+        let warner = Warner::new(if store.handle.is_shared() { Receiver::NONE } else { store.functions.receiver });
         Inside { store, warner, users: PerProcess::new() }
-    }
-
-    /// Ends the started waits, and returns when their functions have returned.
-    fn end_tasks(&self) {
-        let users = self.users.get(Users::default);
-        if *lock(&users.count) > 0 {
-            self.store.handle.close();
-        }
-        while *lock(&users.count) > 0 {
-            // This can be the function of another limiter's wait, with those of this limiter queued behind it.
-            run_pending();
-            drop(users.changed.wait_timeout_while(lock(&users.count), Duration::from_millis(5), |count| *count > 0));
-        }
     }
 }
 
@@ -123,12 +86,17 @@ impl Handle {
         // SAFETY: it was live, and only this thread changed that. The header forbids other calls at the same time, and the
         // tasks end before.
         unsafe {
-            (*self.inside.get()).assume_init_ref().end_tasks();
+            (*self.inside.get()).assume_init_ref().users.get(Users::default).end();
             (*self.inside.get()).assume_init_drop();
         }
         FREED.lock().unwrap_or_else(PoisonError::into_inner).push_back(self);
         Ok(())
     }
+}
+
+/// Returns the pointer that the caller gets, and has to free.
+pub(crate) fn make(store: Store) -> *mut ratelimit_limiter {
+    Handle::make(Inside::new(store))
 }
 
 /// Returns the handle of a limiter that is live.
@@ -177,16 +145,13 @@ pub(crate) unsafe fn live<'a>(limiter: *const ratelimit_limiter) -> Result<&'a S
     Ok(&inside.store)
 }
 
-/// Counts a wait that goes on after the call.
+/// Returns the started waits of a limiter.
 ///
 /// # Safety
-/// As for [`handle`]. Only `ratelimit_free` frees the limiter, which waits for the task.
-pub(crate) unsafe fn for_task(limiter: *const ratelimit_limiter) -> Result<InUse, Failure> {
+/// As for [`live`].
+pub(crate) unsafe fn users(limiter: *const ratelimit_limiter) -> Result<Arc<Users>, Failure> {
     // SAFETY: the caller promises the same.
-    let Inside { store, users, .. } = unsafe { inside(limiter) }?;
-    let users = users.get(Users::default);
-    *lock(&users.count) += 1;
-    Ok(InUse { increment: store.increment, receiver: store.receiver, users })
+    Ok(unsafe { inside(limiter) }?.users.get(Users::default))
 }
 
 /// Returns the limiter if it is live and in memory, and no warning is due.
@@ -219,7 +184,7 @@ pub unsafe extern "C" fn ratelimit_new(
     guarded(|| {
         // SAFETY: the header requires a config and memory for a pointer.
         let (answer, store) = unsafe { (Answer::new(limiter, "limiter")?, open(config)?) };
-        answer.put(Handle::make(Inside::new(store)));
+        answer.put(make(store));
         Ok(())
     })
 }
@@ -242,14 +207,14 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
         // SAFETY: the header requires `length` bytes and memory for a pointer.
         let (answer, stack) = unsafe { (Answer::new(limiter, "limiter")?, stack(text, length)?) };
         // Not with `Options`, so that a program that links statically gets no code of the stores from here.
-        answer.put(Handle::make(Inside::new(Limiter::from_config(Config::stack(stack))?.into())));
+        answer.put(make(Limiter::from_config(Config::stack(stack))?.into()));
         Ok(())
     })
 }
 
-/// Frees a limiter and all its keys. NULL is allowed and does nothing.
+/// Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
 ///
-/// Waits that ratelimit_consume_start has started end before, with RATELIMIT_CLOSED.
+/// Waits that ratelimit_consume_start has started with this pointer end before, with RATELIMIT_CLOSED.
 ///
 /// No other call may use the limiter at the same time or later. Later calls return RATELIMIT_FREED. This is safe until
 /// at least 1,024 more limiters have been freed; then the memory can belong to a new limiter.
@@ -282,7 +247,7 @@ mod tests {
     fn panicking() -> *mut ratelimit_limiter {
         let config = Config::stack(Policy::parse_stack("5/minute").unwrap());
         let clock = Clock::from_fn(|| panic!("the clock is broken"));
-        Handle::make(Inside::new(Limiter::from_config(config.clock(clock)).unwrap().into()))
+        make(Limiter::from_config(config.clock(clock)).unwrap().into())
     }
 
     #[test]

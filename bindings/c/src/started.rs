@@ -2,9 +2,12 @@
 
 use crate::callbacks::{ANSWERS, WARNINGS};
 use crate::failure::Failure;
-use crate::limiter::InUse;
-use crate::warning::collected;
-use ratelimit_any::{CallError, Decision, PerProcess};
+use crate::limiter::{ratelimit_limiter, users};
+use crate::store::Functions;
+use crate::users::{InUse, Users};
+use crate::warning::{collected, reported};
+use ratelimit_any::{CallError, PerProcess};
+use ratelimit_core::WaitError;
 use ratelimit_core::driver::{Call, Step};
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -26,29 +29,66 @@ static STARTED: PerProcess<Started> = PerProcess::new();
 /// It goes on in the child of a fork, so a ticket of the parent cancels nothing there.
 static NEXT_TICKET: AtomicU64 = AtomicU64::new(1);
 
-type Consume = Call<Result<Decision, CallError>>;
-type Answer = Result<Decision, Failure>;
+type Begun<T> = Call<Result<T, CallError>>;
+type Answer<T> = Result<T, Failure>;
 
 #[derive(Default)]
 struct Started {
-    by_ticket: Mutex<HashMap<u64, Arc<Wait>>>,
+    by_ticket: Mutex<HashMap<u64, Arc<dyn Cancel>>>,
     /// Not the runtime of the stores: a poll can block, for the lock of a folder or in the caller's clock.
     runtime: OnceLock<Handle>,
 }
 
-struct Wait {
+struct Wait<T> {
     /// It is removed by the answer or by `cancel`, whichever comes first.
-    call: Mutex<Option<Consume>>,
+    call: Mutex<Option<Begun<T>>>,
     woken: Notify,
 }
 
+/// A wait for any kind of answer.
+trait Cancel: Send + Sync {
+    fn cancel(&self) -> bool;
+}
+
+/// Begins a call. If its answer is known at once, `now` gets it and this returns 0. Otherwise it does what [`start`] does.
+///
+/// # Safety
+/// As for [`users`], for each limiter.
+pub(crate) unsafe fn answer_or_start<T: Send + 'static>(
+    limiters: impl IntoIterator<Item = *mut ratelimit_limiter>,
+    functions: Functions,
+    begin: impl FnOnce() -> Begun<T>,
+    now: impl FnOnce(T),
+    later: impl FnOnce(Answer<T>) + Send + 'static,
+) -> Result<u64, Failure> {
+    reported(functions.receiver, || {
+        let mut call = begin();
+        // A poll could ask to run config.increment, which can block.
+        if functions.increment.function.is_none()
+            && let Step::Done(answer) = call.poll(Waker::noop())
+        {
+            now(answer?);
+            return Ok(0);
+        }
+        // SAFETY: the caller promises the same.
+        let limiters = limiters.into_iter().map(|limiter| unsafe { users(limiter) }).collect::<Result<_, _>>()?;
+        Ok(start(limiters, functions, call, later))
+    })
+}
+
 /// Goes on with a call in the background, and returns its ticket, which is never 0.
-pub(crate) fn start(limiter: InUse, call: Consume, done: impl FnOnce(Answer) + Send + 'static) -> u64 {
-    let (started, limiter) = (STARTED.get(Started::default), Arc::new(limiter));
+pub(crate) fn start<T: Send + 'static>(
+    limiters: Vec<Arc<Users>>,
+    functions: Functions,
+    call: Begun<T>,
+    done: impl FnOnce(Answer<T>) + Send + 'static,
+) -> u64 {
+    let started = STARTED.get(Started::default);
     let runtime = started.runtime.get_or_init(start_runtime).clone();
     let wait = Arc::new(Wait { call: Mutex::new(Some(call)), woken: Notify::new() });
     let ticket = NEXT_TICKET.fetch_add(1, Ordering::Relaxed);
-    lock(&started.by_ticket).insert(ticket, Arc::clone(&wait));
+    let limiter = Arc::new(InUse::new(limiters, functions, ticket, &Arc::clone(&wait).into()));
+    lock(&started.by_ticket).insert(ticket, Arc::<Wait<T>>::clone(&wait));
     runtime.spawn(async move {
         if let Some(answer) = wait.finish(&limiter).await {
             ANSWERS.send(move || {
@@ -63,29 +103,35 @@ pub(crate) fn start(limiter: InUse, call: Consume, done: impl FnOnce(Answer) + S
 
 /// Ends a wait unless it has its answer; returns whether it did.
 pub(crate) fn cancel(ticket: u64) -> bool {
-    let Some(wait) = lock(&STARTED.get(Started::default).by_ticket).remove(&ticket) else { return false };
-    // The call is dropped under the lock. So its task, which keeps the limiter from being freed, ends later.
-    let is_cancelled = lock(&wait.call).take().map(drop).is_some();
-    wait.wake();
-    is_cancelled
+    let wait = lock(&STARTED.get(Started::default).by_ticket).remove(&ticket);
+    wait.is_some_and(|wait| wait.cancel())
 }
 
-impl Wait {
+impl<T: Send> Cancel for Wait<T> {
+    fn cancel(&self) -> bool {
+        // The call is dropped under the lock. So its task, which keeps the limiter from being freed, ends later.
+        let is_cancelled = lock(&self.call).take().map(drop).is_some();
+        self.woken.notify_one();
+        is_cancelled
+    }
+}
+
+impl<T: Send + 'static> Wait<T> {
     /// Returns the answer, or nothing if the wait was cancelled.
-    async fn finish(self: Arc<Wait>, limiter: &Arc<InUse>) -> Option<Answer> {
+    async fn finish(self: Arc<Self>, limiter: &Arc<InUse>) -> Option<Answer<T>> {
         let waker = Waker::from(Arc::clone(&self));
         loop {
-            let (step, warnings) = collected(|| self.poll(&waker));
+            let (step, warnings) = collected(|| self.poll(&waker, limiter));
             for text in warnings {
                 let limiter = Arc::clone(limiter);
-                WARNINGS.send(move || limiter.receiver.report(&text));
+                WARNINGS.send(move || limiter.functions.receiver.report(&text));
             }
             match step? {
                 Step::Done(answer) => return Some(answer),
                 Step::Sleep(None) => self.woken.notified().await,
                 Step::Sleep(Some(wait_ms)) => _ = timeout(Duration::from_millis(wait_ms), self.woken.notified()).await,
                 Step::Count(hit, _) => {
-                    let increment = limiter.increment;
+                    let increment = limiter.functions.increment;
                     let count = spawn_blocking(move || increment.count(&hit)).await;
                     lock(&self.call).as_mut()?.counted(count.unwrap_or_else(|error| Err(error.to_string())));
                 }
@@ -93,10 +139,11 @@ impl Wait {
         }
     }
 
-    fn poll(&self, waker: &Waker) -> Option<Step<Answer>> {
+    fn poll(&self, waker: &Waker, limiter: &InUse) -> Option<Step<Answer<T>>> {
         let mut slot = lock(&self.call);
         let call = slot.as_mut()?;
         let answer = match catch_unwind(AssertUnwindSafe(|| call.poll(waker).answer())) {
+            Ok(Err(_)) if limiter.is_freed() => Err(WaitError::Closed.into()),
             Ok(Err(step)) => return Some(step),
             Ok(Ok(answer)) => answer.map_err(Failure::from),
             Err(payload) => Err(Failure::of_panic(&*payload)),
@@ -106,8 +153,8 @@ impl Wait {
     }
 }
 
-impl Wake for Wait {
-    fn wake(self: Arc<Wait>) {
+impl<T> Wake for Wait<T> {
+    fn wake(self: Arc<Self>) {
         self.woken.notify_one();
     }
 }

@@ -14,6 +14,12 @@ use std::time::Duration;
 
 pub(crate) struct Store {
     pub(crate) handle: Handle,
+    pub(crate) functions: Functions,
+}
+
+/// The caller's functions that a call can need.
+#[derive(Clone, Copy)]
+pub(crate) struct Functions {
     pub(crate) increment: Increment,
     pub(crate) receiver: Receiver,
 }
@@ -29,14 +35,23 @@ impl Store {
         self.block(|handle| handle.start(operation, given_time(now_ms)))
     }
 
-    /// Begins a call and waits for its answer. Warnings are passed on after each step, because a wait can be long.
-    #[inline(never)]
+    /// Begins a call of this limiter and waits for its answer.
     pub(crate) fn block<T: 'static>(
         &self,
         begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
     ) -> Result<T, Failure> {
+        self.functions.block(|| begin(&self.handle))
+    }
+}
+
+impl Functions {
+    pub(crate) const NONE: Functions = Functions { increment: Increment::NONE, receiver: Receiver::NONE };
+
+    /// Begins a call and waits for its answer. Warnings are passed on after each step, because a wait can be long.
+    #[inline(never)]
+    pub(crate) fn block<T: 'static>(&self, begin: impl FnOnce() -> Call<Result<T, CallError>>) -> Result<T, Failure> {
         let (mut step, mut call) = reported(self.receiver, || {
-            let mut call = begin(&self.handle);
+            let mut call = begin();
             (call.poll(Waker::noop()), call)
         });
         if let Step::Done(answer) = step {
@@ -59,7 +74,7 @@ impl Store {
 
 impl From<Limiter> for Store {
     fn from(limiter: Limiter) -> Store {
-        Store { handle: Arc::new(limiter).into(), increment: Increment::NONE, receiver: Receiver::NONE }
+        Store { handle: Arc::new(limiter).into(), functions: Functions::NONE }
     }
 }
 

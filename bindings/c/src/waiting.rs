@@ -3,16 +3,16 @@
 use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded, report};
 use crate::key::{key, ratelimit_key};
-use crate::limiter::{for_task, live, ratelimit_limiter};
+use crate::limiter::{live, ratelimit_limiter, users};
 use crate::memory::{Answer, put_if_wanted};
 use crate::started;
 use crate::status::ratelimit_status;
 use crate::warning::reported;
 use core::ffi::c_void;
 use core::ptr;
-use ratelimit_core::driver::Step;
-use ratelimit_core::{Decision, Field};
-use std::task::Waker;
+use ratelimit_any::{CallError, Handle};
+use ratelimit_core::driver::Call;
+use ratelimit_core::{Decision, Field, KeyRef};
 use std::time::Duration;
 
 /// As timeout_ms: wait for ever.
@@ -58,7 +58,7 @@ pub unsafe extern "C" fn ratelimit_consume(
 }
 
 /// Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
-/// answer. With a timeout of 0 this is a check that does not block for a server or a cluster.
+/// answer. A wait never begins a lockout, not even with a timeout of 0: see ratelimit_check_or_start.
 ///
 /// - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
 /// - `context`: is passed to `done`.
@@ -78,11 +78,12 @@ pub unsafe extern "C" fn ratelimit_consume_start(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and a key.
-        let (store, user, key) = unsafe { (live(limiter)?, for_task(limiter)?, self::key(key)?) };
+        let (store, users, key) = unsafe { (live(limiter)?, users(limiter)?, self::key(key)?) };
         let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context };
         let cost = Field::Cost.judge(cost)?;
-        let number = reported(store.receiver, || {
-            started::start(user, store.handle.wait(key, cost, timeout(timeout_ms)), |answer| receiver.receive(answer))
+        let number = reported(store.functions.receiver, || {
+            let call = store.handle.wait(key, cost, timeout(timeout_ms));
+            started::start(vec![users], store.functions, call, |answer| receiver.receive(answer))
         });
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { put_if_wanted(ticket, number) }
@@ -109,31 +110,58 @@ pub unsafe extern "C" fn ratelimit_consume_or_start(
     decision: *mut ratelimit_decision,
     ticket: *mut u64,
 ) -> ratelimit_status {
+    let begin = |handle: &Handle, key: KeyRef<'_>| handle.wait(key, cost, timeout(timeout_ms));
+    // SAFETY: the header requires the same.
+    unsafe { decide_or_start(limiter, key, cost, done.map(|done| Receiver { done, context }), decision, ticket, begin) }
+}
+
+/// Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
+/// are those of ratelimit_consume_or_start.
+///
+/// Fails as ratelimit_check does. Then `done` is not called.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_check_or_start(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    cost: u64,
+    done: ratelimit_consume_fn,
+    context: *mut c_void,
+    decision: *mut ratelimit_decision,
+    ticket: *mut u64,
+) -> ratelimit_status {
+    let begin = |handle: &Handle, key: KeyRef<'_>| handle.decide(key, cost, true, None);
+    // SAFETY: the header requires the same.
+    unsafe { decide_or_start(limiter, key, cost, done.map(|done| Receiver { done, context }), decision, ticket, begin) }
+}
+
+/// # Safety
+/// As for [`ratelimit_consume_or_start`].
+unsafe fn decide_or_start(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    cost: u64,
+    receiver: Option<Receiver>,
+    decision: *mut ratelimit_decision,
+    ticket: *mut u64,
+    begin: impl FnOnce(&Handle, KeyRef<'_>) -> Call<Result<Decision, CallError>>,
+) -> ratelimit_status {
     guarded(|| {
-        // SAFETY: the header requires a limiter, a key, and memory for a decision and a number.
+        // SAFETY: the caller promises a limiter, a key, and memory for a decision and a number.
         let (store, key, decision, ticket) = unsafe {
             (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?, Answer::new(ticket, "ticket")?)
         };
-        let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context };
-        let cost = Field::Cost.judge(cost)?;
-        reported(store.receiver, || {
-            let mut call = store.handle.wait(key, cost, timeout(timeout_ms));
-            // A poll could ask to run config.increment, which can block.
-            if store.increment.function.is_none()
-                && let Step::Done(answer) = call.poll(Waker::noop())
-            {
-                decision.put((&answer?).into());
-                ticket.put(0);
-            } else {
-                // SAFETY: the header requires a limiter.
-                ticket.put(started::start(unsafe { for_task(limiter) }?, call, |answer| receiver.receive(answer)));
-            }
-            Ok(())
-        })
+        let receiver = receiver.ok_or(Failure::Null { field: "done" })?;
+        Field::Cost.judge(cost)?;
+        let begin = || begin(&store.handle, key);
+        let (now, later) = (|decided: Decision| decision.put((&decided).into()), |answer| receiver.receive(answer));
+        // SAFETY: the caller promises a limiter.
+        ticket.put(unsafe { started::answer_or_start([limiter], store.functions, begin, now, later) }?);
+        Ok(())
     })
 }
 
-/// Ends a wait that ratelimit_consume_start or ratelimit_consume_or_start has started. It then takes nothing.
+/// Ends the started call that has this ticket. It then takes nothing.
 ///
 /// - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
 ///   may be NULL.

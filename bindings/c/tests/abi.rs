@@ -110,6 +110,7 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
     layout!(out, ratelimit_option { name, name_length, value, value_length });
     layout!(out, ratelimit_policy { algorithm, limit, window_ms, refill });
     layout!(out, ratelimit_key { bytes, length, kind });
+    layout!(out, ratelimit_request { limiter, key, cost });
     layout!(out, ratelimit_part { bytes, length });
     layout!(
         out,

@@ -97,6 +97,8 @@ fn plain(made: &ratelimit_decision) -> Decision {
         reset_after_ms: made.reset_after_ms,
         retry_after_ms: Some(made.retry_after_ms).filter(|wait| *wait != RATELIMIT_NEVER),
         at_ms: made.at_ms,
+        // SAFETY: it is a decision.
+        blocked: unsafe { ratelimit_is_blocked(made) },
     }
 }
 

@@ -16,6 +16,8 @@ pub enum Call {
     Time { now_ms: u16, wild: Rarely<u64> },
     Check { ask: Ask, more: u8 },
     Peek { ask: Ask },
+    Charge { ask: Ask },
+    Block { ask: Ask },
     CheckMany { ask: Ask, names: Vec<Name> },
     Remaining { ask: Ask },
     Refund { ask: Ask, back: u8, kind: Rarely<i32>, policy: Rarely<u32> },

@@ -204,7 +204,7 @@ pub(crate) fn decision(core: &Decision) -> ratelimit_decision {
         limit: core.limit,
         remaining: core.remaining,
         cost: core.cost,
-        reserved: 0,
+        reserved: u32::from(core.blocked) << 4,
         reset_after_ms: core.reset_after_ms,
         retry_after_ms: core.retry_after_ms.unwrap_or(RATELIMIT_NEVER),
         at_ms: core.at_ms,

@@ -132,6 +132,12 @@ impl World {
             Call::Peek { ask } => {
                 self.decide(&ask, peek, |limiter, key, now_ms, cost| limiter.peek_at(key, now_ms, cost))
             }
+            Call::Charge { ask } => {
+                self.decide(&ask, ratelimit_charge, |limiter, key, now_ms, cost| limiter.charge_at(key, now_ms, cost))
+            }
+            Call::Block { ask } => {
+                self.decide(&ask, ratelimit_block, |limiter, key, now_ms, ms| limiter.block_at(key, now_ms, ms))
+            }
             Call::CheckMany { ask, names } => self.check_many(&ask, &names),
             Call::Remaining { ask } => self.remaining(&ask),
             Call::Refund { ask, back, kind, policy } => self.refund(&ask, back, kind.0, policy.0),

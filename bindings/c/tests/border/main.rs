@@ -16,6 +16,8 @@ mod keys;
 mod options;
 mod policies;
 #[cfg(not(miri))]
+mod quotas;
+#[cfg(not(miri))]
 mod stores;
 #[cfg(not(miri))]
 mod waiting;

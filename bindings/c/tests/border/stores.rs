@@ -12,7 +12,7 @@ use std::sync::Mutex;
 const WINDOW_MS: u64 = 60_000;
 static POLICY: [ratelimit_policy; 1] = [ratelimit_policy { algorithm: 1, limit: 3, window_ms: WINDOW_MS, refill: 0 }];
 
-type Counts = Mutex<HashMap<(String, u64), u64>>;
+pub(crate) type Counts = Mutex<HashMap<(String, u64), u64>>;
 
 /// Counts in a map. It fails for the key "broken".
 unsafe extern "C" fn increment(
@@ -35,7 +35,7 @@ unsafe extern "C" fn increment(
     0
 }
 
-fn with_store(name: &'static str, store: Option<&'static str>, counts: &Counts) -> ratelimit_config {
+pub(crate) fn with_store(name: &'static str, store: Option<&'static str>, counts: &Counts) -> ratelimit_config {
     ratelimit_config {
         name: name.as_ptr().cast(),
         name_length: name.len(),

@@ -1,0 +1,192 @@
+//! Several limits at once: all or nothing.
+
+use crate::clock::given_time;
+use crate::decision::ratelimit_decision;
+use crate::failure::{Failure, guarded, report};
+use crate::key::{borrow, ratelimit_key};
+use crate::limiter::{live, ratelimit_limiter};
+use crate::memory::{Answer, Items};
+use crate::started::answer_or_start;
+use crate::status::ratelimit_status;
+use crate::store::Functions;
+use crate::waiting::timeout;
+use core::ffi::c_void;
+use core::ptr;
+use ratelimit_any::Handle;
+use ratelimit_core::{Decisions, KeyRef};
+
+/// The permits that ratelimit_check_all or ratelimit_consume_all asks of one limiter.
+#[repr(C)]
+#[derive(Clone, Copy, Debug)]
+pub struct ratelimit_request {
+    /// The limiter, in any store. One with config.increment must be the last, and cannot wait together with others.
+    pub limiter: *mut ratelimit_limiter,
+    /// The key.
+    pub key: ratelimit_key,
+    /// Permits, 1 to 2^32 - 1.
+    pub cost: u64,
+}
+
+/// Receives the answer of ratelimit_consume_all_or_start, under the rules of ratelimit_consume_fn. `decisions` and `index`
+/// are those of ratelimit_check_all. After an error they are NULL and 0, and `count` is 0.
+pub type ratelimit_consume_all_fn = Option<
+    unsafe extern "C" fn(
+        context: *mut c_void,
+        status: i32,
+        decisions: *const ratelimit_decision,
+        count: usize,
+        index: usize,
+    ),
+>;
+
+/// Takes the permits of all requests, or of none. It checks them in order, and gives back the earlier ones after a refusal.
+/// Until then other calls can be refused for those, so put the narrowest limit first. Warnings go to the first limiter that
+/// has a store.
+///
+/// - `requests`: `count` of them; may be NULL if `count` is 0.
+/// - `now_ms`: as for ratelimit_check. With RATELIMIT_NOW each limiter reads its own clock.
+/// - `decisions`: receives `count` decisions. Either all are allowed, or each is the refusal with the longest wait.
+/// - `index`: receives the index of the request with that refusal, or `count` if all are allowed.
+///
+/// Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests have the same counts and key, and with
+/// RATELIMIT_UNSUPPORTED (config.increment). Then nothing is taken.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_check_all(
+    requests: *const ratelimit_request,
+    count: usize,
+    now_ms: u64,
+    decisions: *mut ratelimit_decision,
+    index: *mut usize,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires `count` requests, and memory for as many decisions and a number.
+        let all = unsafe { All::new(requests, count, decisions, index) }?;
+        all.put(&all.functions.block(|| Handle::start_check_all(&all.parts, given_time(now_ms)))?);
+        Ok(())
+    })
+}
+
+/// Waits until ratelimit_check_all allows the requests, and blocks the thread. It holds no permits while it waits, and
+/// promises no order among such calls.
+///
+/// `timeout_ms` is that of ratelimit_consume. Fails as ratelimit_check_all and ratelimit_consume do.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_consume_all(
+    requests: *const ratelimit_request,
+    count: usize,
+    timeout_ms: u64,
+    decisions: *mut ratelimit_decision,
+    index: *mut usize,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires `count` requests, and memory for as many decisions and a number.
+        let all = unsafe { All::new(requests, count, decisions, index) }?;
+        all.put(&all.functions.block(|| Handle::start_consume_all(&all.parts, timeout(timeout_ms)))?);
+        Ok(())
+    })
+}
+
+/// Does the same as ratelimit_consume_all, but blocks no thread. `done`, `context` and `ticket` are those of
+/// ratelimit_consume_or_start: `decisions` and `index` are written only if the ticket is 0. The wait ends with
+/// RATELIMIT_CLOSED if one of its limiters is freed.
+///
+/// Fails as ratelimit_consume_all does. Then `done` is not called.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_consume_all_or_start(
+    requests: *const ratelimit_request,
+    count: usize,
+    timeout_ms: u64,
+    done: ratelimit_consume_all_fn,
+    context: *mut c_void,
+    decisions: *mut ratelimit_decision,
+    index: *mut usize,
+    ticket: *mut u64,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires `count` requests, and memory for as many decisions and two numbers.
+        let (all, ticket) = unsafe { (All::new(requests, count, decisions, index)?, Answer::new(ticket, "ticket")?) };
+        let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context, count };
+        let limiters = all.requests.iter().map(|request| request.limiter);
+        let begin = || Handle::start_consume_all(&all.parts, timeout(timeout_ms));
+        let (now, later) = (|decided| all.put(&decided), |answer| receiver.receive(answer));
+        // SAFETY: the header requires a limiter in each request.
+        ticket.put(unsafe { answer_or_start(limiters, all.functions, begin, now, later) }?);
+        Ok(())
+    })
+}
+
+/// The arguments that these functions have in common.
+struct All<'a> {
+    requests: Items<ratelimit_request>,
+    parts: Vec<(&'a Handle, KeyRef<'a>, u64)>,
+    functions: Functions,
+    decisions: Answer<ratelimit_decision>,
+    index: Answer<usize>,
+}
+
+impl All<'_> {
+    /// # Safety
+    /// As for [`ratelimit_check_all`].
+    unsafe fn new(
+        requests: *const ratelimit_request,
+        count: usize,
+        decisions: *mut ratelimit_decision,
+        index: *mut usize,
+    ) -> Result<Self, Failure> {
+        // SAFETY: the caller promises `count` requests, and memory for as many decisions and a number.
+        let (requests, decisions, index) = unsafe {
+            let requests = Items::new(requests, count, ["requests", "count"])?;
+            (requests, Answer::several(decisions, count, ["decisions", "count"])?, Answer::new(index, "index")?)
+        };
+        let (mut parts, mut of_stores) = (Vec::new(), None);
+        for request in requests.iter() {
+            // SAFETY: the caller promises a limiter and a key in each request.
+            let (store, key) = unsafe { (live(request.limiter)?, borrow(request.key)?) };
+            parts.push((&store.handle, key, request.cost));
+            if store.handle.memory().is_none() {
+                of_stores.get_or_insert(store.functions).increment = store.functions.increment;
+            }
+        }
+        Ok(All { requests, parts, functions: of_stores.unwrap_or(Functions::NONE), decisions, index })
+    }
+
+    fn put(&self, decided: &Decisions) {
+        let (decisions, index) = converted(decided, self.parts.len());
+        for (place, decision) in decisions.into_iter().enumerate() {
+            // SAFETY: there is memory for as many decisions as there are parts.
+            unsafe { self.decisions.at(place) }.put(decision);
+        }
+        self.index.put(index);
+    }
+}
+
+/// Returns the `count` decisions and the index of [`ratelimit_check_all`].
+fn converted(decided: &Decisions, count: usize) -> (Vec<ratelimit_decision>, usize) {
+    let of_part = |place: usize| decided.refusal.as_ref().unwrap_or_else(|| &decided.decisions[place]).into();
+    ((0..count).map(of_part).collect(), decided.index.unwrap_or(count))
+}
+
+/// The caller's function and its arguments.
+struct Receiver {
+    done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision, usize, usize),
+    context: *mut c_void,
+    count: usize,
+}
+
+// SAFETY: the header says that a thread of the library calls the function with its context.
+unsafe impl Send for Receiver {}
+
+impl Receiver {
+    fn receive(self, answer: Result<Decisions, Failure>) {
+        let answer = answer.map(|decided| converted(&decided, self.count));
+        let (status, decisions, count, index) = match &answer {
+            Ok((decisions, index)) => (ratelimit_status::RATELIMIT_OK, decisions.as_ptr(), self.count, *index),
+            Err(failure) => (report(failure), ptr::null(), 0, 0),
+        };
+        // SAFETY: the header requires a function that takes this context until it was called.
+        unsafe { (self.done)(self.context, status as i32, decisions, count, index) }
+    }
+}

@@ -1,0 +1,57 @@
+//! The same counts under other limits.
+
+use crate::failure::{Failure, guarded};
+use crate::limiter::{live, make, ratelimit_limiter};
+use crate::memory::Answer;
+use crate::policy::{self, ratelimit_policy};
+use crate::status::ratelimit_status;
+use crate::store::Store;
+use core::ffi::c_char;
+use ratelimit_core::Policy;
+
+/// Makes a view: a limiter with the counts, options, waiting calls and statistics of another one, but other limits, such
+/// as those of a customer's plan. It asks no store, so a program can make one for each request.
+///
+/// Free it with ratelimit_free, before or after the original. The functions of the original's config must stay valid until
+/// both are freed. ratelimit_close closes both.
+///
+/// - `text`: `length` bytes, such as "50/second; 80000/day". It has the algorithms and windows of the original in the same
+///   order. The limit of a window can be any, also 0. A bucket must be the same.
+/// - `view`: receives the view.
+///
+/// Fails as ratelimit_policies_from_text does, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
+/// RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_with_limits(
+    limiter: *mut ratelimit_limiter,
+    text: *const c_char,
+    length: usize,
+    view: *mut *mut ratelimit_limiter,
+) -> ratelimit_status {
+    // SAFETY: the header requires a limiter, `length` bytes, and memory for a pointer.
+    guarded(|| unsafe { put_view(live(limiter)?, &policy::stack(text, length)?, Answer::new(view, "view")?) })
+}
+
+/// Does the same as ratelimit_with_limits with `count` policies.
+///
+/// Fails as ratelimit_new does for its policies, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
+/// RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_with_policies(
+    limiter: *mut ratelimit_limiter,
+    policies: *const ratelimit_policy,
+    count: usize,
+    view: *mut *mut ratelimit_limiter,
+) -> ratelimit_status {
+    // SAFETY: the header requires a limiter, `count` policies, and memory for a pointer.
+    guarded(|| unsafe {
+        put_view(live(limiter)?, &policy::policies(policies, count, ["policies", "count"])?, Answer::new(view, "view")?)
+    })
+}
+
+fn put_view(original: &Store, policies: &[Policy], view: Answer<*mut ratelimit_limiter>) -> Result<(), Failure> {
+    view.put(make(Store { handle: original.handle.with_policies(policies)?, functions: original.functions }));
+    Ok(())
+}
