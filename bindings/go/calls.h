@@ -127,6 +127,8 @@ static inline go_text go_policy_to_text(ratelimit_policy policy) {
 
 static inline bool go_is_timed_out(ratelimit_decision decision) { return ratelimit_is_timed_out(&decision); }
 
+static inline bool go_is_blocked(ratelimit_decision decision) { return ratelimit_is_blocked(&decision); }
+
 static inline bool go_is_degraded(ratelimit_decision decision) { return ratelimit_is_degraded(&decision); }
 
 static inline int32_t go_decided_by(ratelimit_decision decision) { return ratelimit_decided_by(&decision); }
@@ -160,13 +162,18 @@ typedef struct {
   uint64_t ticket;
 } go_started;
 
-/* Returns the answer if it is known at once, or else the ticket of a wait. */
+/* Returns the answer if it is known at once, or else the ticket of a wait. With a timeout of 0 it is a check. */
 static inline go_started go_consume(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t cost,
                                     uint64_t timeout_ms, uintptr_t handle) {
   ratelimit_key key = {bytes, length, kind};
   go_started result = {0};
-  result.error = go_failed(ratelimit_consume_or_start(POINTER(limiter), &key, cost, timeout_ms, go_done, (void *)handle,
+  if (timeout_ms == 0) {
+    result.error = go_failed(ratelimit_check_or_start(POINTER(limiter), &key, cost, go_done, (void *)handle,
                                                       &result.decision, &result.ticket));
+  } else {
+    result.error = go_failed(ratelimit_consume_or_start(POINTER(limiter), &key, cost, timeout_ms, go_done,
+                                                        (void *)handle, &result.decision, &result.ticket));
+  }
   return result;
 }
 

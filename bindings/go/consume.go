@@ -68,9 +68,9 @@ func timeoutOf(ctx context.Context) C.uint64_t {
 }
 
 // answer is how a wait has ended.
-type answer struct {
-	decision Decision
-	err      error
+type answer[T any] struct {
+	result T
+	err    error
 }
 
 func answerOf(decision *C.ratelimit_decision, failed *C.go_error) (Decision, error) {
@@ -81,7 +81,7 @@ func answerOf(decision *C.ratelimit_decision, failed *C.go_error) (Decision, err
 }
 
 func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Decision, error) {
-	h := k.limiter.open.Load()
+	h := k.limiter.handle()
 	if h == nil {
 		return undecided, newError(ErrClosed)
 	}
@@ -89,7 +89,7 @@ func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Deci
 	if err := ctx.Err(); err != nil {
 		return undecided, err
 	}
-	answers := make(chan answer, 1)
+	answers := make(chan answer[Decision], 1)
 	receiver := cgo.NewHandle(answers)
 	defer receiver.Delete()
 	started := C.go_consume(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), timeout,
@@ -97,21 +97,26 @@ func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Deci
 	if started.ticket == 0 {
 		return answerOf(&started.decision, started.error)
 	}
+	return await(ctx, started.ticket, answers, undecided)
+}
+
+// await returns the answer of a started call. If the context ends first, it cancels the call.
+func await[T any](ctx context.Context, ticket C.uint64_t, answers <-chan answer[T], ifCancelled T) (T, error) {
 	select {
 	case got := <-answers:
-		return got.decision, got.err
+		return got.result, got.err
 	case <-ctx.Done():
-		if C.go_consume_cancel(started.ticket) {
-			return undecided, ctx.Err()
+		if C.go_consume_cancel(ticket) {
+			return ifCancelled, ctx.Err()
 		}
 		// The answer came first.
 		got := <-answers
-		return got.decision, got.err
+		return got.result, got.err
 	}
 }
 
 //export ratelimitGoDone
 func ratelimitGoDone(receiver C.uintptr_t, failed *C.go_error, decided *C.ratelimit_decision) {
 	decision, err := answerOf(decided, failed)
-	cgo.Handle(receiver).Value().(chan answer) <- answer{decision, err}
+	cgo.Handle(receiver).Value().(chan answer[Decision]) <- answer[Decision]{decision, err}
 }

@@ -94,6 +94,9 @@ func (d Decision) ResetAfter() time.Duration { return duration(d.resetAfterMS) }
 // At returns the time of the decision.
 func (d Decision) At() time.Time { return time.UnixMilli(int64(d.atMS)) }
 
+// Blocked returns whether the key is blocked, by [Limiter.Block] or [Lockout].
+func (d Decision) Blocked() bool { return bool(C.go_is_blocked(*d.c())) }
+
 // Degraded returns whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a
 // process.
 func (d Decision) Degraded() bool {

@@ -39,7 +39,7 @@ func (k Key) Check() Decision {
 
 // CheckCost does the same as [Limiter.CheckCost].
 func (k Key) CheckCost(cost uint64) (Decision, error) {
-	h := k.limiter.open.Load()
+	h := k.limiter.handle()
 	if h == nil {
 		return undecided, newError(ErrClosed)
 	}
@@ -56,16 +56,9 @@ func (k Key) Allow() bool { return k.Check().Allowed() }
 
 // Peek does the same as [Limiter.Peek].
 func (k Key) Peek(cost uint64) (Decision, error) {
-	h := k.limiter.open.Load()
-	if h == nil {
-		return undecided, newError(ErrClosed)
-	}
-	made := C.go_peek(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
-	runtime.KeepAlive(h)
-	if made.error != nil {
-		return undecided, take(made.error)
-	}
-	return *decisionOf(&made.decision), nil
+	return k.limiter.decide(func(limiter C.go_limiter) C.go_decided {
+		return C.go_peek(limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
+	})
 }
 
 // Remaining does the same as [Limiter.Remaining].

@@ -30,6 +30,16 @@ type Limiter struct {
 	policies []Policy
 	// mayBeRemote is false if the counts are known to be on this machine.
 	mayBeRemote bool
+	// original is nil unless this is a view.
+	original *Limiter
+}
+
+// handle returns nil if the limiter is closed.
+func (l *Limiter) handle() *handle {
+	if l.original != nil && l.original.open.Load() == nil {
+		return nil
+	}
+	return l.open.Load()
 }
 
 // handle owns a limiter of the library. It is freed by the garbage collector, so never during a call.
@@ -37,6 +47,8 @@ type handle struct {
 	limiter C.go_limiter
 	// functions are what the library can call until then.
 	functions []cgo.Handle
+	// original has the functions of a view.
+	original *handle
 }
 
 func (h *handle) free() {
@@ -85,7 +97,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 		functions = append(functions, clock)
 	}
 	made := C.go_new(set.config, set.named.start(), first(set.named.lengths), C.uintptr_t(warning), C.uintptr_t(clock))
-	owner := &handle{made.limiter, functions}
+	owner := &handle{limiter: made.limiter, functions: functions}
 	if made.error != nil {
 		// To free NULL does nothing.
 		owner.free()
@@ -93,7 +105,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	}
 	runtime.SetFinalizer(owner, (*handle).free)
 	limiter := &Limiter{clock: set.clock, policies: append([]Policy(nil), policies...)}
-	limiter.mayBeRemote = set.config.store != nil || set.config.option_count > 0
+	limiter.mayBeRemote = set.config.store != nil || set.hasNamedStore
 	limiter.open.Store(owner)
 	return limiter, nil
 }
@@ -108,7 +120,12 @@ func (l *Limiter) Policies() []Policy { return append([]Policy(nil), l.policies.
 
 // Close ends the use of the limiter. Calls of [Limiter.Consume] that wait return [ErrClosed], and all others are
 // finished. The memory is freed at a later garbage collection. A limiter that nothing refers to needs no Close.
+//
+// A view ends with its original. Its own Close does nothing.
 func (l *Limiter) Close() error {
+	if l.original != nil {
+		return nil
+	}
 	if h := l.open.Swap(nil); h != nil {
 		C.go_close(h.limiter)
 		runtime.KeepAlive(h)
@@ -142,13 +159,24 @@ func (l *Limiter) Reset(key string) bool { return l.Key(key).Reset() }
 
 // count calls a function that returns a number.
 func (l *Limiter) count(call func(C.go_limiter) C.go_counted) (uint64, error) {
-	h := l.open.Load()
+	h := l.handle()
 	if h == nil {
 		return 0, newError(ErrClosed)
 	}
 	result := call(h.limiter)
 	runtime.KeepAlive(h)
 	return uint64(result.number), take(result.error)
+}
+
+// decide calls a function that returns a decision.
+func (l *Limiter) decide(call func(C.go_limiter) C.go_decided) (Decision, error) {
+	h := l.handle()
+	if h == nil {
+		return undecided, newError(ErrClosed)
+	}
+	result := call(h.limiter)
+	runtime.KeepAlive(h)
+	return answerOf(&result.decision, result.error)
 }
 
 func (l *Limiter) now() C.uint64_t {

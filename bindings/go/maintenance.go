@@ -15,7 +15,7 @@ type Stats struct {
 
 // Stats returns how many decisions of each kind the limiter has made.
 func (l *Limiter) Stats() Stats {
-	h := l.open.Load()
+	h := l.handle()
 	if h == nil {
 		panic(newError(ErrClosed))
 	}
@@ -49,7 +49,7 @@ func (l *Limiter) Clear() {
 // CheckMany checks several keys in order, like one CheckCost for each, with one call of the library. That takes less
 // time for each key.
 func (l *Limiter) CheckMany(keys []string, cost uint64) ([]Decision, error) {
-	h := l.open.Load()
+	h := l.handle()
 	if h == nil {
 		return nil, newError(ErrClosed)
 	}
@@ -99,7 +99,7 @@ type Restored struct {
 // Restore forgets all keys and loads those that Save has written, here or in another language. If it fails, the limiter
 // is unchanged.
 func (l *Limiter) Restore(saved []byte) (Restored, error) {
-	h := l.open.Load()
+	h := l.handle()
 	if h == nil {
 		return Restored{}, newError(ErrClosed)
 	}

@@ -16,6 +16,8 @@ type settings struct {
 	named     texts // the name and the value of each Set
 	clock     func() uint64
 	onWarning func(message string)
+	// hasNamedStore is whether Set has chosen the store.
+	hasNamedStore bool
 }
 
 // Set sets any option by the name that it has in every language, such as Set("deadline_ms", "200"). It is for options
@@ -24,12 +26,25 @@ func Set(name, value string) Option {
 	return func(s *settings) error {
 		s.named.add(name, value)
 		s.config.option_count++
+		s.hasNamedStore = s.hasNamedStore || name == "store"
 		return nil
 	}
 }
 
 // MaxWaiters sets how many calls may wait for permits. More get [ErrTooManyWaiters]. The default is 10,000.
 func MaxWaiters(count uint64) Option { return Set("max_waiters", strconv.FormatUint(count, 10)) }
+
+// Lockout blocks a key for so long when a check of it is denied, as [Limiter.Block] does. Checks during the block do not
+// extend it. If the key is an account, strangers can lock its owner out.
+func Lockout(duration time.Duration) Option {
+	return func(s *settings) error {
+		ms, err := milliseconds("lockout_ms", duration)
+		if err != nil {
+			return err
+		}
+		return Set("lockout_ms", strconv.FormatUint(ms, 10))(s)
+	}
+}
 
 // MaxIdentities sets how many keys the limiter may store. When it is full, new keys are refused ([Saturated]), and
 // existing keys keep their state. The default is 100,000.

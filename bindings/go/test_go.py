@@ -107,6 +107,7 @@ class GoModule(unittest.TestCase):
 
     def test_the_released_program_runs(self) -> None:
         folder = self.project((ROOT / "tests/released/go/main.go").read_text())
+        shutil.copytree(ROOT / "tests/released/go", folder, dirs_exist_ok=True)
         run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
         self.assertEqual(run("go", "run", ".", cwd=folder), "ok\n")
 

@@ -40,6 +40,7 @@ type vectorDecision struct {
 	ResetAfterMS uint64  `json:"reset_after_ms"`
 	RetryAfterMS *uint64 `json:"retry_after_ms"`
 	AtMS         uint64  `json:"at_ms"`
+	Blocked      bool
 }
 
 type vectorError struct {
@@ -56,6 +57,10 @@ type vectorStep struct {
 	Of       *int
 	Decision *vectorDecision
 	Bytes    string
+	Limiter  int
+	View     *string
+	MS       time.Duration
+	Parts    []vectorStep
 	Expect   json.RawMessage
 }
 
@@ -130,7 +135,7 @@ func TestVectors(t *testing.T) {
 			parse(t, text, &given)
 			switch given.Type {
 			case "world":
-				replay(t, given)
+				replay(t, given.Steps, must(limiterOf(t, given)))
 			case "config":
 				limiter, err := limiterOf(t, given)
 				if !isExpectedError(t, given.Expect, err) && limiter == nil {
@@ -206,7 +211,8 @@ func (d vectorDecision) decision() Decision {
 		retry = *d.RetryAfterMS
 	}
 	kinds := map[string]Kind{"allowed": Allowed, "denied": Denied, "saturated": Saturated, "exceeds_limit": ExceedsLimit}
-	return Decision{kinds[d.Kind], d.Policy, d.Limit, d.Remaining, d.Cost, 0, d.ResetAfterMS, retry, d.AtMS}
+	flags := map[bool]uint32{true: 16}[d.Blocked]
+	return Decision{kinds[d.Kind], d.Policy, d.Limit, d.Remaining, d.Cost, flags, d.ResetAfterMS, retry, d.AtMS}
 }
 
 func bytesOf(t *testing.T, digits string) string {
@@ -228,26 +234,32 @@ func keyOf(t *testing.T, l *Limiter, key vectorKey) Key {
 	return l.Parts(list...)
 }
 
-func replay(t *testing.T, given vectorCase) {
-	limiter, err := limiterOf(t, given)
-	if err != nil {
-		t.Fatal(err)
-	}
+func replay(t *testing.T, steps []vectorStep, limiters ...*Limiter) {
 	var now uint64
-	limiter.clock = func() uint64 { return now }
-	decisions := make([]Decision, len(given.Steps))
-	for i, step := range given.Steps {
+	for _, limiter := range limiters {
+		limiter.clock = func() uint64 { return now }
+	}
+	decisions := make([]Decision, len(steps))
+	for i, step := range steps {
 		// The largest number means the limiter's own clock. The one below it is out of range too.
 		if now = step.NowMS; now == math.MaxUint64 {
 			now--
 		}
+		limiter, err := viewOf(limiters, step)
 		key := keyOf(t, limiter, step.Key)
 		var got any
-		var err error
 		switch step.Op {
+		case "with_limits":
+		case "charge":
+			got, err = key.Charge(step.Cost)
+		case "block":
+			got, err = key.Block(step.MS * time.Millisecond)
+		case "settle":
+			got, err = key.Settle(decisions[*step.Of], step.Cost)
+		case "check_all":
+			got, err = CheckAll(requestsOf(t, limiters, step)...)
 		case "check":
-			decisions[i], err = key.CheckCost(step.Cost)
-			got = decisions[i]
+			got, err = key.CheckCost(step.Cost)
 		case "peek":
 			got, err = key.Peek(step.Cost)
 		case "remaining":
@@ -277,6 +289,7 @@ func replay(t *testing.T, given vectorCase) {
 		default:
 			t.Fatalf("unknown step %q", step.Op)
 		}
+		decisions[i], _ = got.(Decision)
 		if !isExpectedError(t, step.Expect, err) {
 			if expected := expectedOf(t, step); !reflect.DeepEqual(got, expected) {
 				t.Errorf("step %d: got %+v, expected %+v", i, got, expected)
@@ -294,6 +307,7 @@ func expectedOf(t *testing.T, step vectorStep) any {
 		Remaining uint32
 		Refunded  uint32
 		HadRow    bool `json:"had_row"`
+		Change    int64
 		Removed   uint64
 		Len       int
 		Stats     struct {
@@ -306,7 +320,11 @@ func expectedOf(t *testing.T, step vectorStep) any {
 	}
 	parse(t, step.Expect, &e)
 	switch step.Op {
-	case "check", "peek":
+	case "settle":
+		return e.Change
+	case "check_all":
+		return expectedOfAll(t, step)
+	case "check", "peek", "charge", "block":
 		var decision vectorDecision
 		parse(t, step.Expect, &decision)
 		return decision.decision()

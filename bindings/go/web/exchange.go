@@ -26,6 +26,7 @@ type exchange struct {
 // charge is what a limit decided about the request.
 type charge struct {
 	limit      *Limit
+	limiter    *ratelimit.Limiter
 	key        ratelimit.Key
 	decision   ratelimit.Decision
 	isRefunded bool
@@ -33,7 +34,7 @@ type charge struct {
 
 // refundIf gives back what the request took if a test passes. Neither a panic of the test nor a limiter that was closed
 // meanwhile harms the response.
-func (c *charge) refundIf(test func(status int) bool, status int) {
+func (c *charge) refundIf(test func(status int) bool, status int, giveBack func(ratelimit.Decision) uint32) {
 	if c.isRefunded || !c.decision.Allowed() {
 		return
 	}
@@ -45,7 +46,7 @@ func (c *charge) refundIf(test func(status int) bool, status int) {
 	}()
 	if test(status) {
 		c.isRefunded = true
-		c.key.Refund(c.decision)
+		giveBack(c.decision)
 	}
 }
 
@@ -78,6 +79,9 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	attached := l.attached
 	if decided != nil {
 		e.charges = append(e.charges, decided)
+		if decided.limiter != l.limiter {
+			attached.Policies = decided.limiter.Policies()
+		}
 		if !l.options.DryRun {
 			attached.Decision = &decided.decision
 		}
@@ -91,7 +95,7 @@ func (e *exchange) refuse(accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	for _, charge := range e.charges {
-		charge.refundIf(func(int) bool { return true }, 0)
+		charge.refundIf(func(int) bool { return true }, 0, charge.key.Undo)
 	}
 	response := e.respond(accept)
 	e.refusal = &response
@@ -113,7 +117,7 @@ func (e *exchange) answer(header http.Header, status int) {
 	for _, charge := range e.charges {
 		// A handler that gives up because the client left writes nothing, which would look like a success.
 		if test := charge.limit.options.RefundIf; test != nil && e.request.Err() == nil {
-			charge.refundIf(test, status)
+			charge.refundIf(test, status, charge.key.Refund)
 		}
 	}
 	merge(header, e.respond(nil).Fields, false)

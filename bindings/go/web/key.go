@@ -16,15 +16,12 @@ type Key struct {
 	err error
 }
 
-func (k Key) of(l *Limit, r *http.Request) (ratelimit.Key, bool) {
-	parts, hasKey := k.find(l, r)
-	if !hasKey {
-		return ratelimit.Key{}, false
-	}
+// of makes the key from the parts that were found.
+func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
 	if k.isList {
-		return l.limiter.Parts(parts...), true
+		return limiter.Parts(parts...)
 	}
-	return l.limiter.Key(parts[0]), true
+	return limiter.Key(parts[0])
 }
 
 // ByIP uses the client's address: IPv4 as it is, IPv6 by its network. Without trusted proxies that is the address of

@@ -22,6 +22,8 @@ import (
 	"sync"
 )
 
+const closed = "closed: the limiter is closed, so requests get status 503; close it after the server has shut down"
+
 // Options are the settings of a limit. Those that are left out have defaults.
 type Options struct {
 	// Key is what is limited: [ByIP] (the default), [ByHeader], [By] or [All].
@@ -54,6 +56,9 @@ type Options struct {
 	OnWarning func(message string)
 	// Disabled lets every request pass without calling a function, for example in tests. The options are still checked.
 	Disabled bool
+	// View returns the view of the limiter that decides about a request, from [ratelimit.Limiter.WithLimits]. With nil
+	// the limiter itself decides. After an error the request gets status 500, and there is a warning.
+	View func(*http.Request) (*ratelimit.Limiter, error)
 }
 
 // Limit limits requests. Make it once, at start. Wherever the same limit is attached, it counts together.
@@ -130,7 +135,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		e.add(l, nil)
 		return true
 	}
-	key, hasKey := l.options.Key.of(l, r)
+	parts, hasKey := l.options.Key.find(l, r)
 	if !hasKey {
 		e.add(l, nil)
 		return l.decideWithoutKey(w, r, e)
@@ -143,13 +148,18 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		e.add(l, nil)
 		return true
 	}
+	limiter, err := l.view(r)
+	if errors.Is(err, ratelimit.ErrClosed) {
+		return l.fail(w, e, http.StatusServiceUnavailable, closed)
+	}
+	if err != nil {
+		return l.fail(w, e, http.StatusInternalServerError, "view_failed: a request gets status 500: "+err.Error())
+	}
+	key := l.options.Key.of(limiter, parts)
 	// This holds no thread while a store answers. With the request's context, a client that leaves would not count.
 	decision, err := key.CheckContext(context.Background(), cost)
 	if errors.Is(err, ratelimit.ErrClosed) {
-		l.warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down")
-		e.refuse(nil)
-		http.Error(w, http.StatusText(http.StatusServiceUnavailable), http.StatusServiceUnavailable)
-		return false
+		return l.fail(w, e, http.StatusServiceUnavailable, closed)
 	}
 	if errors.Is(err, ratelimit.ErrPanicked) {
 		// A bug in the limiter must not stop the service.
@@ -159,7 +169,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	if err != nil {
 		panic(err)
 	}
-	e.add(l, &charge{limit: l, key: key, decision: decision})
+	e.add(l, &charge{limit: l, limiter: limiter, key: key, decision: decision})
 	if decision.Allowed() {
 		return true
 	}
@@ -176,6 +186,24 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	} else {
 		send(w, r, response)
 	}
+	return false
+}
+
+// view returns the limiter that decides about a request.
+func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
+	if l.options.View != nil {
+		if view, err := l.options.View(r); view != nil || err != nil {
+			return view, err
+		}
+	}
+	return l.limiter, nil
+}
+
+// fail answers a request about which nothing can be decided, and returns false.
+func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
+	l.warn(warning)
+	e.refuse(nil)
+	http.Error(w, http.StatusText(status), status)
 	return false
 }
 

@@ -201,3 +201,15 @@ func TestWrongOptionsAreAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOuterBucketGetsItsPermitBackAfterItHasRefilled(t *testing.T) {
+	var now int64
+	bucket := ratelimit.MustNew("bucket 10 + 1/s", ratelimit.Clock(func() time.Time { return time.UnixMilli(now) }))
+	bucket.CheckCost("ada", 5)
+	outer, _ := web.New(bucket, web.Options{Key: ada})
+	inner, _ := limited(t, "0/day", web.Options{Key: web.By(func(*http.Request) string { now += 2000; return "ada" })})
+	response := httptest.NewRecorder()
+	outer.Handler(inner.Handler(hello)).ServeHTTP(response, httptest.NewRequest("GET", "/", nil))
+	expect(t, response.Code, 429)
+	expect(t, bucket.Remaining("ada"), uint32(7))
+}

@@ -12,20 +12,22 @@ import (
 	"ratelimit/web"
 	"strconv"
 	"strings"
+	"time"
 )
 
 type limit struct {
-	Limit, Name, Fields, Key, Skip, Store string
-	Cost                                  any
-	Enabled                               *bool
-	OnMissingKey                          string `json:"on_missing_key"`
-	OnStoreError                          string `json:"on_store_error"`
-	OnDenied                              string `json:"on_denied"`
-	RefundIf                              string `json:"refund_if"`
-	CountPreflight                        bool   `json:"count_preflight"`
-	DryRun                                bool   `json:"dry_run"`
-	SaturatedStatus                       int    `json:"saturated_status"`
-	MaxIdentities                         uint64 `json:"max_identities"`
+	Limit, Name, Fields, Key, Skip, Store, Plan string
+	Cost                                        any
+	Enabled                                     *bool
+	OnMissingKey                                string `json:"on_missing_key"`
+	OnStoreError                                string `json:"on_store_error"`
+	OnDenied                                    string `json:"on_denied"`
+	RefundIf                                    string `json:"refund_if"`
+	CountPreflight                              bool   `json:"count_preflight"`
+	DryRun                                      bool   `json:"dry_run"`
+	SaturatedStatus                             int    `json:"saturated_status"`
+	MaxIdentities                               uint64 `json:"max_identities"`
+	LockoutMS                                   int64  `json:"lockout_ms"`
 }
 
 var (
@@ -51,13 +53,16 @@ func (l limit) limiter() *ratelimit.Limiter {
 	if l.MaxIdentities != 0 {
 		options = append(options, ratelimit.MaxIdentities(l.MaxIdentities))
 	}
+	if l.LockoutMS != 0 {
+		options = append(options, ratelimit.Lockout(time.Duration(l.LockoutMS)*time.Millisecond))
+	}
 	if l.Store != "" {
 		options = append(options, ratelimit.SharedByServer(l.Store, l.Name), ratelimit.OnStoreError(answers[l.OnStoreError]))
 	}
 	return ratelimit.MustNew(l.Limit, options...)
 }
 
-func (l limit) options() web.Options {
+func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 	options := web.Options{
 		Key:             keys[l.Key],
 		Names:           strings.Fields(l.Name),
@@ -75,6 +80,14 @@ func (l limit) options() web.Options {
 		options.Cost = func(*http.Request) uint64 { return uint64(cost) }
 	case string:
 		options.Cost = func(r *http.Request) uint64 { return must(strconv.ParseUint(r.Header.Get("x-cost"), 10, 64)) }
+	}
+	if l.Plan != "" {
+		options.View = func(r *http.Request) (*ratelimit.Limiter, error) {
+			if plan := r.Header.Get("x-plan"); plan != "" {
+				return limiter.WithLimits(plan)
+			}
+			return nil, nil
+		}
 	}
 	if l.Skip != "" {
 		options.Skip = func(r *http.Request) bool { return r.Header.Get("x-skip") != "" }
@@ -131,7 +144,8 @@ func main() {
 	for _, route := range routes {
 		var handler http.Handler = http.HandlerFunc(answer)
 		for i := len(route.Limits) - 1; i >= 0; i-- {
-			handler = must(web.New(route.Limits[i].limiter(), route.Limits[i].options())).Handler(handler)
+			limiter := route.Limits[i].limiter()
+			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
 		http.Handle(route.Path, recovering(handler))
 	}

@@ -1,0 +1,88 @@
+/* The functions of calls.h for views, true costs, blocks, and several limits at once. */
+#ifndef RATELIMIT_GO_QUOTAS_H
+#define RATELIMIT_GO_QUOTAS_H
+
+#include "calls.h"
+
+static inline go_made go_with_policies(go_limiter limiter, const ratelimit_policy *policies, size_t count) {
+  ratelimit_limiter *view = NULL;
+  go_error *error = go_failed(ratelimit_with_policies(POINTER(limiter), policies, count, &view));
+  return (go_made){error, (go_limiter)view};
+}
+
+static inline go_decided go_charge(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t cost,
+                                   uint64_t now_ms) {
+  ratelimit_key key = {bytes, length, kind};
+  go_decided result = {0};
+  result.error = go_failed(ratelimit_charge(POINTER(limiter), &key, cost, now_ms, &result.decision));
+  return result;
+}
+
+static inline go_decided go_block(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t ms,
+                                  uint64_t now_ms) {
+  ratelimit_key key = {bytes, length, kind};
+  go_decided result = {0};
+  result.error = go_failed(ratelimit_block(POINTER(limiter), &key, ms, now_ms, &result.decision));
+  return result;
+}
+
+/* The number has the bits of the change. */
+static inline go_counted go_settle(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
+                                   ratelimit_decision decision, uint64_t cost, uint64_t now_ms) {
+  ratelimit_key key = {bytes, length, kind};
+  int64_t change = 0;
+  go_error *error = go_failed(ratelimit_settle(POINTER(limiter), &key, &decision, cost, now_ms, &change));
+  return (go_counted){error, (uint64_t)change};
+}
+
+static inline go_counted go_undo(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
+                                 ratelimit_decision decision, uint64_t now_ms) {
+  ratelimit_key key = {bytes, length, kind};
+  uint32_t refunded = 0;
+  go_error *error = go_failed(ratelimit_undo(POINTER(limiter), &key, &decision, now_ms, &refunded));
+  return (go_counted){error, refunded};
+}
+
+/* A ratelimit_request without pointers. */
+typedef struct {
+  go_limiter limiter;
+  size_t length;
+  int32_t kind;
+  uint64_t cost;
+} go_request;
+
+typedef struct {
+  go_error *error;
+  size_t index;
+  uint64_t ticket;
+} go_all_started;
+
+/* Passes the answer of a wait to the Go channel whose handle is the context. */
+void ratelimitGoAllDone(uintptr_t handle, go_error *error, ratelimit_decision *decisions, size_t count, size_t index);
+
+static inline void go_all_done(void *context, int32_t status, const ratelimit_decision *decisions, size_t count,
+                               size_t index) {
+  go_error *error = go_failed((ratelimit_status)status);
+  ratelimitGoAllDone((uintptr_t)context, error, (ratelimit_decision *)(uintptr_t)decisions, count, index);
+}
+
+/* Begins to wait for requests whose keys follow each other in `bytes`. With a timeout of 0 it checks them at now_ms. */
+static inline go_all_started go_all(const go_request *given, size_t count, const char *bytes, uint64_t timeout_ms,
+                                    uint64_t now_ms, uintptr_t handle, ratelimit_decision *decisions) {
+  ratelimit_request *requests = go_allocate(count * sizeof *requests);
+  for (size_t i = 0; i < count; i++, given++) {
+    requests[i] = (ratelimit_request){POINTER(given->limiter), {bytes, given->length, given->kind}, given->cost};
+    bytes += given->length;
+  }
+  go_all_started result = {0};
+  if (timeout_ms == 0) {
+    result.error = go_failed(ratelimit_check_all(requests, count, now_ms, decisions, &result.index));
+  } else {
+    result.error = go_failed(ratelimit_consume_all_or_start(requests, count, timeout_ms, go_all_done, (void *)handle,
+                                                            decisions, &result.index, &result.ticket));
+  }
+  free(requests);
+  return result;
+}
+
+#endif
