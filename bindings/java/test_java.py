@@ -51,7 +51,7 @@ PROJECT = f"""
   </dependencies>
 </project>
 """
-IMPORTS = ["jakarta.servlet.*", "java.nio.file.Path", "java.time.*", "ratelimit.*", "ratelimit.web.*"]
+IMPORTS = ["jakarta.servlet.*", "java.nio.file.Path", "java.time.*", "java.util.List", "ratelimit.*", "ratelimit.web.*"]
 
 
 def run(*command: str | Path, cwd: Path = HERE) -> str:
@@ -97,7 +97,7 @@ class JavaLibrary(unittest.TestCase):
         print(re.findall(r"Tests run: .*", output)[-1])
 
     def test_every_released_member_has_its_signature(self) -> None:
-        released = (ROOT / "tests/released/java/signatures.txt").read_text()
+        released = "".join(file.read_text() for file in ROOT.glob("tests/released/java/*.txt"))
         names = re.findall(r"^public .*?(?:class|interface) (\S+)", released, re.MULTILINE)
         self.assertGreater(len(members(released)), 150)
         today = run("javap", "-public", "-constants", "-cp", JAR, *names)

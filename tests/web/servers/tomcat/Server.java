@@ -9,6 +9,7 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Locale;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -68,7 +69,17 @@ public final class Server extends HttpServlet {
             String answer = limit.remove("on_store_error").getAsString();
             limiter.onStoreError(OnStoreError.valueOf(answer.toUpperCase(Locale.ROOT)));
         }
-        FilterBuilder filter = RateLimitFilter.builder(limiter.build());
+        if (limit.has("lockout_ms")) {
+            limiter.lockout(Duration.ofMillis(limit.remove("lockout_ms").getAsLong()));
+        }
+        Limiter made = limiter.build();
+        FilterBuilder filter = RateLimitFilter.builder(made);
+        if (limit.remove("plan") != null) {
+            filter.view(request -> {
+                String plan = request.getHeader("x-plan");
+                return plan == null ? null : made.withLimits(plan);
+            });
+        }
         limit.asMap().forEach((option, value) -> set(filter, option, value.getAsString()));
         return filter.build();
     }

@@ -81,6 +81,11 @@ public record Decision(
         return Instant.ofEpochMilli(atMs);
     }
 
+    /** Returns whether the key is blocked, by {@link Limiter#block} or {@link LimiterBuilder#lockout}. */
+    public boolean isBlocked() {
+        return Library.ratelimit_is_blocked(write(Scratch.begin())) != 0;
+    }
+
     /** Returns whether the decision may not be exact: the store was busy or had failed, or a cluster lost a process. */
     public boolean isDegraded() {
         return Library.ratelimit_is_degraded(write(Scratch.begin())) != 0;

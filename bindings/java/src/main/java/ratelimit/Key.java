@@ -53,8 +53,13 @@ public final class Key {
         return text == null ? bytes.clone() : Scratch.utf8(text);
     }
 
-    private long put(Scratch scratch) {
+    /** Writes the bytes and returns their address. */
+    long put(Scratch scratch) {
         return text == null ? scratch.put(bytes) : scratch.put(text);
+    }
+
+    int kind() {
+        return kind;
     }
 
     /** Writes a ratelimit_key and returns its address. */

@@ -68,6 +68,11 @@ final class Library {
         void call(Pointer context, int status, Pointer decision);
     }
 
+    /** Receives the answer of a wait for several limiters. */
+    interface AllDone extends Callback {
+        void call(Pointer context, int status, Pointer decisions, long count, long index);
+    }
+
     static native int ratelimit_new(long config, long limiter);
 
     static native int ratelimit_free(long limiter);
@@ -85,6 +90,28 @@ final class Library {
 
     static native int ratelimit_consume_or_start(
             long limiter, long key, long cost, long timeoutMs, Done done, long context, long decision, long ticket);
+
+    static native int ratelimit_with_policies(long limiter, long policies, long count, long view);
+
+    static native int ratelimit_charge(long limiter, long key, long cost, long nowMs, long decision);
+
+    static native int ratelimit_settle(long limiter, long key, long decision, long cost, long nowMs, long change);
+
+    static native int ratelimit_undo(long limiter, long key, long decision, long nowMs, long refunded);
+
+    static native int ratelimit_block(long limiter, long key, long ms, long nowMs, long decision);
+
+    static native int ratelimit_check_all(long requests, long count, long nowMs, long decisions, long index);
+
+    static native int ratelimit_consume_all_or_start(
+            long requests,
+            long count,
+            long timeoutMs,
+            AllDone done,
+            long context,
+            long decisions,
+            long index,
+            long ticket);
 
     static native int ratelimit_consume_cancel(long ticket, long cancelled);
 
@@ -119,6 +146,8 @@ final class Library {
             long policies, long count, long buffer, long capacity, long length);
 
     static native int ratelimit_key_join(long parts, long count, long buffer, long capacity, long length);
+
+    static native byte ratelimit_is_blocked(long decision);
 
     static native byte ratelimit_is_degraded(long decision);
 

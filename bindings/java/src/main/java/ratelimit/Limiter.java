@@ -1,7 +1,5 @@
 package ratelimit;
 
-import com.sun.jna.Callback;
-import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
 import java.time.Clock;
 import java.time.Duration;
@@ -25,23 +23,12 @@ import java.util.stream.IntStream;
  * {@link #close}. A refused request is a decision.
  */
 public final class Limiter implements AutoCloseable {
-    private static final Cleaner CLEANER = Cleaner.create();
-
     private final List<Policy> policies;
     private final Clock clock;
+    /** This limiter, unless it is a view. */
+    private final Limiter original;
+
     private volatile Open open;
-
-    /** The limiter of the library. It is freed when nothing refers to this object, so never during a call. */
-    record Open(long address) {}
-
-    /** Frees a limiter. Until then the library can call its functions. */
-    private record Free(long address, List<Callback> functions) implements Runnable {
-        @Override
-        public void run() {
-            Library.ratelimit_free(address);
-            Reference.reachabilityFence(functions);
-        }
-    }
 
     /**
      * Makes a limiter from text, such as {@code "100/minute"} or {@code "sliding 30/10s"}.
@@ -55,10 +42,15 @@ public final class Limiter implements AutoCloseable {
     Limiter(LimiterBuilder settings) {
         policies = settings.policies;
         clock = settings.clock;
-        List<Callback> functions = settings.functions();
-        long address = settings.make(functions);
-        open = new Open(address);
-        CLEANER.register(open, new Free(address, functions));
+        original = this;
+        open = Open.of(settings);
+    }
+
+    private Limiter(Limiter original, List<Policy> policies) {
+        this.policies = policies;
+        this.original = original;
+        clock = original.clock;
+        open = original.open().view(policies);
     }
 
     /** Starts a limiter with options, from text. */
@@ -76,6 +68,22 @@ public final class Limiter implements AutoCloseable {
         return policies;
     }
 
+    /**
+     * Returns a view: a limiter with the counts, options, waiting calls and statistics of this one, but other limits,
+     * such as those of a customer's plan. It asks no store, so a program can make one for each request.
+     *
+     * @param limits the same algorithms and windows in the same order. The limit of a window can be any, also 0. A
+     *     bucket must be the same
+     */
+    public Limiter withLimits(String limits) {
+        return withLimits(Policy.parse(limits));
+    }
+
+    /** Does the same as {@link #withLimits(String)}. */
+    public Limiter withLimits(List<Policy> policies) {
+        return new Limiter(original, List.copyOf(policies));
+    }
+
     /** Takes one permit of the key if it may. */
     public Decision check(String key) {
         return check(Key.of(key), 1);
@@ -88,15 +96,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Takes several permits of the key, or none if there are not enough. */
     public Decision check(Key key, long cost) {
-        Open used = open();
-        long nowMs = now();
-        Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        long decision = scratch.result(Decision.SIZE);
-        int status = Library.ratelimit_check(used.address, written, cost, nowMs, decision);
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status, cost, nowMs);
-        return scratch.getDecision(0);
+        return open().decide(Library::ratelimit_check, key, cost, now());
     }
 
     /** Returns whether {@link #check(String)} allows the request. */
@@ -126,15 +126,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns the decision that {@link #check(Key, long)} would return, and takes no permits. */
     public Decision peek(Key key, long cost) {
-        Open used = open();
-        long nowMs = now();
-        Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        long decision = scratch.result(Decision.SIZE);
-        int status = Library.ratelimit_peek(used.address, written, cost, nowMs, decision);
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status, cost, nowMs);
-        return scratch.getDecision(0);
+        return open().decide(Library::ratelimit_peek, key, cost, now());
     }
 
     /** Returns the largest cost that the key could take now. */
@@ -161,15 +153,55 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns the permits of an allowed decision to the key, as long as its window has not ended. Returns how many. */
     public long refund(Key key, Decision decision) {
-        Open used = open();
-        long nowMs = now();
-        Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        long given = decision.write(scratch);
-        int status = Library.ratelimit_refund(used.address, written, given, nowMs, scratch.result(4));
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status, nowMs);
-        return Integer.toUnsignedLong(scratch.getInt(0));
+        return open().giveBack(Library::ratelimit_refund, key, decision, now());
+    }
+
+    /**
+     * Gives back the permits of a request that a later limit has refused, and returns how many. It settles to 0, or
+     * refunds if the store cannot settle. It is for middlewares of your own.
+     */
+    public long undo(Key key, Decision decision) {
+        return open().giveBack(Library::ratelimit_undo, key, decision, now());
+    }
+
+    /**
+     * Takes permits even if the key then has used more than its limit, for a cost that is known only afterwards. The
+     * decision is allowed unless there is no room for the key or the limit is 0.
+     */
+    public Decision charge(String key, long cost) {
+        return charge(Key.of(key), cost);
+    }
+
+    /** Does the same as {@link #charge(String, long)}. */
+    public Decision charge(Key key, long cost) {
+        return open().decide(Library::ratelimit_charge, key, cost, now());
+    }
+
+    /**
+     * Corrects the estimate that a decision took to the true cost, which can be 0. Call it once for a decision. Returns
+     * how many permits were taken, or below 0 given back. A window that has ended gets nothing back.
+     */
+    public long settle(String key, Decision decision, long cost) {
+        return settle(Key.of(key), decision, cost);
+    }
+
+    /** Does the same as {@link #settle(String, Decision, long)}. */
+    public long settle(Key key, Decision decision, long cost) {
+        return open().settle(key, decision, cost, now());
+    }
+
+    /**
+     * Denies all requests of a key for 1 ms to 366 days, rounded up to milliseconds. Its counts stay. Of several blocks
+     * the latest end holds, and {@link #reset} ends them. Returns the decision of a {@link #peek} afterwards.
+     */
+    public Decision block(String key, Duration duration) {
+        return block(Key.of(key), duration);
+    }
+
+    /** Does the same as {@link #block(String, Duration)}. */
+    public Decision block(Key key, Duration duration) {
+        long ms = duration.isNegative() ? -Wait.milliseconds(duration.negated()) : Wait.milliseconds(duration);
+        return open().decide(Library::ratelimit_block, key, ms, now());
     }
 
     /**
@@ -186,7 +218,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Does the same as {@link #consume(String, long, Duration)}. */
     public Decision consume(Key key, long cost, Duration timeout) throws InterruptedException {
-        return Wait.block(open(), key, cost, timeout);
+        return Wait.block(Wait.forKey(open(), key, cost, timeout));
     }
 
     /**
@@ -195,7 +227,7 @@ public final class Limiter implements AutoCloseable {
      * runs on one thread for all waits, so use functions such as {@code thenApplyAsync} for long work.
      */
     public CompletableFuture<Decision> consumeAsync(Key key, long cost, Duration timeout) {
-        return Wait.start(open(), key, cost, timeout);
+        return Wait.start(Wait.forKey(open(), key, cost, timeout));
     }
 
     /** Forgets a key: its next request starts with the full limit. Returns whether the key was stored. */
@@ -292,24 +324,7 @@ public final class Limiter implements AutoCloseable {
      * file or server has the state.
      */
     public byte[] save() {
-        Open used = open();
-        try {
-            while (true) {
-                Scratch scratch = Scratch.begin();
-                RateLimitException.check(Library.ratelimit_save(used.address, 0, 0, scratch.result(8)));
-                // The state can grow between the two calls.
-                long room = scratch.getLong(0) * 9 / 8;
-                scratch = Scratch.begin();
-                long length = scratch.result(8 + room);
-                int status = Library.ratelimit_save(used.address, length + 8, room, length);
-                if (status != Library.BUFFER_TOO_SMALL) {
-                    RateLimitException.check(status);
-                    return scratch.getBytes(8, (int) scratch.getLong(0));
-                }
-            }
-        } finally {
-            Reference.reachabilityFence(used);
-        }
+        return open().save();
     }
 
     /**
@@ -331,21 +346,21 @@ public final class Limiter implements AutoCloseable {
     /**
      * Ends the use of the limiter. Calls of {@link #consume} that wait throw an {@link IllegalStateException}, and all
      * others are finished. The memory is freed at a later garbage collection. A limiter that nothing refers to needs no
-     * {@code close}.
+     * {@code close}. A view ends with its original; its own {@code close} does nothing.
      */
     @Override
     public void close() {
         Open used = open;
-        open = null;
-        if (used != null) {
+        if (used != null && original == this) {
+            open = null;
             Library.ratelimit_close(used.address);
             Reference.reachabilityFence(used);
         }
     }
 
-    private Open open() {
+    Open open() {
         Open used = open;
-        if (used == null) {
+        if (used == null || original.open == null) {
             throw closed();
         }
         return used;
@@ -355,7 +370,7 @@ public final class Limiter implements AutoCloseable {
         return new IllegalStateException(Library.ratelimit_status_text(Library.CLOSED));
     }
 
-    private long now() {
+    long now() {
         if (clock == null) {
             return Library.NOW;
         }

@@ -48,6 +48,14 @@ public final class LimiterBuilder {
     }
 
     /**
+     * Blocks a key for so long when a check of it is denied, as {@link Limiter#block} does. Checks during the block do
+     * not extend it. If the key is an account, strangers can lock its owner out.
+     */
+    public LimiterBuilder lockout(Duration duration) {
+        return option("lockout_ms", Long.toString(Policy.milliseconds("lockout_ms", duration)));
+    }
+
+    /**
      * Sets any option by the name that it has in every language, such as {@code option("deadline_ms", "200")}. It is
      * for options from a configuration file.
      */

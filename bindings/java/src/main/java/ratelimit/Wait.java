@@ -1,9 +1,11 @@
 package ratelimit;
 
 import com.sun.jna.Pointer;
+import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -11,15 +13,21 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.IntFunction;
 
 /** A wait for permits. */
-final class Wait extends CompletableFuture<Decision> {
+final class Wait<T> extends CompletableFuture<T> {
     private static final AtomicLong NEXT = new AtomicLong();
     /** The waits that have not ended, by the number that the library passes to {@link #DONE}. */
-    private static final Map<Long, Wait> ALL = new ConcurrentHashMap<>();
+    private static final Map<Long, Wait<?>> ALL = new ConcurrentHashMap<>();
 
     private static final Library.Done DONE = Library.attached(
-            (context, status, decision) -> ALL.remove(Pointer.nativeValue(context)).end(status, decision),
+            (context, status, decision) -> ALL.remove(Pointer.nativeValue(context)).end(status, decision, 1, 0),
+            "ratelimit-answers");
+
+    static final Library.AllDone ALL_DONE = Library.attached(
+            (context, status, decisions, count, index) ->
+                    ALL.remove(Pointer.nativeValue(context)).end(status, decisions, count, index),
             "ratelimit-answers");
 
     /**
@@ -31,27 +39,53 @@ final class Wait extends CompletableFuture<Decision> {
 
     private static final Duration LONGEST = Duration.ofMillis(Long.MAX_VALUE);
 
-    /** The limiter is not freed while something waits for it. */
-    private final Limiter.Open limiter;
+    /** Where the results of {@link Start} are, after the ticket. */
+    static final int INDEX = 8;
 
+    static final int DECISIONS = 16;
+
+    /** Calls the library, with room for the results in the scratch memory. Returns the status. */
+    interface Start {
+        int call(Scratch scratch, long context);
+    }
+
+    /** Makes the answer from the decisions and the index that the library has written. */
+    interface Read<T> {
+        T from(IntFunction<Decision> decisions, int index);
+    }
+
+    /** What to wait for. Its limiters are not freed while something waits for them. */
+    record Call<T>(List<Open> limiters, long[] costs, Start start, Read<T> read) {}
+
+    private final Call<T> call;
     private final Executor completer;
     private final long number = NEXT.incrementAndGet();
     private volatile long ticket;
 
-    private Wait(Limiter.Open limiter, Executor completer) {
-        this.limiter = limiter;
+    private Wait(Call<T> call, Executor completer) {
+        this.call = call;
         this.completer = completer;
     }
 
-    static Wait start(Limiter.Open limiter, Key key, long cost, Duration timeout) {
-        return new Wait(limiter, CONTINUATIONS).begin(key, cost, timeout);
+    static Call<Decision> forKey(Open limiter, Key key, long cost, Duration timeout) {
+        Start start = (scratch, context) -> {
+            long written = key.write(scratch);
+            long ticket = scratch.result(DECISIONS + Decision.SIZE);
+            return Library.ratelimit_consume_or_start(
+                    limiter.address, written, cost, milliseconds(timeout), DONE, context, ticket + DECISIONS, ticket);
+        };
+        return new Call<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
     }
 
-    static Decision block(Limiter.Open limiter, Key key, long cost, Duration timeout) throws InterruptedException {
+    static <T> Wait<T> start(Call<T> call) {
+        return new Wait<>(call, CONTINUATIONS).begin();
+    }
+
+    static <T> T block(Call<T> call) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return new Wait(limiter, Runnable::run).begin(key, cost, timeout).await();
+        return new Wait<>(call, Runnable::run).begin().await();
     }
 
     /** Converts a timeout. It is rounded up, and one in the past is 0. */
@@ -62,33 +96,37 @@ final class Wait extends CompletableFuture<Decision> {
         return timeout.compareTo(LONGEST) < 0 ? timeout.plusNanos(999_999).toMillis() : Long.MAX_VALUE;
     }
 
-    private Wait begin(Key key, long cost, Duration timeout) {
-        long timeoutMs = milliseconds(timeout);
+    private Wait<T> begin() {
         Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        long decision = scratch.result(Decision.SIZE + 8);
+        int status;
         ALL.put(number, this);
-        int status = Library.ratelimit_consume_or_start(
-                limiter.address(), written, cost, timeoutMs, DONE, number, decision, decision + Decision.SIZE);
-        ticket = status == 0 ? scratch.getLong(Decision.SIZE) : 0;
+        try {
+            status = call.start.call(scratch, number);
+            ticket = status == 0 ? scratch.getLong(0) : 0;
+        } finally {
+            Reference.reachabilityFence(call);
+            if (ticket == 0) {
+                ALL.remove(number);
+            }
+        }
         if (ticket != 0) {
             return this;
         }
-        ALL.remove(number);
         if (status == Library.CLOSED || status == Library.TOO_MANY_WAITERS) {
             super.completeExceptionally(error(status));
         } else {
-            RateLimitException.check(status, cost);
-            super.complete(scratch.getDecision(0));
+            RateLimitException.check(status, call.costs);
+            IntFunction<Decision> decisions = i -> scratch.getDecision(DECISIONS + i * Decision.SIZE);
+            super.complete(call.read.from(decisions, (int) scratch.getLong(INDEX)));
         }
         return this;
     }
 
-    private void end(int status, Pointer decided) {
+    private void end(int status, Pointer decided, long count, long index) {
         if (status == 0) {
-            ByteBuffer bytes = decided.getByteBuffer(0, Decision.SIZE).order(ByteOrder.nativeOrder());
-            Decision decision = Decision.read(bytes, 0);
-            completer.execute(() -> super.complete(decision));
+            ByteBuffer bytes = decided.getByteBuffer(0, count * Decision.SIZE).order(ByteOrder.nativeOrder());
+            T answer = call.read.from(i -> Decision.read(bytes, i * Decision.SIZE), (int) index);
+            completer.execute(() -> super.complete(answer));
         } else {
             RuntimeException error = error(status);
             completer.execute(() -> super.completeExceptionally(error));
@@ -105,8 +143,8 @@ final class Wait extends CompletableFuture<Decision> {
     }
 
     @Override
-    public boolean complete(Decision decision) {
-        return leave() && super.complete(decision);
+    public boolean complete(T answer) {
+        return leave() && super.complete(answer);
     }
 
     @Override
@@ -121,8 +159,8 @@ final class Wait extends CompletableFuture<Decision> {
         return scratch.getByte(0) != 0 && ALL.remove(number, this);
     }
 
-    /** Returns the decision. If the thread is interrupted, this ends the wait. */
-    private Decision await() throws InterruptedException {
+    /** Returns the answer. If the thread is interrupted, this ends the wait. */
+    private T await() throws InterruptedException {
         try {
             return get();
         } catch (InterruptedException interrupted) {

@@ -100,13 +100,14 @@ final class Vectors {
 
     static Decision decision(JsonObject given) {
         boolean isNever = given.get("retry_after_ms").isJsonNull();
+        boolean isBlocked = given.has("blocked") && given.get("blocked").getAsBoolean();
         return new Decision(
                 Decision.Kind.valueOf(given.get("kind").getAsString().toUpperCase()),
                 given.get("policy").getAsInt(),
                 number(given, "limit"),
                 number(given, "remaining"),
                 number(given, "cost"),
-                given.has("degraded") ? 1 : 0,
+                (given.has("degraded") ? 1 : 0) | (isBlocked ? 16 : 0),
                 number(given, "reset_after_ms"),
                 isNever ? Decision.NEVER : number(given, "retry_after_ms"),
                 number(given, "at_ms"));

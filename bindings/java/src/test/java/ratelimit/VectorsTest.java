@@ -4,12 +4,10 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import com.google.gson.JsonObject;
-import java.time.Clock;
-import java.time.Instant;
-import java.time.ZoneId;
-import java.time.ZoneOffset;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.DynamicTest;
@@ -17,31 +15,6 @@ import org.junit.jupiter.api.TestFactory;
 
 /** Replays all vectors of limiters. */
 class VectorsTest {
-    /** A clock that returns any bits. */
-    private static final class Time extends Clock {
-        private long ms;
-
-        @Override
-        public long millis() {
-            return ms;
-        }
-
-        @Override
-        public Instant instant() {
-            return Instant.ofEpochMilli(ms);
-        }
-
-        @Override
-        public ZoneId getZone() {
-            return ZoneOffset.UTC;
-        }
-
-        @Override
-        public Clock withZone(ZoneId zone) {
-            return this;
-        }
-    }
-
     @TestFactory
     List<DynamicTest> limiters() {
         return Vectors.each("files", VectorsTest::run);
@@ -52,9 +25,14 @@ class VectorsTest {
         return Vectors.each("saved_files", VectorsTest::run);
     }
 
+    @TestFactory
+    List<DynamicTest> quotas() {
+        return Vectors.each("quota_files", given -> replay(given, Vectors.objects(given.getAsJsonArray("limiters"))));
+    }
+
     private static void run(JsonObject given) {
         switch (given.get("type").getAsString()) {
-            case "world" -> replay(given);
+            case "world" -> replay(given, List.of(given));
             case "config" -> {
                 Runnable make = () -> builder(given).build();
                 if (!Vectors.failed(given.getAsJsonObject("expect"), make)) {
@@ -67,7 +45,12 @@ class VectorsTest {
     }
 
     private static LimiterBuilder builder(JsonObject given) {
-        LimiterBuilder builder = Limiter.builder(Vectors.policies(given.getAsJsonArray("policies")));
+        LimiterBuilder builder = given.has("limits")
+                ? Limiter.builder(given.get("limits").getAsString())
+                : Limiter.builder(Vectors.policies(given.getAsJsonArray("policies")));
+        if (given.has("lockout_ms")) {
+            builder.lockout(Duration.ofMillis(Vectors.number(given, "lockout_ms")));
+        }
         return given.has("max_identities")
                 ? builder.maxIdentities(Vectors.number(given, "max_identities"))
                 : builder;
@@ -85,14 +68,14 @@ class VectorsTest {
         assertEquals(expect.get("canonical").getAsString(), written);
     }
 
-    private static void replay(JsonObject given) {
+    private static void replay(JsonObject given, List<JsonObject> configs) {
         Time time = new Time();
-        Limiter limiter = builder(given).clock(time).build();
+        List<Limiter> limiters = configs.stream().map(config -> builder(config).clock(time).build()).toList();
         List<Decision> decisions = new ArrayList<>();
         for (JsonObject step : Vectors.objects(given.getAsJsonArray("steps"))) {
             time.ms = Vectors.number(step, "now_ms");
             JsonObject expect = step.getAsJsonObject("expect");
-            Supplier<Object> call = call(limiter, step, decisions);
+            Supplier<Object> call = () -> call(limiters, step, decisions).get();
             decisions.add(null);
             if (Vectors.failed(expect, call::get)) {
                 continue;
@@ -118,12 +101,25 @@ class VectorsTest {
         return given.has("text") ? Key.of(given.get("text").getAsString()) : Key.of(Vectors.bytes(given));
     }
 
-    private static Supplier<Object> call(Limiter limiter, JsonObject step, List<Decision> decisions) {
+    private static Limiter view(List<Limiter> limiters, JsonObject step) {
+        Limiter limiter = limiters.get((int) Vectors.number(step, "limiter"));
+        return step.has("view") ? limiter.withLimits(step.get("view").getAsString()) : limiter;
+    }
+
+    private static Supplier<Object> call(List<Limiter> limiters, JsonObject step, List<Decision> decisions) {
+        Limiter limiter = view(limiters, step);
         Key key = step.has("key") ? key(step.getAsJsonObject("key")) : null;
         long cost = Vectors.number(step, "cost");
         return switch (step.get("op").getAsString()) {
             case "check" -> () -> limiter.check(key, cost);
             case "peek" -> () -> limiter.peek(key, cost);
+            case "charge" -> () -> limiter.charge(key, cost);
+            case "block" -> () -> limiter.block(key, Duration.ofMillis(Vectors.number(step, "ms")));
+            case "settle" -> () -> limiter.settle(key, decisions.get(step.get("of").getAsInt()), cost);
+            case "check_all" -> () -> Limiters.checkAll(Vectors.objects(step.getAsJsonArray("parts")).stream()
+                    .map(part -> new PermitRequest(
+                            view(limiters, part), key(part.getAsJsonObject("key")), Vectors.number(part, "cost")))
+                    .toList());
             case "remaining" -> () -> limiter.remaining(key);
             case "refund" -> {
                 Decision given = step.has("of")
@@ -147,7 +143,16 @@ class VectorsTest {
 
     private static Object expected(String op, JsonObject expect) {
         return switch (op) {
-            case "check", "peek" -> Vectors.decision(expect);
+            case "check", "peek", "charge", "block" -> Vectors.decision(expect);
+            case "settle" -> Vectors.number(expect, "change");
+            case "check_all" -> {
+                if (expect.has("refusal")) {
+                    Decision refusal = Vectors.decision(expect.getAsJsonObject("refusal"));
+                    yield new Decisions(List.of(), Optional.of(refusal), expect.get("index").getAsInt());
+                }
+                List<JsonObject> each = Vectors.objects(expect.getAsJsonArray("decisions"));
+                yield new Decisions(each.stream().map(Vectors::decision).toList(), Optional.empty(), -1);
+            }
             case "remaining" -> Vectors.number(expect, "remaining");
             case "refund" -> Vectors.number(expect, "refunded");
             case "reset" -> expect.get("had_row").getAsBoolean();

@@ -11,6 +11,7 @@ import ratelimit.AttachedLimit;
 import ratelimit.Decision;
 import ratelimit.Key;
 import ratelimit.LimitedResponse;
+import ratelimit.Limiter;
 
 /** Collects what the limits of one request decided. The outermost filter makes it, and the inner ones add to it. */
 final class Exchange {
@@ -27,16 +28,16 @@ final class Exchange {
     private LimitedResponse refusal;
     private boolean isAnswered;
 
-    /** A limit of the request. Key and decision are null if it was not asked. */
-    private record Entry(RateLimitFilter filter, Key key, Decision decision) {}
+    /** A limit of the request. View, key and decision are null if it was not asked. */
+    private record Entry(RateLimitFilter filter, Limiter view, Key key, Decision decision) {}
 
     /** Adds a limit that was not asked. */
     void add(RateLimitFilter filter) {
-        add(filter, null, null);
+        add(filter, null, null, null);
     }
 
-    synchronized void add(RateLimitFilter filter, Key key, Decision decision) {
-        Entry entry = new Entry(filter, key, decision);
+    synchronized void add(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
+        Entry entry = new Entry(filter, view, key, decision);
         entries.add(entry);
         if (decision != null && decision.isAllowed()) {
             charges.add(entry);
@@ -62,7 +63,7 @@ final class Exchange {
 
     /** Refunds what the outer limits took, and returns the refusal. */
     synchronized LimitedResponse refuse(HttpServletResponse response, List<byte[]> accept) {
-        charges.forEach(charge -> charge.filter.refund(charge.key, charge.decision, null));
+        charges.forEach(charge -> charge.filter.refund(charge.view, charge.key, charge.decision, null));
         charges.clear();
         refusal = respond(accept);
         if (isAnswered) {
@@ -75,7 +76,7 @@ final class Exchange {
     /** Refunds what the handler's response does not cost. */
     synchronized void settle(HttpServletResponse response) {
         for (Entry charge : charges) {
-            charge.filter.refund(charge.key, charge.decision, response);
+            charge.filter.refund(charge.view, charge.key, charge.decision, response);
         }
         charges.clear();
     }
@@ -114,7 +115,7 @@ final class Exchange {
     private LimitedResponse respond(List<byte[]> accept) {
         List<AttachedLimit> limits = new ArrayList<>(entries.size());
         for (Entry entry : entries) {
-            limits.add(entry.filter.shown(entry.decision));
+            limits.add(entry.filter.shown(entry.view, entry.decision));
         }
         LimitedResponse response = LimitedResponse.of(limits, accept);
         entries.get(entries.size() - 1).filter.warn(response.warning());

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
@@ -22,6 +23,7 @@ public final class FilterBuilder implements Cloneable {
     FieldStyle fields = FieldStyle.STANDARD;
     int saturatedStatus = 429;
     ToLongFunction<HttpServletRequest> cost = request -> 1;
+    Function<HttpServletRequest, Limiter> view = request -> null;
     Predicate<HttpServletRequest> skip = request -> false;
     Predicate<HttpServletResponse> refundIf;
     OnDenied onDenied;
@@ -76,6 +78,15 @@ public final class FilterBuilder implements Cloneable {
     /** Computes how many permits a request takes. The default is 1. A request that costs 0 is not limited. */
     public FilterBuilder cost(ToLongFunction<HttpServletRequest> function) {
         cost = function;
+        return this;
+    }
+
+    /**
+     * Chooses the view of the limiter that decides about a request, from {@link Limiter#withLimits(String)}. If the
+     * function returns null, the limiter itself decides.
+     */
+    public FilterBuilder view(Function<HttpServletRequest, Limiter> function) {
+        view = Objects.requireNonNull(function, "view is null; leave it out to let the limiter itself decide");
         return this;
     }
 

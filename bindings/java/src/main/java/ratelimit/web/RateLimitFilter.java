@@ -13,6 +13,7 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import ratelimit.AttachedLimit;
@@ -111,9 +112,10 @@ public final class RateLimitFilter implements Filter {
             exchange.add(this);
             return true;
         }
+        Limiter view = Objects.requireNonNullElse(options.view.apply(request), limiter);
         Decision decision;
         try {
-            decision = limiter.check(key, cost);
+            decision = view.check(key, cost);
         } catch (RateLimitException error) {
             if (error.code() != PANICKED) {
                 throw error;
@@ -122,7 +124,7 @@ public final class RateLimitFilter implements Filter {
             warn("failed: a request is not limited: " + error.getMessage());
             return true;
         }
-        exchange.add(this, key, decision);
+        exchange.add(this, view, key, decision);
         if (decision.isAllowed()) {
             return true;
         }
@@ -174,16 +176,20 @@ public final class RateLimitFilter implements Filter {
         response.getOutputStream().write(body);
     }
 
-    /** Returns this limit as a response shows it. The decision is null if it was not asked. */
-    AttachedLimit shown(Decision decision) {
-        return decision == null || options.isDryRun ? attached : attached.with(decision);
+    /** Returns this limit as a response shows it. View and decision are null if it was not asked. */
+    AttachedLimit shown(Limiter view, Decision decision) {
+        return decision == null || options.isDryRun
+                ? attached
+                : new AttachedLimit(view.policies(), options.names, options.fields, options.saturatedStatus, decision);
     }
 
     /** Gives permits back if the handler's response passes the test. It is null if an inner limit refused. */
-    void refund(Key key, Decision decision, HttpServletResponse response) {
+    void refund(Limiter view, Key key, Decision decision, HttpServletResponse response) {
         try {
-            if (response == null || options.refundIf != null && options.refundIf.test(response)) {
-                limiter.refund(key, decision);
+            if (response == null) {
+                view.undo(key, decision);
+            } else if (options.refundIf != null && options.refundIf.test(response)) {
+                view.refund(key, decision);
             }
         } catch (RuntimeException error) {
             warn("refund_failed: permits were not given back: " + error

@@ -41,6 +41,7 @@ import ratelimit.ClientOptions;
 import ratelimit.FieldStyle;
 import ratelimit.Limiter;
 import ratelimit.RateLimitException;
+import ratelimit.Time;
 
 /** Sends requests to a real server. What all frameworks have in common is in tests/web. */
 class RateLimitFilterTest {
@@ -266,6 +267,22 @@ class RateLimitFilterTest {
         assertEquals(List.of(both), response.headers().allValues("ratelimit"));
         assertEquals(List.of("77"), response.headers().allValues("x-ratelimit-limit"));
         assertEquals(List.of(), response.headers().allValues("x-ratelimit-remaining"));
+    }
+
+    @Test
+    void anOuterBucketGetsItsPermitBackAfterItHasRefilled() throws Exception {
+        Time time = new Time();
+        Limiter bucket = Limiter.builder("bucket 10 + 1/s").clock(time).build();
+        bucket.check("ada", 5);
+        RequestKey slow = RequestKey.by(request -> {
+            time.ms = 2000;
+            return "ada";
+        });
+        serve(
+                RateLimitFilter.builder(bucket).key(ADA).build(),
+                RateLimitFilter.builder(limiter("0/day")).key(slow).build());
+        expect(List.of(429), "GET", "/inner");
+        assertEquals(7, bucket.remaining("ada"));
     }
 
     @Test

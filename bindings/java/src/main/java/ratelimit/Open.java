@@ -1,0 +1,97 @@
+package ratelimit;
+
+import com.sun.jna.Callback;
+import java.lang.ref.Cleaner;
+import java.lang.ref.Reference;
+import java.util.List;
+import java.util.stream.LongStream;
+
+/** A limiter of the library. It is freed when nothing refers to this object, so never during a call. */
+final class Open {
+    private static final Cleaner CLEANER = Cleaner.create();
+
+    final long address;
+    private final List<Callback> functions;
+
+    /** Frees a limiter. Until then the library can call its functions. */
+    private record Free(long address, List<Callback> functions) implements Runnable {
+        @Override
+        public void run() {
+            Library.ratelimit_free(address);
+            Reference.reachabilityFence(functions);
+        }
+    }
+
+    /** A function of the library about one key. */
+    interface OnKey {
+        int call(long limiter, long key, long argument, long nowMs, long result);
+    }
+
+    private Open(long address, List<Callback> functions) {
+        this.address = address;
+        this.functions = functions;
+        CLEANER.register(this, new Free(address, functions));
+    }
+
+    static Open of(LimiterBuilder settings) {
+        List<Callback> functions = settings.functions();
+        return new Open(settings.make(functions), functions);
+    }
+
+    Open view(List<Policy> policies) {
+        Scratch scratch = Scratch.begin();
+        long written = Policy.write(scratch, policies);
+        int status = Library.ratelimit_with_policies(address, written, policies.size(), scratch.result(8));
+        Reference.reachabilityFence(this);
+        if (status != 0) {
+            LongStream numbers = policies.stream().map(Policy::numbers).flatMapToLong(LongStream::of);
+            throw RateLimitException.last(status, numbers.toArray());
+        }
+        return new Open(scratch.getLong(0), functions);
+    }
+
+    Decision decide(OnKey function, Key key, long number, long nowMs) {
+        Scratch scratch = Scratch.begin();
+        int status = function.call(address, key.write(scratch), number, nowMs, scratch.result(Decision.SIZE));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, number, nowMs);
+        return scratch.getDecision(0);
+    }
+
+    long giveBack(OnKey function, Key key, Decision decision, long nowMs) {
+        Scratch scratch = Scratch.begin();
+        int status = function.call(address, key.write(scratch), decision.write(scratch), nowMs, scratch.result(4));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, nowMs);
+        return Integer.toUnsignedLong(scratch.getInt(0));
+    }
+
+    long settle(Key key, Decision decision, long cost, long nowMs) {
+        Scratch scratch = Scratch.begin();
+        int status = Library.ratelimit_settle(
+                address, key.write(scratch), decision.write(scratch), cost, nowMs, scratch.result(8));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, cost, nowMs);
+        return scratch.getLong(0);
+    }
+
+    byte[] save() {
+        try {
+            while (true) {
+                Scratch scratch = Scratch.begin();
+                RateLimitException.check(Library.ratelimit_save(address, 0, 0, scratch.result(8)));
+                // The state can grow between the two calls.
+                long room = scratch.getLong(0) * 9 / 8;
+                scratch = Scratch.begin();
+                long length = scratch.result(8 + room);
+                int status = Library.ratelimit_save(address, length + 8, room, length);
+                if (status != Library.BUFFER_TOO_SMALL) {
+                    RateLimitException.check(status);
+                    return scratch.getBytes(8, (int) scratch.getLong(0));
+                }
+            }
+        } finally {
+            Reference.reachabilityFence(this);
+        }
+    }
+}
