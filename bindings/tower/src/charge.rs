@@ -174,11 +174,11 @@ impl Charge {
             return;
         };
         if self.attached.settings.refunds(outcome) {
-            match limited {
-                Chosen::Memory(limited) => {
-                    limited.limiter().refund(key, decision);
-                }
-                Chosen::Shared(limited) => limited.refund(key, decision),
+            match (limited, outcome) {
+                // A cost of 0 is in range.
+                (Chosen::Memory(limited), Outcome::RefusedWithin) => _ = limited.limiter().settle(key, decision, 0),
+                (Chosen::Memory(limited), _) => _ = limited.limiter().refund(key, decision),
+                (Chosen::Shared(limited), _) => limited.refund(key, decision, outcome),
             }
         }
     }

@@ -48,7 +48,7 @@ impl RateLimitLayer {
     }
 
     /// Limits each key with the limiter that a function chooses for the request, such as one for each plan. None is no
-    /// limit. Make the limiters once, at start, not in the function.
+    /// limit. Make the limiters once, at start. The function can make views of them: see [`Limited::with_limits`].
     pub fn choose(
         function: impl Fn(&Parts) -> Option<Limited> + Send + Sync + 'static,
         key: KeyFrom,

@@ -13,6 +13,7 @@ pub struct Limited(Arc<Inside>);
 struct Inside {
     limiter: Arc<Limiter>,
     terms: Terms,
+    options: Arc<TermsOptions>,
 }
 
 impl Limited {
@@ -35,7 +36,36 @@ impl Limited {
     pub fn new(limiter: impl Into<Arc<Limiter>>, options: &TermsOptions) -> Result<Limited, Error> {
         let limiter = limiter.into();
         let terms = terms_of(limiter.policies(), options)?;
-        Ok(Limited(Arc::new(Inside { limiter, terms })))
+        Ok(Limited(Arc::new(Inside { limiter, terms, options: Arc::new(options.clone()) })))
+    }
+
+    /// Returns a limit with the same counts and names, but other numbers: see [`Limiter::with_limits`]. It can be made
+    /// for each request.
+    ///
+    /// # Errors
+    /// If the text is invalid, or has other algorithms, windows or buckets.
+    ///
+    /// ```
+    /// use ratelimit_core::Limiter;
+    /// use ratelimit_core::http::{ClientOptions, TermsOptions};
+    /// use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+    ///
+    /// #[derive(Clone)]
+    /// struct Plan(String);
+    ///
+    /// let api = Limited::new("1000/day".parse::<Limiter>()?, &TermsOptions::default())?;
+    /// // Not `.ok()`: a request for which the function returns None has no limit.
+    /// let by_plan = move |parts: &http::request::Parts| match parts.extensions.get() {
+    ///     Some(Plan(limits)) => Some(api.with_limits(limits).expect("plans are checked when they are saved")),
+    ///     None => Some(api.clone()),
+    /// };
+    /// let layer = RateLimitLayer::choose(by_plan, KeyFrom::ip(&ClientOptions::default())?);
+    /// # Ok::<(), ratelimit_core::Error>(())
+    /// ```
+    pub fn with_limits(&self, limits: &str) -> Result<Limited, Error> {
+        let limiter = Arc::new(self.0.limiter.with_limits(limits)?);
+        let terms = Terms::new(limiter.policies(), &self.0.options)?;
+        Ok(Limited(Arc::new(Inside { limiter, terms, options: Arc::clone(&self.0.options) })))
     }
 
     /// Returns the limiter, for example to read its statistics.

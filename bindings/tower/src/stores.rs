@@ -2,11 +2,11 @@
 
 use crate::key::{BoxFuture, KeyFrom, RequestKey};
 use crate::layer::RateLimitLayer;
-use crate::shared::{SharedLimited, SharedLimiter};
-use ratelimit_any::{Handle, OpenError};
+use crate::shared::{SharedLimited, SharedLimiter, no_views};
+use ratelimit_any::{CallError, Handle, OpenError, Pending};
 use ratelimit_core::driver::Capabilities;
 use ratelimit_core::http::TermsOptions;
-use ratelimit_core::{Decision, Error, Policy};
+use ratelimit_core::{AsKey, Decision, Error, Policy};
 use ratelimit_host::HostLimiter;
 use ratelimit_shared::Shared;
 use std::future::ready;
@@ -49,8 +49,11 @@ fn check(handle: &Handle, key: &RequestKey, cost: NonZeroU32) -> BoxFuture<'stat
     Box::pin(async { pending.await.unwrap_or_default() })
 }
 
-fn refund(handle: &Handle, key: &RequestKey, decision: &Decision) -> BoxFuture<'static, ()> {
-    let pending = handle.refund(key, decision);
+fn undo(handle: &Handle, key: &RequestKey, decision: &Decision) -> BoxFuture<'static, ()> {
+    give_back(handle.start_undo(key.as_key(), decision, None).into())
+}
+
+fn give_back(pending: Pending<Result<u32, CallError>>) -> BoxFuture<'static, ()> {
     Box::pin(async {
         if let Err(error) = pending.await {
             log::warn!("refund_failed: permits were not given back: {error}");
@@ -68,7 +71,19 @@ impl SharedLimiter for Handle {
     }
 
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        refund(self, key, decision)
+        give_back(Handle::refund(self, key, decision))
+    }
+
+    fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
+        undo(self, key, decision)
+    }
+
+    fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
+        match self.with_limits(limits) {
+            Ok(view) => Ok(Arc::new(view)),
+            Err(CallError::Argument(error)) => Err(error),
+            Err(_) => Err(no_views(limits)),
+        }
     }
 
     fn only_counts(&self) -> bool {
@@ -86,7 +101,15 @@ impl SharedLimiter for Shared {
     }
 
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        refund(&self.into(), key, decision)
+        give_back(Handle::from(self).refund(key, decision))
+    }
+
+    fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
+        undo(&self.into(), key, decision)
+    }
+
+    fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
+        Handle::from(self).view(limits)
     }
 
     fn only_counts(&self) -> bool {
@@ -108,4 +131,16 @@ impl SharedLimiter for HostLimiter {
         HostLimiter::refund(self, key, decision);
         Box::pin(ready(()))
     }
+
+    fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
+        undo(&handle_of(self), key, decision)
+    }
+
+    fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
+        handle_of(self).view(limits)
+    }
+}
+
+fn handle_of(limiter: &HostLimiter) -> Handle {
+    Handle::from(&Shared(Arc::clone(&limiter.supervisor)))
 }

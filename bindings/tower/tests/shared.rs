@@ -5,11 +5,11 @@ use axum::Router;
 use axum::body::Body;
 use axum::routing::get;
 use http::{Request, Response, StatusCode};
-use ratelimit_any::Handle;
+use ratelimit_any::{Handle, Options};
 use ratelimit_core::http::TermsOptions;
-use ratelimit_core::{Hit, Policy};
+use ratelimit_core::{Config, Hit, Limiter, ManualClock, Policy};
 use ratelimit_shared::{Increment, Shared};
-use ratelimit_tower::{KeyFrom, RateLimitLayer, SharedLimited, SharedLimiter};
+use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, SharedLimiter};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -71,6 +71,12 @@ async fn a_request_is_refunded_to_a_limiter_in_a_folder() {
     assert_eq!(limiter.remaining("ada"), 2);
     let statuses = [ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await];
     assert_eq!(statuses.map(|response| response.status().as_u16()), [200, 200, 429]);
+
+    let limited = SharedLimited::new(Arc::clone(&limiter), &TermsOptions::default()).expect("the terms are right");
+    let none = RateLimitLayer::shared(limited.with_limits("sliding 0/day").expect("it fits"), by_user());
+    let mut nested = app_with(none).layer(RateLimitLayer::shared(limited, by_user()));
+    assert_eq!(ask(&mut nested, "/", "bob").await.status(), 429);
+    assert_eq!(limiter.remaining("bob"), 2);
 }
 
 #[tokio::test]
@@ -106,4 +112,38 @@ async fn a_function_chooses_among_limits_in_a_store() {
         }
     }
     assert_eq!(ask(&mut app, "/?free", "bob").await.headers()["ratelimit-policy"], r#""free";q=1;w=3600"#);
+}
+
+#[tokio::test]
+async fn views_in_a_store_keep_its_counts_name_and_lockout() {
+    let options = Options::new().name("plans").address("memory://").lockout_ms(3_600_000);
+    let handle = options.open(&Policy::parse_stack("sliding 1/hour").expect("a policy")).expect("it opens");
+    let api = SharedLimited::from_handle(handle, &TermsOptions::default()).expect("the terms are right");
+    assert_eq!(api.with_limits("1/hour").expect_err("it has another algorithm").field().name(), "policies");
+    let view = move |permits: &str| api.with_limits(&format!("sliding {permits}/hour")).expect("it fits");
+    let mut app = app_with(RateLimitLayer::choose_shared(move |parts| parts.uri.query().map(&view), by_user()));
+    for (permits, status) in [(1, 200), (3, 200), (2, 429), (9, 429)] {
+        let response = ask(&mut app, &format!("/?{permits}"), "ada").await;
+        assert_eq!(response.status(), status);
+        assert_eq!(response.headers()["ratelimit-policy"], format!(r#""plans";q={permits};w=3600"#));
+    }
+}
+
+#[tokio::test]
+async fn an_outer_bucket_gets_its_permit_back_after_it_has_refilled() -> Result<(), ratelimit_core::Error> {
+    for is_shared in [false, true] {
+        let (clock, terms) = (ManualClock::default(), TermsOptions::default());
+        let config = Config::with_clock(Policy::parse_stack("bucket 10 + 1/s")?, clock.clone());
+        let bucket = Arc::new(Limiter::from_config(config)?);
+        assert!(bucket.check_cost("ada", 5)?.is_allowed());
+        let outer = match is_shared {
+            true => RateLimitLayer::shared(SharedLimited::from_handle(Arc::clone(&bucket).into(), &terms)?, by_user()),
+            false => RateLimitLayer::new(Limited::new(Arc::clone(&bucket), &terms)?, by_user()),
+        };
+        let slow = KeyFrom::request(move |_| clock.advance(2_000).ok().and(Some("ada")));
+        let inner = RateLimitLayer::new(Limited::new("0/day".parse::<Limiter>()?, &terms)?, slow);
+        assert_eq!(ask(&mut app_with(inner).layer(outer), "/", "ada").await.status(), 429);
+        assert_eq!(bucket.remaining("ada"), 7);
+    }
+    Ok(())
 }

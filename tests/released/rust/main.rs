@@ -13,6 +13,7 @@ mod quotas;
 mod saved;
 mod store_crates;
 mod tower;
+mod tower_views;
 
 use std::fmt::{Debug, Display};
 

@@ -6,6 +6,7 @@ use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderName, StatusCode};
 use ratelimit_any::Options;
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
@@ -50,8 +51,17 @@ fn layer(limit: &Value) -> Result<RateLimitLayer> {
         return Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &terms)?, key));
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);
-    let limiter = Limiter::from_config(Config::stack(policies).max_identities(cap))?;
-    Ok(RateLimitLayer::new(Limited::new(limiter, &terms)?, key))
+    let mut config = Config::stack(policies).max_identities(cap);
+    config.lockout_ms = limit["lockout_ms"].as_u64();
+    let limited = Limited::new(Limiter::from_config(config)?, &terms)?;
+    if limit["plan"].is_null() {
+        return Ok(RateLimitLayer::new(limited, key));
+    }
+    let view = move |parts: &Parts| match header::<String>(&parts.headers, "x-plan") {
+        Some(plan) => Some(limited.with_limits(&plan).expect("the plan fits")),
+        None => Some(limited.clone()),
+    };
+    Ok(RateLimitLayer::choose(view, key))
 }
 
 fn key(word: &str) -> Result<KeyFrom> {
