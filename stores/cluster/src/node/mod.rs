@@ -112,7 +112,7 @@ pub(crate) struct Node {
     early: Vec<(NodeId, Message)>,
     round: Option<Round>,
     slice_bytes: usize,
-    /// The keys whose backups were not renewed since the last book arrived.
+    /// The keys whose backups were not renewed since the last process joined.
     backups_from: Option<Place>,
     /// The time of this step.
     now: Now,

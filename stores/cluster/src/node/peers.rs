@@ -28,6 +28,8 @@ pub(super) struct Peer {
     pub(super) knows_quotas: bool,
     /// Whether the log has said that it does not.
     pub(super) is_reported: bool,
+    /// Whether it gets each backup again, because those from before it joined may not have arrived.
+    pub(super) needs_backups: bool,
     /// Whether slices of the book of `session` are missing, and how far they are while calls wait for them.
     pub(super) is_partial: bool,
     pub(super) transfer: Option<Transfer>,

@@ -3,7 +3,6 @@
 use super::calls::AT_ONCE;
 use super::message::{Answer, Body, Book, Session, WireDecision};
 use super::{Mode, Node, NodeId};
-use crate::book::Place;
 use crate::call::{Action, Limit, Operation, StoredKey};
 use std::sync::Arc;
 
@@ -22,8 +21,10 @@ impl Node {
         let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined && peer.knows_quotas && !peer.is_leaving);
         let keepers: Vec<_> = followers.map(|(id, _)| id).chain([self.id]).collect();
         let Some((backup, outdated)) = self.books.renew_backup(limit, key, &keepers) else { return };
-        for keeper in outdated {
-            if let Some(session) = self.peers.session_of(keeper) {
+        for keeper in keepers {
+            if let Some(session) = self.peers.session_of(keeper)
+                && (outdated.contains(&keeper) || (backup.is_some() && self.peers.get(keeper).needs_backups))
+            {
                 self.send(
                     keeper,
                     session,
@@ -33,11 +34,10 @@ impl Node {
         }
     }
 
-    /// Uses the backups after books were stored. Their processes may lack some, or have some that others lack.
+    /// Uses the backups after books were stored.
     pub(super) fn use_backups(&mut self) {
         if self.mode == Mode::Deciding {
             self.books.restore_all(|id| id != self.id && !self.peers.is_open(id));
-            self.backups_from = Some(Place::START);
         }
     }
 
@@ -50,7 +50,6 @@ impl Node {
         for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
             self.books.restore(limit, [key], is_missing);
         }
-        self.backups_from = Some(Place::START);
     }
 
     /// Notes in the book which charges the last decider has not answered.
@@ -69,6 +68,9 @@ impl Node {
         self.backups_from = next;
         for (limit, key) in keys {
             self.back_up(&limit, &key);
+        }
+        if next.is_none() {
+            self.peers.followers().into_iter().for_each(|(id, _)| self.peers.get(id).needs_backups = false);
         }
     }
 

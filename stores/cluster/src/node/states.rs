@@ -2,7 +2,7 @@
 
 use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
 use super::{Mode, Node, Output};
-use crate::book::Room;
+use crate::book::{Place, Room};
 use crate::call::Reply;
 use std::sync::Arc;
 
@@ -221,6 +221,9 @@ impl Node {
 
     /// Counts a process as follower. Without a greeting its books come in slices.
     fn store(&mut self, from: NodeId, session: Session, greeting: Option<&Greeting>) {
+        if !self.has_joined(from, session) {
+            (self.peers.get(from).needs_backups, self.backups_from) = (true, Some(Place::START));
+        }
         match greeting {
             Some(greeting) => self.store_books(from, session, greeting),
             None => self.expect_slices(from, session),

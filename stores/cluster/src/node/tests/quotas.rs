@@ -178,6 +178,20 @@ fn a_call_whose_answer_was_lost_counts_once() {
 }
 
 #[test]
+fn a_backup_that_was_lost_with_its_connection_is_sent_again() {
+    for mut group in groups() {
+        let limit = limit("5/hour");
+        take(&mut group, 2, &limit, "bob");
+        group.apart.push(2);
+        act(&mut group, 0, &limit, BLOCK);
+        tell(&mut group, 2, Input::Closed);
+        connect(&mut group, 2);
+        cut_off(&mut group, 2);
+        assert!(next(&mut group, 2, &limit).1);
+    }
+}
+
+#[test]
 fn backups_end_with_a_release_a_reset_and_a_sweep() {
     for mut group in groups() {
         let (limit, at_ms) = (limit(BUCKET), group.now.unix_ms);
