@@ -1,8 +1,10 @@
 //! A cluster in simulated time: messages take time, links break, processes crash, are paused and leave.
 
+mod calls;
+
 use super::event::Event;
 use super::through_bytes;
-use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
+use crate::call::{Limit, Operation};
 use crate::node::quotas::remove_quotas;
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
@@ -333,42 +335,6 @@ impl Network {
         }
     }
 
-    fn call(&mut self, process: usize) {
-        if !self.processes[process].is_alive || self.processes[process].node.is_leaving {
-            return;
-        }
-        if !self.processes[process].is_paused {
-            let at = usize::try_from(self.random.below(self.limits.len() as u64)).unwrap();
-            let key = u8::try_from(self.random.below(4)).unwrap();
-            self.number += 1;
-            let id = self.number;
-            self.calls.insert(id, (at, key));
-            // Without faults every call has to be answered, even if messages are slow.
-            let deadline_ms = if self.now_ms < self.quiet_from_ms { DEADLINE_MS } else { 20 * DEADLINE_MS };
-            self.schedule(deadline_ms, Event::Deadline(process, id));
-            // Some calls are of a view with a lower limit. The last limit is a bucket, which has no views.
-            let limits: &[u64] = if at + 1 < self.limits.len() && self.random.one_in(4) { &[5] } else { &[] };
-            self.ask(process, id, (at, key), limits, Action::Take { cost: 1 });
-        }
-        let after_ms = 10 + self.random.below(140);
-        self.schedule(after_ms, Event::Call(process));
-    }
-
-    fn ask(&mut self, process: usize, id: CallId, (at, key): (usize, u8), limits: &[u64], action: Action) {
-        let operation = Operation::new(StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), limits, action);
-        let call = Call { limit: self.limits[at].clone(), now_ms: None, operation };
-        self.input(process, Input::Call(id, call, u64::MAX));
-    }
-
-    /// Lets any process do something with a key, and waits for that.
-    pub(super) fn act(&mut self, place: (usize, u8), action: Action) {
-        let alive = self.alive();
-        let process = *self.random.pick(&alive);
-        self.number += 1;
-        self.ask(process, self.number, place, &[], action);
-        self.run_until(self.now_ms + 300);
-    }
-
     fn input(&mut self, process: usize, input: Input) {
         if self.processes[process].is_paused {
             return self.processes[process].inbox.push_back(input);
@@ -407,14 +373,5 @@ impl Network {
         *last = arrival;
         self.under_way.entry((from, to, link)).or_default().push_back(through_bytes(message));
         self.schedule(arrival - self.now_ms, Event::Arrival(from, to, link));
-    }
-
-    fn reply(&mut self, id: CallId, reply: &Reply) {
-        let call = self.calls.remove(&id);
-        if let (Some(call), Reply::Decision(decision)) = (call, reply)
-            && decision.is_allowed()
-        {
-            *self.received.entry(call).or_default() += 1;
-        }
     }
 }

@@ -147,6 +147,20 @@ fn a_debt_holds_although_the_other_side_of_a_split_saw_a_full_bucket() {
 }
 
 #[test]
+fn a_debt_holds_if_its_process_ends_on_the_other_side_of_a_split() {
+    for mut group in groups() {
+        let limit = limit(BUCKET);
+        act(&mut group, 2, &limit, Action::Take { cost: 10 });
+        let expected = group.now.unix_ms + 51_000;
+        cut_off(&mut group, 0);
+        act(&mut group, 2, &limit, Action::Charge { cost: 50 });
+        crash(&mut group, 2);
+        connect(&mut group, 0);
+        assert_eq!(next(&mut group, 0, &limit).0, expected);
+    }
+}
+
+#[test]
 fn overuse_in_a_split_becomes_debt() {
     for mut group in groups() {
         let limit = limit(BUCKET);
