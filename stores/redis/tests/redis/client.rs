@@ -9,10 +9,12 @@ use redis::{Cmd, Connection};
 use std::future::ready;
 use std::sync::{Arc, Mutex};
 
+/// Changes a command before it is sent.
+type Change = Box<dyn Fn(&mut [String]) + Send + Sync>;
+
 pub(crate) struct TextClient {
     nodes: Mutex<Vec<Connection>>,
-    /// Changes a command before it is sent.
-    pub(crate) change: Box<dyn Fn(&mut [String]) + Send + Sync>,
+    pub(crate) change: Change,
 }
 
 impl TextClient {

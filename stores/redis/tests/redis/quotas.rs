@@ -51,10 +51,12 @@ async fn a_key_stays_until_its_block_and_its_debt_are_over() {
         server.run("FLUSHALL");
         let counts = open(&server.url(), "expiry", limit);
         take(&counts, "ada").await.unwrap();
-        counts.apply(operation, TIMES).await.unwrap();
-        counts.apply(Operation::Block { key, for_ms: 1 }, TIMES).await.unwrap();
-        let left = server.run(&format!("PTTL {}", server.run("RANDOMKEY").lines().last().unwrap()));
-        assert!(left[1..].parse::<u64>().unwrap().abs_diff(stays_ms) < 60_000, "{limit}: {left}");
+        // A shorter block does not shorten it.
+        for operation in [operation, Operation::Block { key, for_ms: 1 }] {
+            counts.apply(operation, TIMES).await.unwrap();
+            let left = server.run(&format!("PTTL {}", server.run("RANDOMKEY").lines().last().unwrap()));
+            assert!(left[1..].parse::<u64>().unwrap().abs_diff(stays_ms) < 60_000, "{limit}: {left}");
+        }
     }
 }
 
