@@ -18,6 +18,7 @@ from . import _interpreter  # noqa: F401  Before everything that needs the modul
 
 # isort: split
 from . import _process
+from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster
 from ._guard import Guard, RateLimited
 from ._limiter import KINDS, Key, Kind, Limiter, Restored, Stats, fixed_window, limit, sliding_window, token_bucket
@@ -39,6 +40,7 @@ __all__ = [
     "DEFAULT_MAX_IDENTITIES",
     "KINDS",
     "NEVER",
+    "AllDecisions",
     "Cluster",
     "Decision",
     "DecisionArrays",
@@ -55,6 +57,10 @@ __all__ = [
     "SharedLimiter",
     "Stats",
     "__version__",
+    "acheck_all",
+    "aconsume_all",
+    "check_all",
+    "consume_all",
     "fixed_window",
     "limit",
     "limits",
@@ -66,7 +72,7 @@ __all__ = [
 ]
 
 # Tracebacks and pickles show these names as users write them.
-for _public in (Cluster, Guard, Limiter, RateLimited, Restored, SharedLimiter, Stats):
+for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, Restored, SharedLimiter, Stats):
     _public.__module__ = __name__
 
 _process.count_forks()

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
-from ._ratelimit import Decision
+from ._ratelimit import Decision, _Handle
 
 if TYPE_CHECKING:
     from ._handle import Handle, Key
@@ -114,7 +114,7 @@ def require(decision: Decision, key: "Key") -> Decision:
 
 
 def decorate(
-    limiter: "Handle",
+    limiter: "Handle | Callable[..., Handle]",
     function: Callable[P, R],
     key: "Key | Callable[..., Key] | None",
     cost: int | Callable[..., int],
@@ -124,24 +124,27 @@ def decorate(
         raise TypeError(f"function is {type(function).__name__}, must be callable")
     given = name_of(function) if key is None else key
 
-    def read(args: tuple[Any, ...], options: dict[str, Any]) -> "tuple[Key, int]":
+    def read(args: tuple[Any, ...], options: dict[str, Any]) -> "tuple[Handle, Key, int]":
+        chosen = limiter(*args, **options) if callable(limiter) else limiter
+        if not isinstance(chosen, _Handle):
+            raise TypeError(f"policies returned {type(chosen).__name__}, must return a limiter: api.with_limits(text)")
         asked = given(*args, **options) if callable(given) else given
-        return asked, cost(*args, **options) if callable(cost) else cost
+        return chosen, asked, cost(*args, **options) if callable(cost) else cost
 
     if inspect.iscoroutinefunction(function):
 
         @functools.wraps(function)
         async def limited_coroutine(*args: P.args, **options: P.kwargs) -> Any:
-            asked, permits = read(args, options)
-            require(await limiter.acheck(asked, permits), asked)
+            chosen, asked, permits = read(args, options)
+            require(await chosen.acheck(asked, permits), asked)
             return await function(*args, **options)
 
         return cast(Callable[P, R], limited_coroutine)
 
     @functools.wraps(function)
     def limited(*args: P.args, **options: P.kwargs) -> R:
-        asked, permits = read(args, options)
-        require(limiter.check(asked, permits), asked)
+        chosen, asked, permits = read(args, options)
+        require(chosen.check(asked, permits), asked)
         return function(*args, **options)
 
     return limited

@@ -1,7 +1,7 @@
 """What the limiters of all stores have in common."""
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, SupportsIndex, TypeAlias, TypeVar
 
 from ._guard import Guard, decorate
 from ._ratelimit import Decision, Decisions, _Handle
@@ -44,6 +44,12 @@ class Handle(_Handle):
     __slots__ = ()
 
     _function: "Function | None" = None
+    _original: Any = None
+    """For a view, the limiter that has the counts."""
+
+    def __reduce_ex__(self, protocol: SupportsIndex, /) -> str | tuple[Any, ...]:
+        # The policies of the original name the counts in a store.
+        return (self._original.with_limits, (self.policies,)) if self._original else super().__reduce_ex__(protocol)
 
     def check(self, key: Key, cost: int = 1) -> Decision:
         """Decides now, and takes `cost` permits if the answer is yes."""
@@ -79,6 +85,53 @@ class Handle(_Handle):
     async def aclear(self) -> None:
         """Does the same as `clear`, while the event loop goes on."""
         await finish_in_loop(self._clear())
+
+    def charge(self, key: Key, cost: int) -> Decision:
+        """Books a cost that is known only afterwards, even if it goes above the limit. `stats` does not count it.
+
+        A bucket carries the debt on, a window forgets it when it ends. The decision is false, and nothing is booked,
+        only if the limiter has no room for the key or the limit is 0.
+
+        >>> traffic = Limiter("bucket 10 + 1/s", clock=ManualClock())
+        >>> traffic.charge("ada", 25).remaining, traffic.check("ada").retry_after
+        (0, 16.0)
+        """
+        return finish(self._charge(key, cost))
+
+    async def acharge(self, key: Key, cost: int) -> Decision:
+        """Does the same as `charge`, while the event loop goes on."""
+        return await finish_in_loop(self._charge(key, cost))
+
+    def settle(self, key: Key, decision: Decision, cost: int) -> int:
+        """Corrects what a decision took to the true `cost`, from 0. Call it once for a decision.
+
+        Returns the permits that were charged, or as a negative number those that were given back.
+
+        >>> tokens = Limiter("bucket 60000/minute", clock=ManualClock())
+        >>> held = tokens.check("ada", cost=4000)
+        >>> tokens.settle("ada", held, 500), tokens.remaining("ada")
+        (-3500, 59500)
+        """
+        return finish(self._settle(key, decision, cost))
+
+    async def asettle(self, key: Key, decision: Decision, cost: int) -> int:
+        """Does the same as `settle`, while the event loop goes on."""
+        return await finish_in_loop(self._settle(key, decision, cost))
+
+    def block(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
+        """Refuses a key for so many `seconds` or `ms`, up to 366 days. Returns what `peek` returns after it.
+
+        Blocks neither add up nor shorten each other. The counts stay. `reset` ends a block.
+
+        >>> calls = Limiter("100/minute", clock=ManualClock())
+        >>> calls.block("api.example.com", seconds=30).retry_after, calls.check("api.example.com").blocked
+        (30.0, True)
+        """
+        return finish(self._block(key, seconds, ms))
+
+    async def ablock(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
+        """Does the same as `block`, while the event loop goes on."""
+        return await finish_in_loop(self._block(key, seconds, ms))
 
     def ready(self, timeout: float | None = 5) -> None:
         """Returns when a write to the store has worked. For start-up and health checks.

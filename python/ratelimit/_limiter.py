@@ -5,11 +5,13 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
 
 from . import _ratelimit
+from ._guard import decorate
 from ._handle import Handle
 from ._handle import Key as Key
 from ._handle import Part as Part
 from ._handle import Stats as Stats
-from ._ratelimit import DEFAULT_MAX_IDENTITIES, ManualClock, Policy
+from ._ratelimit import DEFAULT_MAX_IDENTITIES, Decision, ManualClock, Policy
+from ._sleep import finish
 
 logger = logging.getLogger("ratelimit")
 
@@ -42,6 +44,8 @@ class Limiter(_ratelimit.Limiter, Handle):
     With `path`, a folder, all processes of this machine that use the same `name` and policies share one exact limit.
     `deadline_ms` and `on_store_error` are those of `shared`. It needs Linux.
 
+    With `lockout_ms`, a check that is denied blocks its key for so long. `peek` and calls that wait never do.
+
     >>> from ratelimit import Limiter
     >>> limiter = Limiter("2/minute", max_identities=50_000)
     >>> limiter.check_at("ada", 0).remaining, limiter.check_at("ada", 0).remaining
@@ -55,6 +59,32 @@ class Limiter(_ratelimit.Limiter, Handle):
     """
 
     __slots__ = ()
+
+    def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "Limiter":
+        """Returns a view: a limiter that judges the same counts by other limits. It is cheap enough for each request.
+
+        Algorithms, windows and their order must be the same, and a bucket must be equal. Keys, `stats`, waiting calls
+        and options are those of this limiter.
+
+        >>> api = Limiter("sliding 10/day")
+        >>> api.check("ada", 10).remaining, api.with_limits("sliding 100/day").check("ada").remaining
+        (0, 89)
+        """
+        view = View(self._view(policies))
+        view._original = self._original or self
+        return view
+
+    def charge_at(self, key: Key, now_ms: int, cost: int) -> Decision:
+        """Does the same as `charge` at your own time `now_ms`."""
+        return finish(self._charge(key, cost, now_ms))
+
+    def settle_at(self, key: Key, decision: Decision, now_ms: int, cost: int) -> int:
+        """Does the same as `settle` at your own time `now_ms`."""
+        return finish(self._settle(key, decision, cost, now_ms))
+
+    def block_at(self, key: Key, now_ms: int, *, seconds: float | None = None, ms: int | None = None) -> Decision:
+        """Does the same as `block` at your own time `now_ms`."""
+        return finish(self._block(key, seconds, ms, now_ms))
 
     def restore(self, data: bytes) -> Restored:
         """Replaces all keys with those that `save` returned, also by an earlier process or version.
@@ -91,15 +121,27 @@ class Limiter(_ratelimit.Limiter, Handle):
             raise AttributeError(message, name=name, obj=self)
 
 
+class View(Limiter):
+    """What `with_limits` returns."""
+
+    __slots__ = ("_original",)
+
+    def __repr__(self) -> str:
+        return f"{self._original!r}.with_limits('{'; '.join(map(str, self.policies))}')"
+
+
 def limit(
-    policies: str | Policy | Iterable[Policy],
+    policies: str | Policy | Iterable[Policy] | Handle | Callable[..., Handle],
     *,
     key: Key | Callable[..., Key] | None = None,
     cost: int | Callable[..., int] = 1,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: ManualClock | None = None,
+    lockout_ms: int | None = None,
 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Decorates a function with a limiter of its own, like `Limiter(policies).limit(key=key, cost=cost)`.
+
+    It also takes a limiter, or a function of the call's arguments that returns one, such as the view of a plan.
 
     >>> import ratelimit
     >>> @ratelimit.limit("1/hour", key=lambda user, text: user)
@@ -111,7 +153,15 @@ def limit(
     Traceback (most recent call last):
     ratelimit.RateLimited: denied: the limit is 1, try again in ... s
     """
-    return Limiter(policies, max_identities=max_identities, clock=clock).limit(key=key, cost=cost)
+    if not (isinstance(policies, Handle) or callable(policies)):
+        policies = Limiter(policies, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
+    elif (max_identities, clock, lockout_ms) != (DEFAULT_MAX_IDENTITIES, None, None):
+        raise TypeError("the limiter is made already, so give max_identities, clock and lockout_ms to it")
+    elif callable(policies) and key is None:
+        # Also a decorator without parentheses comes here.
+        raise TypeError('policies is a function, which needs key. For one limit write @ratelimit.limit("5/minute")')
+    limiter = policies
+    return lambda function: decorate(limiter, function, key, cost)
 
 
 def fixed_window(
@@ -121,6 +171,7 @@ def fixed_window(
     window_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: ManualClock | None = None,
+    lockout_ms: int | None = None,
 ) -> Limiter:
     """Makes a limiter that allows `limit` permits in each window. Give the window in seconds or in milliseconds.
 
@@ -130,7 +181,7 @@ def fixed_window(
     Limiter('fixed 100/minute', max_identities=100000)
     """
     policy = Policy.fixed_window(limit, per_seconds=per_seconds, window_ms=window_ms)
-    return Limiter(policy, max_identities=max_identities, clock=clock)
+    return Limiter(policy, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
 
 
 def sliding_window(
@@ -140,6 +191,7 @@ def sliding_window(
     window_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: ManualClock | None = None,
+    lockout_ms: int | None = None,
 ) -> Limiter:
     """Makes a limiter that allows `limit` permits in any period as long as the window, exactly.
 
@@ -147,7 +199,7 @@ def sliding_window(
     Limiter('sliding 3/hour', max_identities=100000)
     """
     policy = Policy.sliding_window(limit, per_seconds=per_seconds, window_ms=window_ms)
-    return Limiter(policy, max_identities=max_identities, clock=clock)
+    return Limiter(policy, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
 
 
 def token_bucket(
@@ -158,6 +210,7 @@ def token_bucket(
     refill_period_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: ManualClock | None = None,
+    lockout_ms: int | None = None,
 ) -> Limiter:
     """Makes a limiter that allows `capacity` permits at once, and then new ones evenly over time.
 
@@ -169,4 +222,4 @@ def token_bucket(
     policy = Policy.token_bucket(
         capacity, refill_per_second=refill_per_second, refill=refill, refill_period_ms=refill_period_ms
     )
-    return Limiter(policy, max_identities=max_identities, clock=clock)
+    return Limiter(policy, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)

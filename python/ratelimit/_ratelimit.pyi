@@ -31,7 +31,9 @@ __all__ = [
     "_Terms",
     "__version__",
     "_address_of",
+    "_check_all",
     "_command",
+    "_consume_all",
     "_denies_missing_key",
     "_detach",
     "_forked",
@@ -72,6 +74,7 @@ class Limiter(_Handle):
         path: str | PathLike[str] | None = None,
         deadline_ms: int = 1000,
         on_store_error: Literal["allow", "deny", "local"] = "allow",
+        lockout_ms: int | None = None,
     ) -> Self: ...
     def check(self, key: Key, cost: int = 1) -> Decision:
         """Decides now, and takes `cost` permits if the answer is yes.
@@ -205,6 +208,11 @@ class _Handle:
     def _peek(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _remaining(self, key: Key) -> int | _Call[int]: ...
     def _refund(self, key: Key, decision: Decision) -> int | _Call[int]: ...
+    def _charge(self, key: Key, cost: int, *now_ms: int) -> Decision | _Call[Decision]: ...
+    def _settle(self, key: Key, decision: Decision, cost: int, *now_ms: int) -> int | _Call[int]: ...
+    def _block(self, key: Key, seconds: float | None, ms: int | None, *now_ms: int) -> Decision | _Call[Decision]: ...
+    def _undo(self, key: Key, decision: Decision) -> int | _Call[int]: ...
+    def _view(self, policies: str | Policy | Iterable[Policy]) -> Any: ...
     def _reset(self, key: Key) -> bool | _Call[bool]: ...
     def _clear(self) -> _Call[None] | None: ...
     def _ready(self, timeout: float | None) -> _Call[None] | None: ...
@@ -215,6 +223,8 @@ class _Handle:
     def __getnewargs_ex__(self) -> tuple[tuple[tuple[Policy, ...]], dict[str, Any]]: ...
     @property
     def _name(self) -> str: ...
+    @property
+    def _lockout_ms(self) -> int | None: ...
     @property
     def _is_shared(self) -> bool:
         """Whether other processes can share the counts."""
@@ -361,6 +371,7 @@ class Decision:
         degraded: bool = False,
         timed_out: bool = False,
         decided_by: Literal["store", "local", "nobody"] = "store",
+        blocked: bool = False,
     ) -> Self: ...
     @property
     def kind(self) -> Kind:
@@ -416,6 +427,9 @@ class Decision:
     def timed_out(self) -> bool:
         """Whether a call that waits gave up, because its timeout was too short."""
     @property
+    def blocked(self) -> bool:
+        """Whether the key is blocked, by `block` or by `lockout_ms`."""
+    @property
     def decided_by(self) -> Literal["store", "local", "nobody"]:
         """Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`."""
     def __bool__(self) -> bool: ...
@@ -451,6 +465,9 @@ class DecisionArrays:
     @property
     def allowed(self) -> NDArray[np.bool_]:
         """Whether the permits were taken; of dtype bool."""
+    @property
+    def blocked(self) -> NDArray[np.bool_]:
+        """Whether the key is blocked; of dtype bool."""
     @property
     def kind(self) -> NDArray[np.uint8]:
         """The kind of each answer, as an index into `KINDS`; of dtype uint8."""
@@ -505,6 +522,8 @@ class ManualClock:
 def _address_of(keys: _Array) -> int | None:
     """Returns the address at which check_many reads the keys of an array: its own address if nothing was copied."""
 
+def _check_all(parts: Sequence[tuple[_Handle, Key, int]]) -> dict[str, Any] | _Call[dict[str, Any]]: ...
+def _consume_all(parts: Sequence[tuple[_Handle, Key, int]], timeout: float | None) -> dict[str, Any] | _Call[dict[str, Any]]: ...
 def _command(arguments: Sequence[str]) -> int:
     """Runs the command with these arguments, the first of which is its own name, and returns the exit status.
 

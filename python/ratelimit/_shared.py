@@ -42,6 +42,15 @@ class SharedLimiter(Handle):
         """Whether the store is a function. Then `check` works, but not `peek`, `refund` and the others."""
         return self._function is not None
 
+    def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "SharedLimiter":
+        """Returns a view that judges the same counts by other limits, as `Limiter.with_limits` does.
+
+        It does not ask the store, and its limits are not stored. So processes need not agree on them.
+        """
+        view = Handle.__new__(SharedLimiter, self._view(policies), {})
+        vars(view).update(vars(self), _original=self._original or self)
+        return view
+
     def allow(self, key: Key, cost: int = 1) -> bool:
         """Does the same as `check`, but returns only whether it was allowed."""
         return bool(self.check(key, cost))
@@ -73,7 +82,10 @@ class SharedLimiter(Handle):
         finish(self._clear())
 
     def __repr__(self) -> str:
-        return f"SharedLimiter('{'; '.join(map(str, self.policies))}', name={self.name!r})"
+        text = "; ".join(map(str, self.policies))
+        if self._original:
+            return f"{self._original!r}.with_limits('{text}')"
+        return f"SharedLimiter('{text}', name={self.name!r})"
 
 
 def shared(
@@ -87,6 +99,7 @@ def shared(
     refusal_memory_ms: int = 1000,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     max_waiters: int = DEFAULT_MAX_WAITERS,
+    lockout_ms: int | None = None,
 ) -> SharedLimiter:
     """Makes a limiter for all processes that use the same `name`, `policies` and `store`, also on other machines.
 
@@ -102,6 +115,8 @@ def shared(
     alone. A refused key is refused without asking the store again, for at most `refusal_memory_ms`. At most
     `max_waiters` calls of this process wait at the same time.
 
+    With `lockout_ms`, a check that is denied blocks its key for so long, in all processes.
+
     >>> counts = {}
     >>> def increment(key: str, window: int, expires_at_ms: int) -> int:
     ...     counts[key, window] = counts.get((key, window), 0) + 1
@@ -110,6 +125,7 @@ def shared(
     >>> limiter.allow("ada"), limiter.allow("ada")
     (True, False)
     """
+    lockout = {} if lockout_ms is None else {"lockout_ms": lockout_ms}
     return SharedLimiter(
-        policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters
+        policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters, **lockout
     )

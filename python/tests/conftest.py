@@ -1,5 +1,6 @@
 """Starts servers for the tests, on free ports."""
 
+import asyncio
 import os
 import shutil
 import signal
@@ -7,7 +8,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -52,6 +53,14 @@ class Redis(NamedTuple):
             yield
         finally:
             os.kill(self.process.pid, signal.SIGCONT)
+
+
+async def eventually(is_so: Callable[[], bool]) -> None:
+    """Waits until something is so, while the event loop goes on."""
+    end = time.monotonic() + PATIENCE_S
+    while not is_so():
+        assert time.monotonic() < end
+        await asyncio.sleep(0.005)
 
 
 def free_port() -> int:

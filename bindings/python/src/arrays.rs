@@ -20,6 +20,8 @@ const RULE: &str = "must be of one dimension and of dtype S or uint64";
 pub(crate) struct DecisionArrays {
     /// Whether the permits were taken; of dtype bool.
     allowed: Py<PyArray1<bool>>,
+    /// Whether the key is blocked; of dtype bool.
+    blocked: Py<PyArray1<bool>>,
     /// The kind of each answer, as an index into `KINDS`; of dtype uint8.
     kind: Py<PyArray1<u8>>,
     /// The index of the policy that decided; of dtype uint8.
@@ -135,6 +137,7 @@ pub(crate) fn check_many(limiter: &Handle, array: &KeyArray<'_>, cost: u64) -> P
     }
     Ok(DecisionArrays {
         allowed: column!(|one| one.is_allowed()),
+        blocked: column!(|one| one.blocked),
         kind: column!(|one| one.kind as u8),
         policy: column!(|one| one.policy),
         limit: column!(|one| one.limit),

@@ -38,7 +38,7 @@ impl Decision {
     }
 
     #[new]
-    #[pyo3(signature = (*, kind, policy, limit, remaining, cost, reset_after_ms, retry_after_ms, at_ms, degraded = false, timed_out = false, decided_by = "store"))]
+    #[pyo3(signature = (*, kind, policy, limit, remaining, cost, reset_after_ms, retry_after_ms, at_ms, degraded = false, timed_out = false, decided_by = "store", blocked = false))]
     #[allow(clippy::too_many_arguments, reason = "a decision has so many fields, and each is named")]
     fn new(
         kind: &Bound<'_, PyAny>,
@@ -52,6 +52,7 @@ impl Decision {
         degraded: bool,
         timed_out: bool,
         decided_by: &str,
+        blocked: bool,
     ) -> PyResult<Decision> {
         let number = |given, name| below::<u32>(given, name, u32::MAX.into());
         let ms = |given, name| below::<u64>(given, name, u64::MAX);
@@ -66,6 +67,7 @@ impl Decision {
         made.at_ms = ms(at_ms, "at_ms")?;
         made.degraded = degraded;
         made.timed_out = timed_out;
+        made.blocked = blocked;
         let wrong = || PyValueError::new_err(format!("decided_by is '{decided_by}', must be store, local or nobody"));
         made.decided_by = DecidedBy::ALL.into_iter().find(|who| who.as_str() == decided_by).ok_or_else(wrong)?;
         Ok(Decision(made))
@@ -158,6 +160,12 @@ impl Decision {
         self.0.timed_out
     }
 
+    /// Whether the key is blocked, by `block` or by `lockout_ms`.
+    #[getter]
+    fn blocked(&self) -> bool {
+        self.0.blocked
+    }
+
     /// Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`.
     #[getter]
     fn decided_by(&self) -> &'static str {
@@ -173,13 +181,14 @@ impl Decision {
         let retry_after_ms = made.retry_after_ms.map_or_else(|| "None".to_owned(), |ms| ms.to_string());
         let degraded = if made.degraded { ", degraded=True" } else { "" };
         let timed_out = if made.timed_out { ", timed_out=True" } else { "" };
+        let blocked = if made.blocked { ", blocked=True" } else { "" };
         let decided_by = match made.decided_by {
             DecidedBy::Store => String::new(),
             other => format!(", decided_by='{}'", other.as_str()),
         };
         format!(
             "Decision(kind='{}', policy={}, limit={}, remaining={}, cost={}, reset_after_ms={}, \
-             retry_after_ms={retry_after_ms}, at_ms={}{degraded}{timed_out}{decided_by})",
+             retry_after_ms={retry_after_ms}, at_ms={}{degraded}{timed_out}{decided_by}{blocked})",
             made.kind, made.policy, made.limit, made.remaining, made.cost, made.reset_after_ms, made.at_ms
         )
     }
@@ -200,6 +209,9 @@ impl Decision {
         if self.0.timed_out {
             fields.set_item("timed_out", true)?;
         }
+        if self.0.blocked {
+            fields.set_item("blocked", true)?;
+        }
         if self.0.decided_by != DecidedBy::Store {
             fields.set_item("decided_by", self.decided_by())?;
         }
@@ -208,6 +220,11 @@ impl Decision {
 }
 
 impl Decision {
+    /// Reads the argument `decision`.
+    pub(crate) fn read<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<&'a ratelimit_core::Decision> {
+        Ok(&given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?.get().0)
+    }
+
     /// Makes the object of a decision directly. Moving the decision first, into a result, would make the processor wait
     /// until it is written.
     #[inline]

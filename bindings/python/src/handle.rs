@@ -3,7 +3,7 @@
 use crate::call::Call;
 use crate::decision::Decision;
 use crate::decisions::Decisions;
-use crate::failure::wrong_type;
+use crate::failure::raise_call;
 use crate::fork::Warner;
 use crate::key::{self, GivenKey};
 use crate::number::{self, Cost};
@@ -12,7 +12,8 @@ use crate::policy::{self, Policy};
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
-use ratelimit_core::KeyRef;
+use ratelimit_core::{Field, KeyRef};
+use std::convert::identity;
 use ratelimit_core::driver::{Operation, Reply};
 use std::sync::Arc;
 
@@ -24,18 +25,30 @@ pub(crate) struct Handle {
     pub(crate) warner: Arc<Warner>,
     /// The options that open the same limiter in another process, or why there are none.
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
+    #[pyo3(get, name = "_lockout_ms")]
+    lockout_ms: Option<u64>,
 }
 
-type Begun = PyResult<Py<PyAny>>;
+pub(crate) type Begun = PyResult<Py<PyAny>>;
 
 #[pymethods]
 impl Handle {
     #[new]
     pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
+        // What `_view` returned becomes an object of a public class.
+        if let Ok(view) = policies.cast_exact::<Handle>() {
+            return Ok(view.get().around(policies.py(), view.get().handle.clone()));
+        }
         let policies = policy::stack(policies)?;
         let handle = options::read(options)?.open(&policies).map_err(|error| options::failed(options.py(), &error))?;
         let portable = handle.why_not_portable().map_or_else(|| Ok(options.clone().unbind()), Err);
-        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable })
+        let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
+        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable, lockout_ms })
+    }
+
+    fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
+        let view = self.handle.with_policies(&policy::stack(policies)?);
+        Ok(self.around(policies.py(), view.map_err(|error| raise_call(policies.py(), &error))?))
     }
 
     fn _check(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
@@ -64,6 +77,30 @@ impl Handle {
 
     fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> Begun {
         self.with(key, |given| self.count(key.py(), refund(given, decision)?))
+    }
+
+    #[pyo3(signature = (key, cost, *now_ms))]
+    fn _charge(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+        let (at_ms, cost) = (time(now_ms)?, cost.read()?);
+        self.with(key, |given| Call::begin(key.py(), self.handle.start_charge(given, cost, at_ms), Decision))
+    }
+
+    #[pyo3(signature = (key, decision, cost, *now_ms))]
+    fn _settle(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>, cost: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+        let (at_ms, decision) = (time(now_ms)?, Decision::read(decision)?);
+        let cost = number::integer_by_rule(cost, Field::Cost, "from 0 to 4294967295")?;
+        self.with(key, |given| Call::begin(key.py(), self.handle.start_settle(given, decision, cost, at_ms), identity))
+    }
+
+    #[pyo3(signature = (key, seconds, ms, *now_ms))]
+    fn _block(&self, key: &Bound<'_, PyAny>, seconds: Option<&Bound<'_, PyAny>>, ms: Option<&Bound<'_, PyAny>>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+        let (at_ms, ms) = (time(now_ms)?, number::block_ms(seconds, ms)?);
+        self.with(key, |given| Call::begin(key.py(), self.handle.start_block(given, ms, at_ms), Decision))
+    }
+
+    fn _undo(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> Begun {
+        let decision = Decision::read(decision)?;
+        self.with(key, |given| Call::begin(key.py(), self.handle.start_undo(given, decision, None), identity))
     }
 
     fn _reset(&self, key: &Bound<'_, PyAny>) -> Begun {
@@ -121,6 +158,12 @@ impl Handle {
 }
 
 impl Handle {
+    /// Returns the same limiter with another handle of its counts.
+    fn around(&self, py: Python<'_>, handle: ratelimit_any::Handle) -> Handle {
+        let portable = self.portable.as_ref().map(|options| options.clone_ref(py)).map_err(|why| *why);
+        Handle { handle, warner: Arc::clone(&self.warner), portable, lockout_ms: self.lockout_ms }
+    }
+
     fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> Begun) -> Begun {
         self.warner.look(key.py());
         key::with(key, run)
@@ -132,6 +175,10 @@ impl Handle {
 }
 
 pub(crate) fn refund<'a>(key: KeyRef<'a>, given: &Bound<'_, PyAny>) -> PyResult<Operation<KeyRef<'a>>> {
-    let decision = given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?;
-    Ok(Operation::Refund { key, decision: decision.get().0 })
+    Ok(Operation::Refund { key, decision: *Decision::read(given)? })
+}
+
+/// Reads a last argument that may be left out. `None` is not a time.
+fn time(now_ms: &Bound<'_, PyTuple>) -> PyResult<Option<u64>> {
+    number::time(now_ms.iter().next().as_ref())
 }

@@ -36,7 +36,7 @@ pub(crate) fn with<R>(given: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> PyRe
 
 /// Warns once in a process: often a header or a user is missing.
 #[cold]
-fn warn_of_empty_key(py: Python<'_>) {
+pub(crate) fn warn_of_empty_key(py: Python<'_>) {
     static IS_TOLD: AtomicBool = AtomicBool::new(false);
     if !IS_TOLD.swap(true, Ordering::Relaxed) {
         warning::log(py, "empty_key", "the key is empty; all requests with an empty key share one limit");

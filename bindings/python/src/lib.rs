@@ -4,6 +4,7 @@
 //! cannot fork in the middle of a call. Only the command and a thread that sleeps release it. A panic of core
 //! becomes an exception.
 
+mod all;
 mod arrays;
 #[cfg(all(feature = "bench", not(debug_assertions)))]
 mod bench;
@@ -29,6 +30,8 @@ use pyo3::prelude::*;
 
 #[pymodule(gil_used = false)]
 mod _ratelimit {
+    #[pymodule_export]
+    use super::all::{check_all, consume_all};
     #[pymodule_export]
     use super::arrays::{DecisionArrays, address_of};
     #[cfg(all(feature = "bench", not(debug_assertions)))]

@@ -7,7 +7,7 @@ use crate::failure::{self, OrRaise, raise_call, wrong_type};
 use crate::fork::Warner;
 use crate::handle::{Handle, refund};
 use crate::key::{self, GivenKey};
-use crate::number::{Cost, integer};
+use crate::number::{Cost, integer, time};
 use crate::options;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -31,7 +31,7 @@ impl Limiter {
     #[pyo3(
         signature = (policies, /, *more, **options),
         text_signature = "(policies, /, *, max_identities=100000, max_waiters=10000, clock=None, name=None, \
-            path=None, deadline_ms=1000, on_store_error='allow')"
+            path=None, deadline_ms=1000, on_store_error='allow', lockout_ms=None)"
     )]
     fn new<'py>(
         policies: &Bound<'py, PyAny>,
@@ -328,8 +328,4 @@ impl Limiter {
         Ok(Bound::new(keys.py(), Decisions(decisions.wait().map_err(|error| raise_call(keys.py(), &error))?))?
             .into_any())
     }
-}
-
-fn time(now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Option<u64>> {
-    now_ms.map(|now_ms| integer(now_ms, Field::NowMs)).transpose()
 }

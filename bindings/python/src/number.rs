@@ -5,6 +5,7 @@ use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyFloat};
 use ratelimit_core::{Error, Field};
+use ratelimit_core::driver::{Operation, parse_lockout};
 use std::time::Duration;
 
 /// A cost that may be left out; then it is 1. `None` is not a cost.
@@ -34,6 +35,43 @@ impl Cost<'_, '_> {
 /// Reads an integer. Core checks its range. `bool` and `float` are not accepted, even if they are equal to one.
 pub(crate) fn integer(given: &Bound<'_, PyAny>, field: Field) -> PyResult<u64> {
     read(given).map_err(|problem| problem.raise(given, field))
+}
+
+/// Reads an integer that has another range than its field. `rule` says it, for a number that core cannot be given.
+pub(crate) fn integer_by_rule(given: &Bound<'_, PyAny>, field: Field, rule: &'static str) -> PyResult<u64> {
+    read(given).map_err(|problem| match problem {
+        Problem::Range => raise(given.py(), &Error::malformed(field, text(given), rule)),
+        _ => problem.raise(given, field),
+    })
+}
+
+/// Reads the option `lockout_ms`. Core checks its range.
+pub(crate) fn lockout_ms(given: &Bound<'_, PyAny>) -> PyResult<u64> {
+    read(given).or_else(|problem| match problem {
+        Problem::Range => parse_lockout(&text(given)).map_err(|error| raise(given.py(), &error)),
+        Problem::Type => Err(PyTypeError::new_err(format!("lockout_ms is {}, must be an integer", text(given)))),
+        Problem::Raised(error) => Err(error),
+    })
+}
+
+/// Reads the time that replaces the clock, if one is given.
+pub(crate) fn time(now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Option<u64>> {
+    now_ms.map(|now_ms| integer(now_ms, Field::NowMs)).transpose()
+}
+
+/// Reads how long a block lasts, in milliseconds. Seconds are rounded up.
+pub(crate) fn block_ms(seconds: Option<&Bound<'_, PyAny>>, ms: Option<&Bound<'_, PyAny>>) -> PyResult<u64> {
+    let given = match (seconds, ms) {
+        (None, Some(ms)) => return integer_by_rule(ms, Field::Ms, "from 1 ms to 366 days"),
+        (Some(seconds), None) => seconds,
+        (None, None) => return Err(PyTypeError::new_err("the length of the block is missing: give seconds or ms")),
+        (Some(_), Some(_)) => return Err(PyTypeError::new_err("give seconds or ms, not both")),
+    };
+    let wrong = || format!("seconds is {}, must be a number above 0, up to 366 days", text(given));
+    let seconds = given.extract::<f64>().ok().filter(|_| !given.is_instance_of::<PyBool>());
+    let length = Duration::try_from_secs_f64(seconds.ok_or_else(|| PyTypeError::new_err(wrong()))?).ok();
+    let ms = length.and_then(|length| u64::try_from(length.as_nanos().div_ceil(1_000_000)).ok());
+    ms.filter(|ms| Operation::block((), *ms, None).is_ok()).ok_or_else(|| PyValueError::new_err(wrong()))
 }
 
 /// Reads a duration in whole milliseconds.

@@ -3,7 +3,7 @@
 use crate::clock::ManualClock;
 use crate::cluster::Cluster;
 use crate::failure::{raise, wrong_type};
-use crate::number::{below, integer};
+use crate::number::{below, integer, lockout_ms};
 use crate::warning;
 use pyo3::exceptions::{PyOSError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
@@ -14,8 +14,8 @@ use std::path::{PathBuf, absolute};
 use std::sync::Arc;
 
 /// The options of the class `Limiter`.
-const OF_LIMITER: [&str; 7] =
-    ["max_identities", "clock", "name", "path", "deadline_ms", "on_store_error", "max_waiters"];
+const OF_LIMITER: [&str; 8] =
+    ["max_identities", "clock", "name", "path", "deadline_ms", "on_store_error", "max_waiters", "lockout_ms"];
 
 /// Reads keyword arguments. A path among them is replaced by one that holds in every process.
 pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
@@ -40,6 +40,7 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
                 options.store(Arc::new(cluster.get().joined.clone()))
             }
             "max_identities" => options.max_identities(max_identities(&value)?),
+            "lockout_ms" => options.lockout_ms(lockout_ms(&value)?),
             name => {
                 let text = match Options::greatest(name).map_err(fail)? {
                     Some(greatest) => below::<u64>(&value, name, greatest)?.to_string(),

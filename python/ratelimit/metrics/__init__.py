@@ -3,6 +3,8 @@
 `ratelimit.metrics.prometheus` needs the extra `ratelimit-rs[prometheus]`, `ratelimit.metrics.opentelemetry` the extra
 `ratelimit-rs[opentelemetry]`. For each limiter, by its name, both report the decisions of each kind, and those that
 were made without the store. For memory and folders they also report the keys that it holds, and how many it may hold.
+
+A limiter counts the decisions of its views too, and a view reports the same numbers. So give only the limiter.
 """
 
 from collections.abc import Mapping

@@ -14,7 +14,7 @@ Policies: TypeAlias = str | Policy | Iterable[Policy]
 AnyLimiter: TypeAlias = Limiter | SharedLimiter
 
 STORE_OPTIONS = ("store", "on_store_error", "deadline_ms")
-LIMITER_OPTIONS = ("max_identities", "clock", *STORE_OPTIONS)
+LIMITER_OPTIONS = ("max_identities", "clock", "lockout_ms", *STORE_OPTIONS)
 
 in_use: "WeakSet[AnyLimiter]" = WeakSet()
 """The limiters of all limits, which `ratelimit.testing` clears."""

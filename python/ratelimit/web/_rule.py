@@ -106,18 +106,22 @@ class Rule:
         return None
 
     def _attach(self, limiter: AnyLimiter) -> Attached:
-        name = self.options.get("name")
+        original = limiter._original or limiter
+        if isinstance(original, Limiter) and not original._is_shared:
+            report_made(original)
+        if only_counts(original):
+            self._need_no_refund()
+        in_use.add(original)
+        return limiter, self._terms_of(limiter)
+
+    def _terms_of(self, limiter: AnyLimiter) -> _Terms:
+        name, policies = self.options.get("name"), limiter.policies
         if isinstance(limiter, SharedLimiter):
             name = name or limiter.name
-        elif not limiter._is_shared:
-            report_made(limiter)
-        if only_counts(limiter):
-            self._need_no_refund()
-        in_use.add(limiter)
-        names, count = list(self.options.get("names", ())), len(limiter.policies)
+        names, count = list(self.options.get("names", ())), len(policies)
         if name is not None and not names:
             names = [name] if count == 1 else [f"{name}-{index}" for index in range(count)]
-        return limiter, self._terms(limiter.policies, names)
+        return self._terms(policies, names)
 
     def _terms(self, policies: Any, names: list[str]) -> _Terms:
         options = self.options
@@ -136,7 +140,7 @@ class Rule:
                 self._need_no_refund()
             self._terms("1/day", [] if name is None else [name])
         except (TypeError, ValueError) as error:
-            if "store" in self.limiters.options:
+            if self.limiters.options.keys() & {"store", "lockout_ms"}:
                 raise
             # No error: the function may never return a text.
             report_once(f"wrong_option: requests fail when {self.limit} returns a limit: {error}")
@@ -149,17 +153,23 @@ class Rule:
             text = tuple(chosen) if isinstance(chosen, list) else chosen
             return self._by_text.get(text) or self._by_text.setdefault(text, self._attach(self.limiters.of_plan(text)))
         if isinstance(chosen, (Limiter, SharedLimiter)):
-            if chosen not in self._by_limiter:
-                if isinstance(chosen, Limiter):
-                    self._check_store_of(chosen)
-                self._by_limiter[chosen] = self._attach(chosen)[1]
-            return chosen, self._by_limiter[chosen]
+            return self._read_limiter(chosen)
         rule = getattr(chosen, "_rule", None)
         if not isinstance(rule, Rule):
             raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
         if not chosen.enabled:
             return None
         return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
+
+    def _read_limiter(self, chosen: AnyLimiter) -> Attached:
+        """Nothing is kept of a view, because each request can have another one."""
+        original = chosen._original or chosen
+        if original not in self._by_limiter:
+            if isinstance(original, Limiter):
+                self._check_store_of(original)
+            self._check_lockout(original._lockout_ms)
+            self._by_limiter[original] = self._attach(original)[1]
+        return chosen, self._by_limiter[chosen] if chosen is original else self._terms_of(chosen)
 
     def _complete(self, chosen: "Rule") -> "Rule":
         """Returns a chosen limit with its own counts and options, and with ours where it was given none."""
@@ -171,10 +181,19 @@ class Rule:
                 )
         if "store" not in chosen.limiters.options:
             self._check_store_of(chosen.limit)
+        limit = chosen.limit
+        self._check_lockout(chosen.options.get("lockout_ms") if isinstance(limit, Function) else limit._lockout_ms)
         inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
         if not isinstance(chosen.limit, Function) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
             report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
         return Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options}))
+
+    def _check_lockout(self, of_chosen: int | None) -> None:
+        if "lockout_ms" in self.limiters.options and of_chosen is None:
+            report_once(
+                f"ignored_option: lockout_ms is for texts, but {self.limit} returned a limit that locks nobody out. "
+                "Give lockout_ms to that limit or its limiter"
+            )
 
     def _check_store_of(self, chosen: AnyLimiter | Function) -> None:
         if "store" in self.limiters.options and (isinstance(chosen, Function) or not chosen._is_shared):

@@ -9,6 +9,7 @@ from .._guard import RateLimited
 from .._limiter import Key
 from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from .._shared import SharedLimiter
+from .._sleep import finish, finish_in_loop
 from ..exception import RateLimitException
 from ._function import Function
 from ._limiters import AnyLimiter, only_counts
@@ -90,7 +91,7 @@ class Exchange:
     async def refuse(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Refusal:
         """Returns what the request is answered with, and gives back what the limits around the refusing one took."""
         while self.charges:
-            await give_back(self.charges.pop(), request.can_wait)
+            await give_back(self.charges.pop(), request.can_wait, was_served=False)
         accept = request.lines(ACCEPT)
         self.fields, refusal = self._respond(accept)
         return Refusal(*(refusal or _missing_key_refusal(accept)), None, decision, key)
@@ -104,7 +105,7 @@ class Exchange:
         while self.charges:
             owner, _, _, _, refund_if = charge = self.charges.pop(0)
             if owner in self.refunded or (refund_if is not None and await is_free(refund_if, status, can_wait)):
-                await give_back(charge, can_wait)
+                await give_back(charge, can_wait, was_served=True)
         return self._respond([])[0] if self.attached else []
 
     def merge(self, fields: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
@@ -158,15 +159,19 @@ async def is_free(refund_if: Function, status: int, can_wait: bool) -> bool:
     return False
 
 
-async def give_back(charge: Charge, can_wait: bool) -> None:
-    """Gives back what a limiter took. All web limits do it here."""
+async def give_back(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
+    """Gives back what a limiter took. All web limits do it here.
+
+    A request that was not served gets all of it back. A refund would subtract what a bucket has gained since.
+    """
     _, limiter, key, decision, _ = charge
     if only_counts(limiter):
         return
+    begin = limiter._refund if was_served else limiter._undo
     if can_wait and isinstance(limiter, SharedLimiter):
-        await limiter.arefund(key, decision)
+        await finish_in_loop(begin(key, decision))
     else:
-        limiter.refund(key, decision)
+        finish(begin(key, decision))
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

@@ -42,6 +42,7 @@ class RateLimit:
 
     `limit` is text as for `Limiter` (`"100/minute"`), a Policy, a Limiter, or a function of the request that returns
     one of these, for limits by plan; None is no limit. Wherever the same RateLimit is attached, it counts together.
+    Each text has its own counts. To keep them when a plan changes, return a view: `api.with_limits(text)`.
 
     - `key`: who is limited: `by_ip` (the default), `by_header(name)`, a function of the request, or a list of these.
     - `cost`: the permits that a request takes, or a function that returns them; 0 from it is a free request.
@@ -58,6 +59,7 @@ class RateLimit:
     - `per_route`: count for each route apart, and not for static files.
     - `override_defaults`: on a route, this limit applies instead of those of the application.
     - `store`, `on_store_error`, `deadline_ms`: as for `ratelimit.shared`, to count in many processes. It needs `name`.
+    - `lockout_ms`: a key that is denied stays refused for so long.
     - `max_identities`, `clock`: as for `Limiter`.
 
     Functions get the framework's request, and may be async where the server is.
@@ -80,7 +82,8 @@ class RateLimit:
         limiters = Limiters(options)
         if isinstance(limit, (Limiter, SharedLimiter)):
             if limiters.options:
-                given = "store" if "store" in limiters.options else "max_identities and clock"
+                named = [name for name in ("store", "lockout_ms") if name in limiters.options]
+                given = " and ".join(named or ["max_identities", "clock"])
                 raise TypeError(f"limit is a Limiter already, so give {given} to it")
             self._rule = Rule(limit, limiters, options)
         elif callable(limit):

@@ -36,6 +36,7 @@ class Options(TypedDict, total=False):
     store: str | Cluster | Callable[[str, int, int], Any] | None
     on_store_error: Literal["allow", "deny", "local"]
     deadline_ms: int
+    lockout_ms: int | None
 
 
 def check_options(options: Mapping[str, Any]) -> None:

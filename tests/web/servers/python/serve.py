@@ -9,6 +9,7 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
+from ratelimit import Limiter
 from ratelimit.web import RateLimit, RateLimitMiddleware, by_header, by_ip, decisions
 
 METHODS = ["GET", "HEAD", "POST", "OPTIONS"]
@@ -21,6 +22,10 @@ def fail(_: object) -> None:
 
 def user(request: Any) -> Any:
     return request.headers.get("x-user")
+
+
+def by_plan(limiter: Limiter) -> Callable[[Any], Limiter]:
+    return lambda request: limiter.with_limits(text) if (text := request.headers.get("x-plan")) else limiter
 
 
 def routes(respond: Callable[[str, int], Any]) -> list[tuple[str, list[RateLimit]]]:
@@ -41,6 +46,8 @@ def routes(respond: Callable[[str, int], Any]) -> list[tuple[str, list[RateLimit
     }
 
     def limit(given: dict[str, Any]) -> RateLimit:
+        if given.pop("plan", None):
+            given["limit"] = by_plan(Limiter(given["limit"], lockout_ms=given.pop("lockout_ms", None)))
         return RateLimit(**{name: words.get(name, {}).get(value, value) for name, value in given.items()})
 
     table = json.loads(Path(os.environ["ROUTES"]).read_text("utf-8"))
