@@ -33,6 +33,7 @@ from ._ratelimit import (
     __version__,
 )
 from ._shared import SharedLimiter, shared
+from ._through import RedisThrough, redis_through
 from .decorators import limits, rate_limited, sleep_and_retry
 from .exception import RateLimitException
 
@@ -53,6 +54,7 @@ __all__ = [
     "Policy",
     "RateLimitException",
     "RateLimited",
+    "RedisThrough",
     "Restored",
     "SharedLimiter",
     "Stats",
@@ -65,6 +67,7 @@ __all__ = [
     "limit",
     "limits",
     "rate_limited",
+    "redis_through",
     "shared",
     "sleep_and_retry",
     "sliding_window",
@@ -72,7 +75,7 @@ __all__ = [
 ]
 
 # Tracebacks and pickles show these names as users write them.
-for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, Restored, SharedLimiter, Stats):
+for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, RedisThrough, Restored, SharedLimiter, Stats):
     _public.__module__ = __name__
 
 _process.count_forks()

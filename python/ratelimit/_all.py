@@ -46,13 +46,13 @@ def check_all(*parts: Part) -> AllDecisions:
     """
     asked = Parts(parts)
     asked.need_plain("check_all")
-    return AllDecisions(**finish(_check_all(asked.parts), asked.function))
+    return AllDecisions(**finish(_check_all(asked.parts), asked))
 
 
 async def acheck_all(*parts: Part) -> AllDecisions:
     """Does the same as `check_all`, while the event loop goes on. A task that is cancelled takes nothing."""
     asked = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_check_all(asked.parts), asked.function))
+    return AllDecisions(**await finish_in_loop(_check_all(asked.parts), asked))
 
 
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -66,13 +66,13 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """
     asked = Parts(parts)
     asked.need_plain("consume_all")
-    return AllDecisions(**finish(_consume_all(asked.parts, timeout), asked.function))
+    return AllDecisions(**finish(_consume_all(asked.parts, timeout), asked))
 
 
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """Does the same as `consume_all`, while the event loop goes on. A task that is cancelled takes nothing."""
     asked = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_consume_all(asked.parts, timeout), asked.function))
+    return AllDecisions(**await finish_in_loop(_consume_all(asked.parts, timeout), asked))
 
 
 class Parts:
@@ -81,10 +81,11 @@ class Parts:
     def __init__(self, given: tuple[Part, ...]) -> None:
         self.parts = [read(index, part) for index, part in enumerate(given)]
         # A function can only be the store of the last part.
-        self.function = self.parts[-1][0]._function if given else None
+        self._function = self.parts[-1][0]._function if given else None
+        self._clients = tuple(client for limiter, _, _ in self.parts for client in limiter._clients)
 
     def need_plain(self, name: str) -> None:
-        if self.function is not None and self.function.is_async:
+        if self._function is not None and self._function.is_async:
             raise TypeError(f"the store is an async function, so {name} cannot call it: write await a{name}(...)")
 
 

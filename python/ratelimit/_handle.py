@@ -9,6 +9,7 @@ from ._sleep import finish, finish_in_loop, is_answer
 
 if TYPE_CHECKING:
     from ._store import Function
+    from ._through import RedisThrough
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -44,6 +45,7 @@ class Handle(_Handle):
     __slots__ = ()
 
     _function: "Function | None" = None
+    _clients: "tuple[RedisThrough, ...]" = ()
     _original: Any = None
     """For a view, the limiter that has the counts."""
 
@@ -55,36 +57,36 @@ class Handle(_Handle):
         """Decides now, and takes `cost` permits if the answer is yes."""
         if self._function is not None:
             self._function.need_plain("check", "acheck(key)")
-        return finish(self._check(key, cost), self._function)
+        return finish(self._check(key, cost), self)
 
     async def acheck(self, key: Key, cost: int = 1) -> Decision:
         """Does the same as `check`, while the event loop goes on."""
         call = self._check(key, cost)
-        return call if is_answer(call) else await finish_in_loop(call, self._function)
+        return call if is_answer(call) and not self._clients else await finish_in_loop(call, self)
 
     async def acheck_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Does the same as `check_many`, while the event loop goes on."""
-        return await finish_in_loop(self._check_many(keys, cost), self._function)
+        return await finish_in_loop(self._check_many(keys, cost), self)
 
     async def apeek(self, key: Key, cost: int = 1) -> Decision:
         """Does the same as `peek`, while the event loop goes on."""
-        return await finish_in_loop(self._peek(key, cost))
+        return await finish_in_loop(self._peek(key, cost), self)
 
     async def aremaining(self, key: Key) -> int:
         """Does the same as `remaining`, while the event loop goes on."""
-        return await finish_in_loop(self._remaining(key))
+        return await finish_in_loop(self._remaining(key), self)
 
     async def arefund(self, key: Key, decision: Decision) -> int:
         """Does the same as `refund`, while the event loop goes on."""
-        return await finish_in_loop(self._refund(key, decision))
+        return await finish_in_loop(self._refund(key, decision), self)
 
     async def areset(self, key: Key) -> bool:
         """Does the same as `reset`, while the event loop goes on."""
-        return await finish_in_loop(self._reset(key))
+        return await finish_in_loop(self._reset(key), self)
 
     async def aclear(self) -> None:
         """Does the same as `clear`, while the event loop goes on."""
-        await finish_in_loop(self._clear())
+        await finish_in_loop(self._clear(), self)
 
     def charge(self, key: Key, cost: int) -> Decision:
         """Books a cost that is known only afterwards, even if it goes above the limit. `stats` does not count it.
@@ -96,11 +98,11 @@ class Handle(_Handle):
         >>> traffic.charge("ada", 25).remaining, traffic.check("ada").retry_after
         (0, 16.0)
         """
-        return finish(self._charge(key, cost))
+        return finish(self._charge(key, cost), self)
 
     async def acharge(self, key: Key, cost: int) -> Decision:
         """Does the same as `charge`, while the event loop goes on."""
-        return await finish_in_loop(self._charge(key, cost))
+        return await finish_in_loop(self._charge(key, cost), self)
 
     def settle(self, key: Key, decision: Decision, cost: int) -> int:
         """Corrects what a decision took to the true `cost`, from 0. Call it once for a decision.
@@ -112,11 +114,11 @@ class Handle(_Handle):
         >>> tokens.settle("ada", held, 500), tokens.remaining("ada")
         (-3500, 59500)
         """
-        return finish(self._settle(key, decision, cost))
+        return finish(self._settle(key, decision, cost), self)
 
     async def asettle(self, key: Key, decision: Decision, cost: int) -> int:
         """Does the same as `settle`, while the event loop goes on."""
-        return await finish_in_loop(self._settle(key, decision, cost))
+        return await finish_in_loop(self._settle(key, decision, cost), self)
 
     def block(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
         """Refuses a key for so many `seconds` or `ms`, up to 366 days. Returns what `peek` returns after it.
@@ -127,11 +129,11 @@ class Handle(_Handle):
         >>> calls.block("api.example.com", seconds=30).retry_after, calls.check("api.example.com").blocked
         (30.0, True)
         """
-        return finish(self._block(key, seconds, ms))
+        return finish(self._block(key, seconds, ms), self)
 
     async def ablock(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
         """Does the same as `block`, while the event loop goes on."""
-        return await finish_in_loop(self._block(key, seconds, ms))
+        return await finish_in_loop(self._block(key, seconds, ms), self)
 
     def ready(self, timeout: float | None = 5) -> None:
         """Returns when a write to the store has worked. For start-up and health checks.
@@ -142,11 +144,11 @@ class Handle(_Handle):
         """
         if self._function is not None:
             self._function.need_plain("ready", "aready()")
-        finish(self._ready(timeout), self._function)
+        finish(self._ready(timeout), self)
 
     async def aready(self, timeout: float | None = 5) -> None:
         """Does the same as `ready`, while the event loop goes on."""
-        await finish_in_loop(self._ready(timeout), self._function)
+        await finish_in_loop(self._ready(timeout), self)
 
     def stats(self) -> Stats:
         """Returns the number of decisions of each kind since the limiter was made.
@@ -174,7 +176,7 @@ class Handle(_Handle):
         """
         if self._function is not None:
             self._function.need_plain("consume", "aconsume(key, timeout=5)")
-        return finish(self._consume(key, cost, timeout), self._function)
+        return finish(self._consume(key, cost, timeout), self)
 
     async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
         """Does the same as `consume`, while the event loop goes on. It works with asyncio and trio.
@@ -186,7 +188,7 @@ class Handle(_Handle):
         0
         """
         call = self._consume(key, cost, timeout)
-        return call if is_answer(call) else await finish_in_loop(call, self._function)
+        return call if is_answer(call) and not self._clients else await finish_in_loop(call, self)
 
     def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
         """Guards a block like `guard`, but waits for the permits as `consume` does. The block itself may take longer.

@@ -25,8 +25,10 @@ __all__ = [
     "Policy",
     "_Call",
     "_Clients",
+    "_Command",
     "_Handle",
     "_Notifier",
+    "_Outbox",
     "_Statuses",
     "_Terms",
     "__version__",
@@ -270,6 +272,26 @@ class _Call(Generic[_T]):
         """Passes on why the store's function failed."""
     def leave(self) -> None:
         """Ends the call. Without an answer it has taken nothing."""
+
+@final
+class _Outbox:
+    """What the calls through one client of Redis have left for their threads to do."""
+
+    def __new__(cls, max_concurrency: int) -> Self: ...
+    def take(self) -> _Command | _Call[None] | None:
+        """Returns the next errand of this thread: a command to send, or a call to finish that has no caller."""
+
+@final
+class _Command:
+    """A command of Redis that waits for its answer. Only the first `answer` or `fail` counts."""
+
+    @property
+    def words(self) -> list[str]: ...
+    @property
+    def seconds(self) -> float:
+        """How long an answer is of use."""
+    def answer(self, text: str) -> None: ...
+    def fail(self, reason: str) -> None: ...
 
 @final
 class _Notifier:
@@ -523,7 +545,9 @@ def _address_of(keys: _Array) -> int | None:
     """Returns the address at which check_many reads the keys of an array: its own address if nothing was copied."""
 
 def _check_all(parts: Sequence[tuple[_Handle, Key, int]]) -> dict[str, Any] | _Call[dict[str, Any]]: ...
-def _consume_all(parts: Sequence[tuple[_Handle, Key, int]], timeout: float | None) -> dict[str, Any] | _Call[dict[str, Any]]: ...
+def _consume_all(
+    parts: Sequence[tuple[_Handle, Key, int]], timeout: float | None
+) -> dict[str, Any] | _Call[dict[str, Any]]: ...
 def _command(arguments: Sequence[str]) -> int:
     """Runs the command with these arguments, the first of which is its own name, and returns the exit status.
 

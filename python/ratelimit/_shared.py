@@ -8,6 +8,7 @@ from ._handle import Handle, Key
 from ._ratelimit import DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, Decision, Decisions, Policy
 from ._sleep import finish
 from ._store import Function
+from ._through import RedisThrough
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -27,9 +28,14 @@ class SharedLimiter(Handle):
 
     def __new__(cls, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> "Self":
         options.update(zip(POSITIONAL, values, strict=False))
+        store = options["store"]
+        if isinstance(store, RedisThrough):
+            options["store"] = store._outbox
         limiter = super().__new__(cls, policies, options)
-        if callable(options["store"]):
-            limiter._function = Function(options["store"])
+        if isinstance(store, RedisThrough):
+            limiter._clients = (store,)
+        elif callable(store):
+            limiter._function = Function(store)
         return limiter
 
     @property
@@ -59,27 +65,27 @@ class SharedLimiter(Handle):
         """Checks keys in their order. A key that is there twice is checked twice."""
         if self._function is not None:
             self._function.need_plain("check_many", "acheck_many(keys)")
-        return finish(self._check_many(keys, cost), self._function)
+        return finish(self._check_many(keys, cost), self)
 
     def peek(self, key: Key, cost: int = 1) -> Decision:
         """Returns the decision that `check` would return, and takes nothing."""
-        return finish(self._peek(key, cost))
+        return finish(self._peek(key, cost), self)
 
     def remaining(self, key: Key) -> int:
         """Returns the largest cost that `check` would allow now."""
-        return finish(self._remaining(key))
+        return finish(self._remaining(key), self)
 
     def refund(self, key: Key, decision: Decision) -> int:
         """Gives back what an allowed decision took, unless time has given it back already. Returns the permits."""
-        return finish(self._refund(key, decision))
+        return finish(self._refund(key, decision), self)
 
     def reset(self, key: Key) -> bool:
         """Forgets a key and what it has used. Returns whether the store held the key."""
-        return finish(self._reset(key))
+        return finish(self._reset(key), self)
 
     def clear(self) -> None:
         """Forgets all keys of this limit. The counts of `stats` stay."""
-        finish(self._clear())
+        finish(self._clear(), self)
 
     def __repr__(self) -> str:
         text = "; ".join(map(str, self.policies))
@@ -93,7 +99,7 @@ def shared(
     /,
     *,
     name: str,
-    store: str | Cluster | Increment,
+    store: str | Cluster | RedisThrough | Increment,
     deadline_ms: int = DEFAULT_DEADLINE_MS,
     on_store_error: Literal["allow", "deny", "local"] = "allow",
     refusal_memory_ms: int = 1000,
@@ -105,6 +111,7 @@ def shared(
 
     `store` is an address: `"memory://"`, `"file:///run/app/limits"`, `"redis://cache:6379"` or
     `"cluster://a:7946,b:7946"`. With an address it is cheap to make the same limiter again, such as for each request.
+    `redis_through` makes a store of your own client of Redis.
 
     `store` can also be a `Cluster`, or a function of yours for any database: `increment(key, window, expires_at_ms)`
     adds 1 to the count of `key` in the window with that number, and returns the new count. It may be async. It serves

@@ -5,12 +5,13 @@ import sys
 import threading
 from contextlib import suppress
 from types import BuiltinFunctionType
-from typing import TYPE_CHECKING, TypeGuard, TypeVar, cast
+from typing import TYPE_CHECKING, Protocol, TypeGuard, TypeVar, cast
 
-from ._ratelimit import _Call, _Notifier
+from ._ratelimit import _Call, _Command, _Notifier
 
 if TYPE_CHECKING:
     from ._store import Function
+    from ._through import RedisThrough
 
 T = TypeVar("T")
 
@@ -20,9 +21,17 @@ SIGNALS_S = 0.05
 """How often the main thread looks for signals, such as Ctrl-C."""
 
 
-def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
+class Stores(Protocol):
+    """The code of the user's that a caller has to run for the stores of its call."""
+
+    _function: "Function | None"
+    _clients: "tuple[RedisThrough, ...]"
+
+
+def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Blocks until a call has an answer, and returns it. An exception, as by Ctrl-C, ends the call."""
     if type(call) is not _Call:
+        run_errands(stores)
         return call
     try:
         sleep = call.sleep
@@ -35,13 +44,28 @@ def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
         while True:
             step = call.poll()
             if type(step) is float:
-                sleep(min(step, longest))
-            elif type(step) is tuple and store is not None:
-                store.count(call, step[1:])
+                if not run_errands(stores):
+                    sleep(min(step, longest))
+            elif type(step) is tuple and stores and stores._function:
+                stores._function.count(call, step[1:])
             else:
                 return cast(T, step)
     finally:
         call.leave()
+        run_errands(stores)
+
+
+def run_errands(stores: Stores | None) -> bool:
+    """Does what calls have left for the user's clients of Redis. Returns whether there was anything."""
+    was_any = False
+    for client in stores._clients if stores else ():
+        while errand := client._outbox.take():
+            was_any = True
+            if isinstance(errand, _Command):
+                client._run(errand)
+            else:
+                finish(errand, stores)
+    return was_any
 
 
 def wait_for(notifier: _Notifier, seconds: float) -> None:
@@ -58,9 +82,9 @@ def is_answer(call: "T | _Call[T]") -> TypeGuard[T]:
     return type(call) is not _Call and "trio" not in sys.modules
 
 
-async def finish_in_loop(call: "T | _Call[T]", store: "Function | None" = None) -> T:
+async def finish_in_loop(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Does the same as `finish`, while the event loop goes on."""
     # Loaded here, because it takes long and most programs do not need it.
     from ._tasks import finish
 
-    return await finish(call, store)
+    return await finish(call, stores)

@@ -10,13 +10,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import Context
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar, cast
 
-from ._ratelimit import _Call, _Notifier
-from ._sleep import LONGEST_S, wait_for
-
-if TYPE_CHECKING:
-    from ._store import Function
+from ._ratelimit import _Call, _Command, _Notifier
+from ._sleep import LONGEST_S, Stores, wait_for
 
 T = TypeVar("T")
 
@@ -64,6 +61,10 @@ class Alarms(ABC):
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         """Runs a function in a thread. If the task is cancelled, nobody waits for it."""
 
+    @abstractmethod
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
+        """Starts a task that goes on if the one that runs now is cancelled."""
+
     def wake(self, numbers: list[int]) -> None:
         """Wakes the tasks that the notifier names."""
         for number in numbers:
@@ -107,6 +108,7 @@ class AsyncioAlarms(Alarms):
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(loop)
+        self._tasks: set[asyncio.Task[None]] = set()
         watcher = Watcher(self)
         try:
             # In a context of its own, or the event loop would keep the variables of the first task.
@@ -141,6 +143,12 @@ class AsyncioAlarms(Alarms):
 
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         return await asyncio.to_thread(function, *args)
+
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
+        task = self.loop.create_task(function(*args))
+        # The event loop does not keep its tasks.
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
 
 class Watcher:
@@ -226,9 +234,10 @@ def running() -> Any:
     return asyncio._get_running_loop()
 
 
-async def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
+async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Waits until a call has an answer, and returns it. A task that is cancelled ends the call."""
     if type(call) is not _Call:
+        start_errands(stores)
         trio = sys.modules.get("trio")
         if trio is not None and isinstance(running(), trio.lowlevel.TrioToken):
             await trio.lowlevel.cancel_shielded_checkpoint()
@@ -238,10 +247,27 @@ async def finish(call: "T | _Call[T]", store: "Function | None" = None) -> T:
         while True:
             step = call.poll()
             if type(step) is float:
+                start_errands(stores)
                 await sleeper.sleep(step)
-            elif type(step) is tuple and store is not None:
-                await store.count_async(call, step[0], step[1:])
+            elif type(step) is tuple and stores and stores._function:
+                await stores._function.count_async(call, step[0], step[1:])
             else:
                 return cast(T, step)
     finally:
         sleeper.end()
+        start_errands(stores)
+
+
+def start_errands(stores: Stores | None) -> None:
+    """Starts what calls have left for the user's clients of Redis.
+
+    Each errand is a task, so the answer to a call that was cancelled still arrives, and its permits are given back.
+    """
+    for client in stores._clients if stores else ():
+        # No event loop runs if the task of a closed one is collected.
+        while running() is not None and (errand := client._outbox.take()):
+            alarms = current()
+            if isinstance(errand, _Command):
+                alarms.start(client._run_async, errand, alarms)
+            else:
+                alarms.start(finish, errand, stores)

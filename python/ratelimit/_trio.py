@@ -1,6 +1,8 @@
 """The sleeping tasks of an event loop of trio."""
 
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from contextvars import copy_context
 from typing import Any, TypeVar
 
 import trio
@@ -41,6 +43,11 @@ class TrioAlarms(Alarms):
 
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         return await trio.to_thread.run_sync(function, *args, abandon_on_cancel=True)
+
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
+        # The error of an event loop whose main task has ended.
+        with suppress(RuntimeError):
+            trio.lowlevel.spawn_system_task(function, *args, context=copy_context())
 
     async def _watch(self) -> None:
         while True:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from redis import Redis as Client
 
 PATIENCE_S = 60
 
@@ -86,6 +87,13 @@ def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Redis]:
     finally:
         process.kill()
         process.wait()
+
+
+@pytest.fixture
+def client(redis: Redis) -> Iterator[Client]:
+    """A client of the server, with its default options."""
+    with Client.from_url(redis.url) as client:
+        yield client
 
 
 @pytest.fixture(scope="session")

@@ -25,7 +25,9 @@ class Quotas(World):
 
     def __init__(self, case: dict[str, Any], way: str) -> None:
         self.way, self.clock, self.steps, self.made = way, ManualClock(), case["steps"], []
-        self.limiters = [Limiter(given.pop("limits"), clock=self.clock, **given) for given in map(dict, case["limiters"])]
+        self.limiters = [
+            Limiter(given.pop("limits"), clock=self.clock, **given) for given in map(dict, case["limiters"])
+        ]
 
     def chosen(self, step: dict[str, Any]) -> Limiter:
         limiter = self.limiters[step.get("limiter", 0)]

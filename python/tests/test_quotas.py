@@ -23,7 +23,7 @@ Make = Callable[..., Any]
 FOLDERS = ["path", "file"] * (sys.platform == "linux")
 
 
-@pytest.fixture(params=["plain", "memory", "redis", "cluster", *FOLDERS])
+@pytest.fixture(params=["plain", "memory", "redis", "through", "cluster", *FOLDERS])
 def make(request: pytest.FixtureRequest, tmp_path: Path) -> Make:
     """Makes limiters with counts of their own."""
     if request.param == "plain":
@@ -35,6 +35,7 @@ def make(request: pytest.FixtureRequest, tmp_path: Path) -> Make:
         "file": tmp_path.as_uri,
         "cluster": lambda: "cluster://?listen=127.0.0.1:0",
         "redis": lambda: request.getfixturevalue("redis").url,
+        "through": lambda: ratelimit.redis_through(request.getfixturevalue("client").execute_command),
     }[request.param]()
     return lambda text, **options: shared(text, name=uuid.uuid4().hex, store=store, **options)
 

@@ -13,10 +13,10 @@ use std::time::Duration;
 use std::{mem, thread};
 
 /// A call of core with any kind of answer. The answer is no `float` and no `tuple`.
-trait Work: Send {
+pub(crate) trait Work: Send {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>>;
 
-    fn counted(&mut self, count: Result<u64, String>);
+    fn counted(&mut self, _count: Result<u64, String>) {}
 }
 
 /// A call, and how its answer becomes a value of Python.
@@ -62,8 +62,11 @@ impl Call {
             Step::Sleep(_) => None,
             count @ Step::Count(..) => Some(count),
         };
+        Call::of(work, first).into_py_any(py)
+    }
+
+    pub(crate) fn of(work: impl Work + 'static, first: Option<Step<Py<PyAny>>>) -> Call {
         Call(Mutex::new(State { work: Some(Box::new(work)), first, waker: None, process: process_id() }))
-            .into_py_any(py)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

@@ -12,9 +12,9 @@ use crate::policy::{self, Policy};
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple};
+use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef};
 use std::convert::identity;
-use ratelimit_core::driver::{Operation, Reply};
 use std::sync::Arc;
 
 /// A limiter in any store. Its methods return the answer if it is known at once, else a `_Call`.
@@ -86,14 +86,26 @@ impl Handle {
     }
 
     #[pyo3(signature = (key, decision, cost, *now_ms))]
-    fn _settle(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>, cost: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+    fn _settle(
+        &self,
+        key: &Bound<'_, PyAny>,
+        decision: &Bound<'_, PyAny>,
+        cost: &Bound<'_, PyAny>,
+        now_ms: &Bound<'_, PyTuple>,
+    ) -> Begun {
         let (at_ms, decision) = (time(now_ms)?, Decision::read(decision)?);
         let cost = number::integer_by_rule(cost, Field::Cost, "from 0 to 4294967295")?;
         self.with(key, |given| Call::begin(key.py(), self.handle.start_settle(given, decision, cost, at_ms), identity))
     }
 
     #[pyo3(signature = (key, seconds, ms, *now_ms))]
-    fn _block(&self, key: &Bound<'_, PyAny>, seconds: Option<&Bound<'_, PyAny>>, ms: Option<&Bound<'_, PyAny>>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+    fn _block(
+        &self,
+        key: &Bound<'_, PyAny>,
+        seconds: Option<&Bound<'_, PyAny>>,
+        ms: Option<&Bound<'_, PyAny>>,
+        now_ms: &Bound<'_, PyTuple>,
+    ) -> Begun {
         let (at_ms, ms) = (time(now_ms)?, number::block_ms(seconds, ms)?);
         self.with(key, |given| Call::begin(key.py(), self.handle.start_block(given, ms, at_ms), Decision))
     }

@@ -23,6 +23,7 @@ mod limiter;
 mod number;
 mod options;
 mod policy;
+mod through;
 mod wake;
 mod warning;
 
@@ -62,6 +63,8 @@ mod _ratelimit {
     use super::limiter::Limiter;
     #[pymodule_export]
     use super::policy::Policy;
+    #[pymodule_export]
+    use super::through::{Command, Outbox};
     #[pymodule_export]
     use super::wake::Notifier;
     #[pymodule_export]

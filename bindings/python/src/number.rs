@@ -4,8 +4,8 @@ use crate::failure::raise;
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyFloat};
-use ratelimit_core::{Error, Field};
 use ratelimit_core::driver::{Operation, parse_lockout};
+use ratelimit_core::{Error, Field};
 use std::time::Duration;
 
 /// A cost that may be left out; then it is 1. `None` is not a cost.
@@ -62,7 +62,7 @@ pub(crate) fn time(now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Option<u64>> {
 /// Reads how long a block lasts, in milliseconds. Seconds are rounded up.
 pub(crate) fn block_ms(seconds: Option<&Bound<'_, PyAny>>, ms: Option<&Bound<'_, PyAny>>) -> PyResult<u64> {
     let given = match (seconds, ms) {
-        (None, Some(ms)) => return integer_by_rule(ms, Field::Ms, "from 1 ms to 366 days"),
+        (None, Some(ms)) => return integer_by_rule(ms, Field::Ms, "from 1 to 31622400000 (366 days)"),
         (Some(seconds), None) => seconds,
         (None, None) => return Err(PyTypeError::new_err("the length of the block is missing: give seconds or ms")),
         (Some(_), Some(_)) => return Err(PyTypeError::new_err("give seconds or ms, not both")),

@@ -4,14 +4,17 @@ use crate::clock::ManualClock;
 use crate::cluster::Cluster;
 use crate::failure::{raise, wrong_type};
 use crate::number::{below, integer, lockout_ms};
+use crate::through::{Client, Outbox};
 use crate::warning;
 use pyo3::exceptions::{PyOSError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
 use ratelimit_any::{OpenError, Options};
 use ratelimit_core::Field;
+use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use std::path::{PathBuf, absolute};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The options of the class `Limiter`.
 const OF_LIMITER: [&str; 8] =
@@ -34,8 +37,10 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
                 options.folder(path)
             }
             "store" if value.is_callable() => options.function(),
+            "store" if value.is_instance_of::<Outbox>() => through(options, value.cast::<Outbox>()?.get(), given)?,
             "store" if !value.is_instance_of::<PyString>() => {
-                let rule = "an address such as \"redis://localhost\", a Cluster or a function";
+                let rule = "an address such as \"redis://localhost\", a Cluster or a function; for a client of Redis \
+                    write redis_through(client.execute_command)";
                 let cluster = value.cast::<Cluster>().map_err(|_| wrong_type("store", &value, rule))?;
                 options.store(Arc::new(cluster.get().joined.clone()))
             }
@@ -51,6 +56,14 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
         };
     }
     Ok(options)
+}
+
+/// Sets Redis through the user's client as the store.
+fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyResult<Options> {
+    // `read` reports a wrong one.
+    let deadline_ms = given.get_item("deadline_ms")?.and_then(|ms| ms.extract().ok()).unwrap_or(DEFAULT_DEADLINE_MS);
+    let client = Arc::new(Client { outbox: outbox.clone(), deadline: Duration::from_millis(deadline_ms) });
+    Ok(options.backend(move |name, policies| Ok(ratelimit_redis_script::through(client.clone(), name, policies)?)))
 }
 
 /// Returns the options of a `Limiter` that are not `None`. Raises a `TypeError` if they do not go together.

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from .._ratelimit import ManualClock
-from ..web._limiters import in_use, only_counts
+from ..web._limiters import has_async_client, in_use, only_counts
 from ..web._report import report_once
 from ..web.limit import switched_off
 
@@ -39,5 +39,7 @@ def clear_limits() -> None:
     for limiter in list(in_use):
         if only_counts(limiter):
             report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")
+        elif has_async_client(limiter):
+            report_once("not_cleared: clear_limits cannot use an async client of Redis. Write await limiter.aclear()")
         else:
             limiter.clear()

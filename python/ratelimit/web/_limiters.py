@@ -59,3 +59,8 @@ class Limiters:
 def only_counts(limiter: AnyLimiter) -> bool:
     """Says whether the store is a function, which can neither give back nor forget."""
     return isinstance(limiter, SharedLimiter) and limiter.only_counts
+
+
+def has_async_client(limiter: AnyLimiter) -> bool:
+    """Says whether the store is Redis through a client that needs an event loop."""
+    return any(client._is_async for client in limiter._clients)

@@ -11,8 +11,8 @@ from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from .._shared import SharedLimiter
 from .._sleep import finish, finish_in_loop
 from ..exception import RateLimitException
-from ._function import Function
-from ._limiters import AnyLimiter, only_counts
+from ._function import Function, wait_for
+from ._limiters import AnyLimiter, has_async_client, only_counts
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
 
@@ -169,9 +169,12 @@ async def give_back(charge: Charge, can_wait: bool, *, was_served: bool) -> None
         return
     begin = limiter._refund if was_served else limiter._undo
     if can_wait and isinstance(limiter, SharedLimiter):
-        await finish_in_loop(begin(key, decision))
+        await finish_in_loop(begin(key, decision), limiter)
+    elif has_async_client(limiter):
+        # Under ASGI, Django runs a plain view in a thread.
+        wait_for(give_back(charge, True, was_served=was_served))
     else:
-        finish(begin(key, decision))
+        finish(begin(key, decision), limiter)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

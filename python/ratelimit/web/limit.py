@@ -7,7 +7,7 @@ from .._limiter import Limiter
 from .._shared import SharedLimiter
 from .._store import is_async
 from ._function import Function
-from ._limiters import Limiters, Policies, only_counts
+from ._limiters import Limiters, Policies, has_async_client, only_counts
 from ._report import report_once
 from ._request import Request, carrier
 from ._rule import Rule
@@ -171,6 +171,7 @@ class RateLimit:
         given = {**functions, **self._rule.options}
         names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
         names += ["key"] if self._rule.key.is_async else []
+        names += ["store"] if self.limiter and has_async_client(self.limiter) else []
         if names:
             raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
 

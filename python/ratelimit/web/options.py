@@ -5,6 +5,7 @@ from typing import Any, Literal, TypeAlias, TypedDict
 
 from .._cluster import Cluster
 from .._ratelimit import Decision, ManualClock, _Statuses
+from .._through import RedisThrough
 from ._report import report_once
 from .keys import AnyKey
 
@@ -33,7 +34,7 @@ class Options(TypedDict, total=False):
     enabled: bool
     per_route: bool
     override_defaults: bool
-    store: str | Cluster | Callable[[str, int, int], Any] | None
+    store: str | Cluster | RedisThrough | Callable[[str, int, int], Any] | None
     on_store_error: Literal["allow", "deny", "local"]
     deadline_ms: int
     lockout_ms: int | None

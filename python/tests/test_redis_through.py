@@ -1,0 +1,221 @@
+"""Redis through redis-py, plain and async."""
+
+import asyncio
+import pickle
+import socket
+import threading
+import uuid
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+import trio
+import trio.testing
+from conftest import PATIENCE_S, Redis, eventually
+from interpreter import said
+from redis import Redis as Client
+from redis.asyncio import Redis as AsyncClient
+
+from ratelimit import Limiter, SharedLimiter, acheck_all, check_all, redis_through, shared
+from ratelimit.web import RateLimit
+
+LIMIT = "sliding 5/day"
+
+
+def through(send: Callable[..., Any], limit: str = LIMIT, **options: Any) -> SharedLimiter:
+    return shared(limit, name=uuid.uuid4().hex, store=redis_through(send), **options)
+
+
+def direct(redis: Redis, limiter: SharedLimiter) -> SharedLimiter:
+    return shared(limiter.policies, name=limiter.name, store=redis.url)
+
+
+@pytest.mark.parametrize("limit", ["200/366d", "sliding 200/day", "bucket 200 + 1/day"])
+def test_threads_tasks_and_the_address_have_one_total(redis: Redis, client: Client, limit: str) -> None:
+    plain, key = through(client.execute_command, limit), ("ä", b"\xff")
+
+    async def burst() -> list[Any]:
+        async with AsyncClient.from_url(redis.url, decode_responses=True) as own:
+            limiter = shared(limit, name=plain.name, store=redis_through(own.execute_command))
+            # More than the client has connections.
+            return await asyncio.gather(*(limiter.aconsume(key, timeout=PATIENCE_S) for _ in range(120)))
+
+    with ThreadPoolExecutor(4) as pool:
+        in_threads = pool.map(lambda limiter: limiter.check(key), [plain, direct(redis, plain)] * 60)
+        decisions = [*asyncio.run(burst()), *in_threads]
+    assert (sum(map(bool, decisions)), {decision.decided_by for decision in decisions}) == (200, {"store"})
+
+
+def test_every_method_runs_the_client_in_the_thread_of_its_caller(client: Client) -> None:
+    threads = set()
+    limiter = through(lambda *words: threads.add(threading.get_ident()) or client.execute_command(*words))
+    limiter.ready()
+    decision = limiter.check("ada", 2)
+    client.script_flush()
+    assert (limiter.peek("ada").remaining, limiter.refund("ada", decision), limiter.remaining("ada")) == (2, 2, 5)
+    assert [made.remaining for made in limiter.check_many(["ada", "bob", "ada"])] == [4, 4, 3]
+    assert (limiter.reset("ada"), limiter.clear(), limiter.remaining("bob")) == (True, None, 5)
+    assert (threads, limiter.stats().failed) == ({threading.get_ident()}, 0)
+
+
+def test_a_waiter_is_woken_by_a_refund(redis: Redis) -> None:
+    async def run() -> None:
+        async with AsyncClient.from_url(redis.url) as own:
+            limiter = through(lambda *words: own.execute_command(*words))
+            held = await limiter.acheck("ada", 5)
+            waiting = asyncio.gather(*(limiter.aconsume("ada", timeout=None) for _ in range(3)))
+            assert not (await asyncio.wait([waiting], timeout=0.05))[0]
+            await limiter.arefund("ada", held)
+            assert (all(await waiting), await limiter.aremaining("ada")) == (True, 2)
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("end", ["cancelled", "deadline"])
+def test_a_grant_that_nobody_gets_is_given_back(redis: Redis, client: Client, end: str) -> None:
+    async def run() -> None:
+        may_answer = asyncio.Event()
+
+        async def slow(*words: str) -> Any:
+            answer = client.execute_command(*words)
+            await may_answer.wait()
+            return answer
+
+        first = through(client.execute_command)
+        second = through(slow, on_store_error="deny", **{"deadline_ms": 50} if end == "deadline" else {})
+        task = asyncio.ensure_future(acheck_all((first, "ada"), (second, "ada")))
+        await eventually(lambda: direct(redis, second).remaining("ada") == 4)
+        if end == "cancelled":
+            task.cancel()
+        await asyncio.wait([task])
+        may_answer.set()
+        # A process that had no time decides by itself, and then the grant stays.
+        left = 4 if not task.cancelled() and task.result() else 5
+        await eventually(lambda: [direct(redis, one).remaining("ada") for one in (first, second)] == [left, left])
+        await eventually(lambda: len(asyncio.all_tasks()) == 1)
+
+    asyncio.run(run())
+
+
+def test_trio_gives_back_after_a_cancellation(client: Client) -> None:
+    answers = []
+
+    async def run() -> None:
+        async def send(*words: str) -> Any:
+            scope.cancel()
+            await has_left.wait()
+            answers.append(client.execute_command(*words))
+            return answers[-1]
+
+        limiter, has_left = through(send), trio.Event()
+        with trio.CancelScope() as scope:
+            await limiter.acheck("ada")
+        has_left.set()
+        await trio.testing.wait_all_tasks_blocked(0.01)
+        assert (len(answers), await limiter.aremaining("ada")) == (2, 5)
+
+    trio.run(run)
+
+
+def test_ctrl_c_gives_back_the_earlier_parts(redis: Redis, client: Client) -> None:
+    def interrupted(*_: str) -> None:
+        raise KeyboardInterrupt
+
+    first = through(client.execute_command)
+    with pytest.raises(KeyboardInterrupt):
+        check_all((first, "ada"), (through(interrupted), "ada"))
+    assert (first.stats().allowed, direct(redis, first).remaining("ada")) == (1, 5)
+
+
+def test_a_call_without_a_turn_is_never_sent(client: Client) -> None:
+    has_begun, may_answer, sent = threading.Event(), threading.Event(), []
+
+    def slow(*words: str) -> Any:
+        sent.append(words)
+        has_begun.set()
+        may_answer.wait(PATIENCE_S)
+        return client.execute_command(*words)
+
+    limiter = shared(LIMIT, name="turns", store=redis_through(slow, max_concurrency=1), deadline_ms=50)
+
+    async def run() -> None:
+        assert (await limiter.acheck("bob")).degraded
+        may_answer.set()
+        await eventually(lambda: len(asyncio.all_tasks()) == 1)
+
+    with ThreadPoolExecutor() as pool:
+        first = pool.submit(limiter.check, "ada")
+        has_begun.wait(PATIENCE_S)
+        asyncio.run(run())
+    assert (first.result().degraded, len(sent), limiter.check("bob").remaining) == (False, 1, 4)
+
+
+def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> None:
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        dead = Client.from_url(f"redis://127.0.0.1:{reserved.getsockname()[1]}")
+        limiter = through(dead.execute_command, on_store_error="local")
+        assert ([limiter.allow("ada") for _ in range(7)], limiter.stats().failed) == ([True] * 5 + [False] * 2, 7)
+        with pytest.raises(ConnectionError, match=r"through your client.*refused"):
+            asyncio.run(limiter.aready(0))
+    assert "ConnectionError" in caplog.text
+    assert through(lambda *_: None).check("ada").degraded
+    assert "returned NoneType, must return the client's answer" in caplog.text
+
+
+def test_mistakes_raise_and_say_what_to_write(redis: Redis, client: Any) -> None:
+    own, near = AsyncClient.from_url(redis.url), Limiter(LIMIT)
+    for limiter in (through(own.execute_command), through(lambda *words: own.execute_command(*words))):
+        # More often than a store may fail before it is skipped.
+        for _ in range(7):
+            with pytest.raises(TypeError, match=r"await limiter\.acheck"):
+                check_all((near, "ada"), (limiter, "ada"))
+    with pytest.raises(TypeError, match="store is an async function"):
+        RateLimit(limiter).wsgi(lambda *_: [])
+    with pytest.raises(TypeError, match="cannot pickle this limiter"):
+        pickle.dumps(limiter)
+    for wrong in (lambda: redis_through(client), lambda: shared(LIMIT, name="a", store=client)):
+        with pytest.raises(TypeError, match=r"client\.execute_command"):
+            wrong()
+    with pytest.raises(ValueError, match="max_concurrency is 0"):
+        redis_through(client.execute_command, max_concurrency=0)
+
+
+def test_green_threads_take_turns_and_a_fork_goes_on(redis: Redis) -> None:
+    program = f"""
+        from gevent import monkey; monkey.patch_all()
+        import gevent, os, ratelimit, redis
+        store = ratelimit.redis_through(redis.Redis.from_url("{redis.url}").execute_command)
+        limiter = ratelimit.shared("sliding 2/day", name="green", store=store)
+        made = gevent.joinall([gevent.spawn(limiter.consume, number % 120, timeout=60) for number in range(250)])
+        if not (child := os.fork()):
+            os._exit(limiter.with_limits("sliding 9/day").check(0).remaining)
+        print(sum(bool(one.get()) for one in made), os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    """
+    assert said(program) == "240 6\n"
+
+
+def test_a_plain_view_of_django_undoes_a_limit_with_an_async_client(redis: Redis) -> None:
+    program = f"""
+        import asyncio, django, ratelimit, redis.asyncio
+        from django.conf import settings
+        from django.test import AsyncClient
+        from django.urls import path
+        from ratelimit.testing import clear_limits
+        from ratelimit.web import RateLimit
+        own = redis.asyncio.Redis.from_url("{redis.url}")
+        store = ratelimit.redis_through(own.execute_command)
+        outer = RateLimit("{LIMIT}", key=lambda _: "ada", name="django", store=store)
+        middleware = ["ratelimit.web.django.RateLimitMiddleware"]
+        settings.configure(ROOT_URLCONF=__name__, RATELIMIT=outer, MIDDLEWARE=middleware)
+        django.setup()
+        urlpatterns = [path("", RateLimit("0/day").django(lambda _: None))]
+        async def run():
+            async with own:
+                response = await AsyncClient().get("/")
+                print(response.status_code, outer.limiter.stats().allowed, await outer.limiter.aremaining("ada"))
+        asyncio.run(run())
+        clear_limits()
+    """
+    assert said(program).startswith("429 1 5\nnot_cleared")
