@@ -34,6 +34,18 @@ class Restored(NamedTuple):
     """The policies that start again, because no saved policy is equal to them."""
 
 
+class Missing:
+    """Says what to write instead of a method that other limiters have."""
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, limiter: object, owner: type) -> NoReturn:
+        advice = "write check(key) or allow(key), and to wait consume(key, timeout=seconds)"
+        message = f"{owner.__name__!r} object has no attribute {self._name!r}; {advice}"
+        raise AttributeError(message, name=self._name, obj=limiter)
+
+
 class Limiter(_ratelimit.Limiter, Handle):
     """Decides whether a key may take permits now. It holds at most `max_identities` keys.
 
@@ -112,13 +124,8 @@ class Limiter(_ratelimit.Limiter, Handle):
         return Restored(keys, changed_policies)
 
     if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> NoReturn:
-            """Says what to write instead of a method that other limiters have."""
-            message = f"{type(self).__name__!r} object has no attribute {name!r}"
-            if name in ("acquire", "wait", "try_acquire", "hit"):
-                message += "; write check(key) or allow(key), and to wait consume(key, timeout=seconds)"
-            raise AttributeError(message, name=name, obj=self)
+        # Not by `__getattr__`, with which Python finds every method more slowly.
+        acquire, hit, try_acquire, wait = Missing(), Missing(), Missing(), Missing()
 
 
 class View(Limiter):
