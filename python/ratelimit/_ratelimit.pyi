@@ -278,7 +278,7 @@ class _Outbox:
     """What the calls through one client of Redis have left for their threads to do."""
 
     def __new__(cls, max_concurrency: int) -> Self: ...
-    def take(self) -> _Command | _Call[None] | None:
+    def take(self) -> _Command | _Call[Any] | None:
         """Returns the next errand of this thread: a command to send, or a call to finish that has no caller."""
 
 @final

@@ -409,7 +409,7 @@ def test_bytes_that_cannot_be_restored_change_nothing() -> None:
     limiter, full = Limiter("5/day", max_identities=1), Limiter("5/day")
     limiter.check("ada")
     full.check_many(["bob", "eve"])
-    newer = b"\x02" + hashlib.sha256(b"\x02").digest()[:8]
+    newer = b"\xff" + hashlib.sha256(b"\xff").digest()[:8]
     for data, name in ((b"", "damaged"), (newer, "newer_version"), (full.save(), "too_many_keys")):
         with pytest.raises(ValueError, match=r".") as raised:
             limiter.restore(data)

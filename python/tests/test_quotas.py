@@ -191,7 +191,7 @@ def test_a_decorator_takes_a_view_or_a_lockout() -> None:
         ("api.block('ada', seconds=float('nan'))", ValueError, "seconds is nan"),
         ("api.block('ada', seconds=1_800_000_000)", ValueError, "seconds is 1800000000.*366 days"),
         ("api.block('ada', ms=-1)", ValueError, "ms is .*-1.*366 days"),
-        ("Limiter('1/day', lockout_ms=0)", ValueError, "lockout_ms.*366 days"),
+        ("Limiter('1/day', lockout_ms=0)", ValueError, "366 days.*lockout_ms"),
         ("shared('1/day', name='a', store='memory://', lockout_ms=1.5)", TypeError, "lockout_ms is 1.5"),
         ("check_all([(api, 'ada'), (api, 'bob')])", TypeError, r"part 0 is list.*\*parts"),
         ("check_all((api, 'ada'), ('bob', api))", TypeError, r"part 1 is \(str, Limiter\)"),

@@ -167,14 +167,15 @@ async def give_back(charge: Charge, can_wait: bool, *, was_served: bool) -> None
     _, limiter, key, decision, _ = charge
     if only_counts(limiter):
         return
-    begin = limiter._refund if was_served else limiter._undo
     if can_wait and isinstance(limiter, SharedLimiter):
-        await finish_in_loop(begin(key, decision), limiter)
+        await (limiter.arefund(key, decision) if was_served else finish_in_loop(limiter._undo(key, decision), limiter))
     elif has_async_client(limiter):
         # Under ASGI, Django runs a plain view in a thread.
         wait_for(give_back(charge, True, was_served=was_served))
+    elif was_served:
+        limiter.refund(key, decision)
     else:
-        finish(begin(key, decision), limiter)
+        finish(limiter._undo(key, decision), limiter)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)
