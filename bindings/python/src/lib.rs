@@ -6,8 +6,6 @@
 
 mod all;
 mod arrays;
-#[cfg(all(feature = "bench", not(debug_assertions)))]
-mod bench;
 mod call;
 mod clock;
 mod cluster;
@@ -35,9 +33,6 @@ mod _ratelimit {
     use super::all::{check_all, consume_all};
     #[pymodule_export]
     use super::arrays::{DecisionArrays, address_of};
-    #[cfg(all(feature = "bench", not(debug_assertions)))]
-    #[pymodule_export]
-    use super::bench::{empty, empty_bool};
     #[pymodule_export]
     use super::call::Call;
     #[pymodule_export]
