@@ -5,6 +5,7 @@ import socket
 import subprocess
 import sys
 import uuid
+from pathlib import Path
 
 import pytest
 
@@ -16,7 +17,7 @@ on_linux = pytest.mark.skipif(sys.platform != "linux", reason="folders need Linu
 
 def key(*words, store, name, status=0):
     command = [sys.executable, "-m", "ratelimit", "key", *words, "--store", store, "--name", name, "--limit", LIMIT]
-    done = subprocess.run(command, capture_output=True, text=True)
+    done = subprocess.run(command, capture_output=True, text=True, cwd=Path(__file__).parent)
     assert done.returncode == status, done.stderr
     return done.stderr if status else done.stdout
 

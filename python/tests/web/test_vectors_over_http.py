@@ -43,6 +43,8 @@ class Told(ratelimit.Limiter):
         self.refunded += 1
         return 1
 
+    _undo = refund
+
 
 def told(kind: Any = "allowed") -> Told:
     numbers = {"policy": 0, "limit": 9, "remaining": 0, "cost": 1, "reset_after_ms": 1, "retry_after_ms": 1, "at_ms": 0}
