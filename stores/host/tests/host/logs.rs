@@ -2,7 +2,8 @@
 
 use crate::files::file;
 use crate::{open, policies};
-use ratelimit_core::Records;
+use ratelimit_core::driver::Operation;
+use ratelimit_core::{AsKey, Records};
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -27,6 +28,18 @@ fn a_log_in_a_tree_decides_like_one_in_a_record() {
                 continue;
             }
             let cost = 1 + if below(50) == 0 { below(40) } else { below(2) };
+            // For others all are charges and blocks, so that logs outgrow their limit.
+            if step % 1_000 >= 900 {
+                let operation = match (below(20), taken.pop()) {
+                    (0, _) => Operation::block(key.as_key(), cost, None),
+                    (1..4, Some(decision)) => Operation::settle(key.as_key(), &decision, below(3), None),
+                    _ => Operation::charge(key.as_key(), cost, None),
+                };
+                let operation = operation.unwrap();
+                let reply = limiter.supervisor.start_valid(operation, Some(now_ms)).wait();
+                assert_eq!(Ok(reply), records.apply(&mut record, operation, now_ms), "{limit}, step {step}");
+                continue;
+            }
             let expected = records.decide(&mut record, now_ms, cost, true).unwrap();
             assert_eq!(limiter.check_at(key, now_ms, cost), Ok(expected), "{limit}, step {step}");
             taken.extend(expected.is_allowed().then_some(expected));
@@ -53,8 +66,12 @@ fn times_in_the_future_are_cut_by_a_process_that_is_alone() {
     let limiter = open(folder.path(), "sliding 100/hour", 10);
     let tomorrow_ms = limiter.now_ms() + 86_400_000;
     assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step, 1).unwrap().is_allowed()));
+    let block = Operation::Block { key: "bob".as_key(), for_ms: 1_000 };
+    limiter.supervisor.start_valid(block, Some(tomorrow_ms)).wait();
     drop(limiter);
     let limiter = open(folder.path(), "sliding 100/hour", 10);
+    let bob = limiter.check("bob");
+    assert_eq!((bob.blocked, bob.at_ms), (true, tomorrow_ms + 1_000), "a block stays");
     assert_eq!(limiter.check("ada").retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
     assert_eq!(limiter.remaining_at("ada", limiter.now_ms() + 3_600_010), Ok(100));
 }
