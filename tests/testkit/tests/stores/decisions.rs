@@ -33,6 +33,11 @@ pub(crate) fn wrong(error: CallError) -> Failure {
 }
 
 impl Store {
+    /// Keeps opening fast, which looks at the names of all files.
+    pub(crate) fn remove_files(&self) {
+        self.folder.path().read_dir().unwrap().for_each(|file| std::fs::remove_file(file.unwrap().path()).unwrap());
+    }
+
     pub(crate) fn options_for_a_world(&self, max_identities: Option<u64>) -> Options {
         let options = self.options().max_identities(max_identities.unwrap_or(core::DEFAULT_MAX_IDENTITIES));
         // By its address the file of each world would stay open for 10 s.
@@ -45,8 +50,7 @@ impl Subject for Store {
 
     fn make(&self, policies: &[Policy], max_identities: Option<u64>) -> Result<Tested, Failure> {
         let opened = self.options_for_a_world(max_identities).open(&policies.iter().map(policy).collect::<Vec<_>>());
-        // Opening looks at the names of all files.
-        self.folder.path().read_dir().unwrap().for_each(|file| std::fs::remove_file(file.unwrap().path()).unwrap());
+        self.remove_files();
         match opened {
             Ok(handle) => Ok(Tested(handle, ManualClock::default())),
             Err(OpenError::Config(error)) => Err(failure(&error)),

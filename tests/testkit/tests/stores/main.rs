@@ -8,6 +8,9 @@ mod failures;
 mod handles;
 mod load;
 mod proxy;
+mod quota_vectors;
+mod quotas;
+mod several;
 mod store;
 #[path = "../../../../core/tests/subject/mod.rs"]
 mod subject;
@@ -33,6 +36,24 @@ macro_rules! for_stores {
     };
 }
 use for_stores;
+
+/// Lets a call go on for a moment, in which it must not end.
+#[track_caller]
+fn assert_waits<T: std::fmt::Debug>(call: &mut (impl Future<Output = T> + Unpin)) {
+    for _ in 0..5 {
+        let polled = std::pin::Pin::new(&mut *call).poll(&mut std::task::Context::from_waker(std::task::Waker::noop()));
+        assert!(polled.is_pending(), "{polled:?}");
+        std::thread::sleep(std::time::Duration::from_millis(4));
+    }
+}
+
+/// Waits for a call, and fails if nothing has ended it within a minute.
+#[track_caller]
+fn soon<T: Send + 'static>(call: ratelimit_any::Pending<T>) -> T {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    std::thread::spawn(move || sender.send(call.wait()));
+    receiver.recv_timeout(store::MINUTE).unwrap()
+}
 
 /// Waits until something is true, at most for a minute.
 #[track_caller]

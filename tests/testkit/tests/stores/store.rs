@@ -107,9 +107,7 @@ impl Store {
 
     /// Opens a new limit, and waits until the store works.
     pub(crate) fn open(&self, limit: &str) -> Handle {
-        let handle = open(&self.options(), limit);
-        handle.ready(MINUTE).wait().unwrap();
-        handle
+        open_ready(&self.options(), limit)
     }
 
     pub(crate) fn warnings(&self, part: &str) -> Vec<String> {
@@ -125,6 +123,12 @@ impl Store {
 
 pub(crate) fn open(options: &Options, limit: &str) -> Handle {
     options.open(&Policy::parse_stack(limit).unwrap()).unwrap()
+}
+
+pub(crate) fn open_ready(options: &Options, limit: &str) -> Handle {
+    let handle = open(options, limit);
+    handle.ready(MINUTE).wait().unwrap();
+    handle
 }
 
 fn free_port() -> u16 {
