@@ -1,16 +1,15 @@
 //! The handle as bindings use it. `methods` has what Rust programs call.
 
-use crate::address::Address;
-use crate::source::{Request, Source};
+use crate::system::{Stored, process_id};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+use core::time::Duration;
 use ratelimit_core::driver::{
-    Broken, Call, CallError, Capabilities, Member, Operation, Reply, Supervisor, apply_in_memory, wait_in_memory,
+    Call, CallError, Capabilities, Member, Operation, Reply, apply_in_memory, wait_in_memory,
 };
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
-use ratelimit_shared::{PerProcess, Shared, process_id};
-use std::sync::Arc;
-use std::time::Duration;
-use std::{fmt, mem};
 
 /// A rate limiter in any store. A clone is the same handle.
 ///
@@ -18,41 +17,16 @@ use std::{fmt, mem};
 /// [`on_store_error`](crate::Options::on_store_error) does. Both are counted in [`stats`](Handle::stats) and logged. A
 /// handle works in the child of a fork too.
 #[derive(Clone)]
-pub struct Handle(Kind);
+pub struct Handle(pub(crate) Kind);
 
 #[derive(Clone)]
-enum Kind {
+pub(crate) enum Kind {
     Memory(Arc<Limiter>),
     Stored(Arc<Stored>),
 }
 
-struct Stored {
-    supervisor: Arc<Supervisor>,
-    /// For a view: the handle that it was made from.
-    original: Option<Arc<Stored>>,
-    /// The process that has opened it.
-    process: u32,
-    /// Nothing for a limiter that the user has opened in another way.
-    source: Option<Source>,
-    /// Replaces the supervisor after a fork. Other threads may have held its locks, and its connections are the parent's.
-    in_child: PerProcess<Supervisor>,
-    /// A pointer, so that the linker can leave the stores out of a program that opens none.
-    open_again: fn(&Stored, &Source) -> Supervisor,
-}
-
 #[doc(hidden)]
 impl Handle {
-    pub(crate) fn stored(supervisor: Arc<Supervisor>, source: Option<Source>) -> Handle {
-        Handle(Kind::Stored(Arc::new(Stored {
-            supervisor,
-            original: None,
-            process: process_id(),
-            source,
-            in_child: PerProcess::new(),
-            open_again: Stored::open_again,
-        })))
-    }
-
     /// Returns the limiter if it has no store. A check calls it directly.
     #[inline(always)]
     #[must_use]
@@ -148,29 +122,6 @@ impl Handle {
             _ => false,
         }
     }
-
-    /// Returns whether other processes can share the counts.
-    #[must_use]
-    pub fn is_shared(&self) -> bool {
-        matches!(&self.0, Kind::Stored(stored) if stored.is_shared())
-    }
-
-    /// Returns why a copy of the options in another process is not this limiter, if that is so.
-    #[must_use]
-    pub fn why_not_portable(&self) -> Option<&'static str> {
-        let in_memory = Some("its counts are in the memory of this process");
-        let Kind::Stored(stored) = &self.0 else { return in_memory };
-        match &stored.source {
-            Some(Source::Folder(_)) => None,
-            Some(Source::Address(text)) => match Address::parse(text).ok()? {
-                Address::Memory => in_memory,
-                Address::Folder(_) | Address::Redis => None,
-                Address::Cluster => Some("each process joins a cluster by itself"),
-            },
-            Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),
-            Some(Source::Function | Source::Backend(_)) => Some("its store is a function of this process"),
-        }
-    }
 }
 
 impl Handle {
@@ -179,18 +130,10 @@ impl Handle {
     /// # Errors
     /// If a number is out of range, or more than the limits of windows differs.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Handle, CallError> {
-        let original = match &self.0 {
-            Kind::Memory(limiter) => return Ok(Arc::new(limiter.with_policies(policies)?).into()),
-            Kind::Stored(stored) => stored.original.as_ref().unwrap_or(stored),
-        };
-        Ok(Handle(Kind::Stored(Arc::new(Stored {
-            supervisor: Arc::new(original.with(|supervisor| supervisor.with_policies(policies))?),
-            original: Some(Arc::clone(original)),
-            process: process_id(),
-            source: original.source.clone(),
-            in_child: PerProcess::new(),
-            open_again: original.open_again,
-        }))))
+        Ok(match &self.0 {
+            Kind::Memory(limiter) => Arc::new(limiter.with_policies(policies)?).into(),
+            Kind::Stored(stored) => stored.view(policies)?.into(),
+        })
     }
 
     /// Returns the decisions of this handle, counted since it was opened.
@@ -266,57 +209,15 @@ impl Member for Handle {
     }
 }
 
-impl Stored {
-    #[inline]
-    fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
-        match &self.source {
-            Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.open_again)(self, source))),
-            _ => run(&self.supervisor),
-        }
-    }
-
-    #[cold]
-    fn open_again(&self, source: &Source) -> Supervisor {
-        let parent = &self.supervisor;
-        if let Some(original) = &self.original {
-            return original.with(|original| original.with_policies(parent.policies())).expect("it was a view before");
-        }
-        let (name, policies, settings) = (parent.name(), parent.policies(), parent.settings());
-        let opened = source.open(&Request { name, policies, settings, inherited: Some(parent.backend()) });
-        let child = opened.unwrap_or_else(|error| {
-            let broken = Broken { store: parent.backend().describe(), cause: error.to_string() };
-            Supervisor::alone(name, policies, Arc::new(broken), settings.clone())
-                .expect("the policies were valid before")
-        });
-        child.inherit(parent);
-        child
-    }
-
-    fn is_shared(&self) -> bool {
-        !matches!(&self.source, Some(Source::Address(text)) if matches!(Address::parse(text), Ok(Address::Memory)))
-    }
-}
-
-impl Drop for Stored {
-    fn drop(&mut self) {
-        let is_remote = self.supervisor.capabilities().max_identities().is_none();
-        if self.process != process_id() && is_remote {
-            // Its connections are those of the parent process, so they are never closed here.
-            mem::forget(Arc::clone(&self.supervisor));
-        }
-    }
-}
-
 impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
         Handle(Kind::Memory(limiter))
     }
 }
 
-/// The handle uses the runtime of its caller, as the limiter does.
-impl From<&Shared> for Handle {
-    fn from(limiter: &Shared) -> Handle {
-        Handle::stored(Arc::clone(&limiter.0), None)
+impl From<Stored> for Handle {
+    fn from(stored: Stored) -> Handle {
+        Handle(Kind::Stored(Arc::new(stored)))
     }
 }
 

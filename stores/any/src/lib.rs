@@ -21,23 +21,47 @@
 //! with every async runtime and without one.
 
 #![forbid(unsafe_code)]
+#![cfg_attr(target_os = "unknown", no_std)]
+#![cfg_attr(target_os = "unknown", allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
+extern crate alloc;
+
+#[cfg(not(target_os = "unknown"))]
 mod address;
+#[cfg(target_os = "unknown")]
+mod bare;
 mod handle;
+#[cfg(not(target_os = "unknown"))]
 mod methods;
 mod options;
+#[cfg(not(target_os = "unknown"))]
 mod pending;
+#[cfg(not(target_os = "unknown"))]
+mod process;
 mod quotas;
+#[cfg(not(target_os = "unknown"))]
 mod registry;
 mod source;
 
+#[cfg(target_os = "unknown")]
+use bare as system;
+#[cfg(not(target_os = "unknown"))]
+use process as system;
+
 pub use handle::Handle;
 pub use options::Options;
-pub use pending::Pending;
-pub use quotas::{check_all, consume_all};
 #[cfg(feature = "cluster")]
 pub use ratelimit_cluster::{Cluster, ClusterConfig, leave_all};
+#[doc(inline)]
+pub use ratelimit_core::driver::CallError;
 pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};
-pub use ratelimit_shared::{CallError, Increment, OnStoreError, OpenError, Store};
+#[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
 pub use ratelimit_shared::{PerProcess, process_id, runtime};
+pub use system::{OnStoreError, OpenError};
+#[cfg(not(target_os = "unknown"))]
+pub use {
+    methods::{check_all, consume_all},
+    pending::Pending,
+    ratelimit_shared::{Increment, Store},
+};

@@ -2,13 +2,18 @@
 
 use crate::handle::Handle;
 use crate::source::{Request, Source};
-use ratelimit_core::driver::{Backend, Settings, parse_lockout, validate_lockout};
+use crate::system::{Host, OnStoreError, OpenError, Stored, default_settings, validate};
+use alloc::borrow::ToOwned;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+use ratelimit_core::driver::{Backend, Settings, Shared, parse_lockout, validate_lockout};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_core::{Clock, Error, Field, Policy};
-use ratelimit_shared::{OnStoreError, OpenError, Store, default_settings, validate};
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
+#[cfg(not(target_os = "unknown"))]
+use {ratelimit_shared::Store, std::path::PathBuf};
 
 /// The longest duration as text: each language can write it exactly.
 const MAX_MS: u64 = (1 << 52) - 1;
@@ -50,11 +55,12 @@ pub struct Options {
     name: String,
     source: Option<Source>,
     settings: Settings,
+    pub(crate) host: Host,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { name: String::new(), source: None, settings: default_settings() }
+        Options { name: String::new(), source: None, settings: default_settings(), host: Default::default() }
     }
 }
 
@@ -76,17 +82,20 @@ impl Options {
     }
 
     /// Sets a folder as the store. Unlike with `file://`, the file is closed as soon as the handle is dropped.
+    #[cfg(not(target_os = "unknown"))]
     pub fn folder(self, path: impl Into<PathBuf>) -> Options {
         self.source(Source::Folder(path.into()))
     }
 
     /// Sets a store that you have made, such as a cluster or an [`Increment`](crate::Increment).
+    #[cfg(not(target_os = "unknown"))]
     pub fn store(self, store: Arc<dyn Store>) -> Options {
         self.source(Source::Store(store))
     }
 
     /// Sets a function as the store, which the caller runs when a call asks for it.
     #[doc(hidden)]
+    #[cfg(not(target_os = "unknown"))]
     pub fn function(self) -> Options {
         self.source(Source::Function)
     }
@@ -95,7 +104,7 @@ impl Options {
     #[doc(hidden)]
     pub fn backend(
         self,
-        open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Send + Sync + 'static,
+        open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
         self.source(Source::Backend(Arc::new(open)))
     }
@@ -188,7 +197,14 @@ impl Options {
     /// # Errors
     /// If a policy, the name or the address is wrong, or a folder cannot be used.
     pub fn open(&self, policies: &[Policy]) -> Result<Handle, OpenError> {
-        let request = Request { name: &self.name, policies, settings: &self.settings, inherited: None };
+        let request = Request {
+            name: &self.name,
+            policies,
+            settings: &self.settings,
+            host: &self.host,
+            #[cfg(not(target_os = "unknown"))]
+            inherited: None,
+        };
         let Some(source) = &self.source else { return Ok(request.alone()?.into()) };
         validate(&self.name, policies, self.settings.max_identities)?;
         let locks_out = validate_lockout(self.settings.lockout_ms)?.is_some();
@@ -196,7 +212,7 @@ impl Options {
         if locks_out && !supervisor.backend().has_quotas() {
             return Err(OpenError::Unsupported("lockout_ms needs one of the built-in stores".into()));
         }
-        Ok(Handle::stored(Arc::new(supervisor), Some(source.clone())))
+        Ok(Stored::new(Arc::new(supervisor), Some(source.clone())).into())
     }
 
     fn source(mut self, source: Source) -> Options {
@@ -206,6 +222,7 @@ impl Options {
 }
 
 /// Warns of options of the limiter in the address of a server, which ignores those that it does not know.
+#[cfg(not(target_os = "unknown"))]
 pub(crate) fn warn_of_misplaced(address: &str, request: &Request<'_>) {
     let query = address.rsplit_once('?').map_or("", |(_, query)| query);
     for (name, _) in query.split('&').filter_map(|pair| pair.split_once('=')).filter(|(name, _)| setter(name).is_ok()) {

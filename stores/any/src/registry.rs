@@ -6,7 +6,7 @@ use crate::options::warn_of_misplaced;
 use crate::source::Request;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
-use ratelimit_core::{Clock, Limiter, Policy};
+use ratelimit_core::{Limiter, Policy};
 use ratelimit_shared::{OpenError, PerProcess, Store, now_ms};
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -67,8 +67,7 @@ pub(crate) fn open(text: &str, request: &Request<'_>) -> Result<Supervisor, Open
             Counts::Outside { backend: request.in_store(&*store)?, _store: Some(store) }
         }
     };
-    let Request { name, policies, settings, .. } = *request;
-    let limit = Limit::new(name, policies, &*counts.backend(), settings.max_waiters, Clock::system())?;
+    let limit = request.limit(&*counts.backend())?;
     Ok(with(|registry| {
         if now_ms() >= registry.round_at_ms {
             registry.close_unused(now_ms());

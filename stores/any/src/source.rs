@@ -1,34 +1,46 @@
 //! Where the counts of a handle are, and how they are opened: at first, and again in the child of a fork.
 
-use crate::registry;
-use ratelimit_core::driver::{Backend, Function, Settings, Supervisor};
-use ratelimit_core::{Clock, Config, Increments, Limiter, Policy};
-use ratelimit_shared::{OpenError, Remote, Store};
-use std::fmt;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use crate::system::{Host, OpenError, open_address};
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::fmt;
+use ratelimit_core::driver::{Backend, Limit, Settings, Shared, Supervisor};
+use ratelimit_core::{Config, Limiter, Policy};
+#[cfg(not(target_os = "unknown"))]
+use {
+    ratelimit_core::{Increments, driver::Function},
+    ratelimit_shared::{Remote, Store},
+    std::path::{Path, PathBuf},
+};
 
 #[derive(Clone)]
 pub(crate) enum Source {
     /// The handles of a process with equal address, name and policies share their state.
     Address(String),
+    #[cfg(not(target_os = "unknown"))]
     Folder(PathBuf),
+    #[cfg(not(target_os = "unknown"))]
     Store(Arc<dyn Store>),
     /// A function that the caller runs.
+    #[cfg(not(target_os = "unknown"))]
     Function,
     /// A store of a binding, such as Redis through the user's client.
-    Backend(Arc<OpenBackend>),
+    Backend(Arc<dyn OpenBackend>),
 }
 
 /// Returns the counts of a name and its policies.
-type OpenBackend = dyn Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Send + Sync;
+pub(crate) trait OpenBackend: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared {}
+
+impl<F: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared> OpenBackend for F {}
 
 /// The limit that is opened.
 pub(crate) struct Request<'a> {
     pub(crate) name: &'a str,
     pub(crate) policies: &'a [Policy],
     pub(crate) settings: &'a Settings,
+    pub(crate) host: &'a Host,
     /// After a fork: the same counts as the parent process has opened them.
+    #[cfg(not(target_os = "unknown"))]
     pub(crate) inherited: Option<&'a Arc<dyn Backend>>,
 }
 
@@ -36,13 +48,16 @@ impl Source {
     pub(crate) fn open(&self, request: &Request<'_>) -> Result<Supervisor, OpenError> {
         let Request { name, policies, settings, .. } = *request;
         let backend = match self {
-            Source::Address(address) => return registry::open(address, request),
+            Source::Address(address) => return open_address(address, request),
+            #[cfg(not(target_os = "unknown"))]
             Source::Folder(path) => request.in_folder(path)?,
+            #[cfg(not(target_os = "unknown"))]
             Source::Store(store) => request.in_store(&**store)?,
             Source::Backend(open) => open(name, policies)?,
-            Source::Function => Arc::new(Function(Arc::new(Increments::new(name, policies)?), Clock::system())),
+            #[cfg(not(target_os = "unknown"))]
+            Source::Function => Arc::new(Function(Arc::new(Increments::new(name, policies)?), request.host.clock())),
         };
-        Ok(Supervisor::alone(name, policies, backend, settings.clone())?)
+        Ok(Supervisor::new(request.limit(&*backend)?, backend, settings.clone()))
     }
 }
 
@@ -50,7 +65,7 @@ impl Request<'_> {
     /// Returns the table of `memory://`. Its handles have their own clock and lockout.
     pub(crate) fn config(&self) -> Config {
         let Settings { max_identities, max_waiters, .. } = self.settings;
-        Config::with_clock(self.policies, Clock::system()).max_identities(*max_identities).max_waiters(*max_waiters)
+        Config::with_clock(self.policies, self.host.clock()).max_identities(*max_identities).max_waiters(*max_waiters)
     }
 
     /// Opens a limiter without a store.
@@ -61,6 +76,14 @@ impl Request<'_> {
         Ok(Arc::new(Limiter::from_config(config)?))
     }
 
+    /// Returns a new state for the handles of this limit.
+    pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
+        Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
+    }
+}
+
+#[cfg(not(target_os = "unknown"))]
+impl Request<'_> {
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn in_folder(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {
@@ -78,6 +101,7 @@ impl Request<'_> {
     }
 }
 
+#[cfg(not(target_os = "unknown"))]
 fn runtime() -> tokio::runtime::Handle {
     ratelimit_shared::runtime().handle().clone()
 }

@@ -1,0 +1,129 @@
+//! A handle in a process of an operating system, which can fork.
+
+use crate::address::Address;
+use crate::handle::{Handle, Kind};
+use crate::source::{Request, Source};
+use ratelimit_core::driver::{Broken, CallError, Supervisor};
+use ratelimit_core::{Clock, Policy};
+use ratelimit_shared::{PerProcess, Shared};
+use std::mem;
+use std::sync::Arc;
+
+pub(crate) use crate::registry::open as open_address;
+pub use ratelimit_shared::{OnStoreError, OpenError};
+pub(crate) use ratelimit_shared::{default_settings, process_id, validate};
+
+/// The process has the clock and the open limits itself.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Host;
+
+impl Host {
+    pub(crate) fn clock(&self) -> Clock {
+        Clock::system()
+    }
+}
+
+pub(crate) struct Stored {
+    pub(crate) supervisor: Arc<Supervisor>,
+    /// For a view: the handle that it was made from.
+    original: Option<Arc<Stored>>,
+    /// The process that has opened it.
+    process: u32,
+    /// Nothing for a limiter that the user has opened in another way.
+    source: Option<Source>,
+    /// Replaces the supervisor after a fork. Other threads may have held its locks, and its connections are the parent's.
+    in_child: PerProcess<Supervisor>,
+    /// A pointer, so that the linker can leave the stores out of a program that opens none.
+    open_again: fn(&Stored, &Source) -> Supervisor,
+}
+
+impl Stored {
+    pub(crate) fn new(supervisor: Arc<Supervisor>, source: Option<Source>) -> Stored {
+        let (process, in_child) = (process_id(), PerProcess::new());
+        Stored { supervisor, original: None, process, source, in_child, open_again: Stored::open_again }
+    }
+
+    pub(crate) fn view(self: &Arc<Stored>, policies: &[Policy]) -> Result<Stored, CallError> {
+        let original = self.original.as_ref().unwrap_or(self);
+        Ok(Stored {
+            supervisor: Arc::new(original.with(|supervisor| supervisor.with_policies(policies))?),
+            original: Some(Arc::clone(original)),
+            process: process_id(),
+            source: original.source.clone(),
+            in_child: PerProcess::new(),
+            open_again: original.open_again,
+        })
+    }
+
+    #[inline]
+    pub(crate) fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
+        match &self.source {
+            Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.open_again)(self, source))),
+            _ => run(&self.supervisor),
+        }
+    }
+
+    #[cold]
+    fn open_again(&self, source: &Source) -> Supervisor {
+        let parent = &self.supervisor;
+        if let Some(original) = &self.original {
+            return original.with(|original| original.with_policies(parent.policies())).expect("it was a view before");
+        }
+        let (name, policies, settings) = (parent.name(), parent.policies(), parent.settings());
+        let opened = source.open(&Request { name, policies, settings, host: &Host, inherited: Some(parent.backend()) });
+        let child = opened.unwrap_or_else(|error| {
+            let broken = Broken { store: parent.backend().describe(), cause: error.to_string() };
+            Supervisor::alone(name, policies, Arc::new(broken), settings.clone())
+                .expect("the policies were valid before")
+        });
+        child.inherit(parent);
+        child
+    }
+
+    fn is_shared(&self) -> bool {
+        !matches!(&self.source, Some(Source::Address(text)) if matches!(Address::parse(text), Ok(Address::Memory)))
+    }
+}
+
+impl Drop for Stored {
+    fn drop(&mut self) {
+        let is_remote = self.supervisor.capabilities().max_identities().is_none();
+        if self.process != process_id() && is_remote {
+            // Its connections are those of the parent process, so they are never closed here.
+            mem::forget(Arc::clone(&self.supervisor));
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Handle {
+    /// Returns whether other processes can share the counts.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        matches!(&self.0, Kind::Stored(stored) if stored.is_shared())
+    }
+
+    /// Returns why a copy of the options in another process is not this limiter, if that is so.
+    #[must_use]
+    pub fn why_not_portable(&self) -> Option<&'static str> {
+        let in_memory = Some("its counts are in the memory of this process");
+        let Kind::Stored(stored) = &self.0 else { return in_memory };
+        match &stored.source {
+            Some(Source::Folder(_)) => None,
+            Some(Source::Address(text)) => match Address::parse(text).ok()? {
+                Address::Memory => in_memory,
+                Address::Folder(_) | Address::Redis => None,
+                Address::Cluster => Some("each process joins a cluster by itself"),
+            },
+            Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),
+            Some(Source::Function | Source::Backend(_)) => Some("its store is a function of this process"),
+        }
+    }
+}
+
+/// The handle uses the runtime of its caller, as the limiter does.
+impl From<&Shared> for Handle {
+    fn from(limiter: &Shared) -> Handle {
+        Stored::new(Arc::clone(&limiter.0), None).into()
+    }
+}
