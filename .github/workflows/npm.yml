@@ -46,7 +46,7 @@ jobs:
         shell: bash
         run: |
           ${{ matrix.libc == 'musl' && '$IN node:20-alpine' || '' }} node --eval \
-            "if (require('./addon/ratelimit.node').verbs.length === 0) process.exit(1)"
+            "new (require('./addon/ratelimit.node').Engine)().parse('1/s')"
       - uses: actions/upload-artifact@v7
         with: { name: "addon-${{ matrix.os }}-${{ matrix.cpu }}-${{ matrix.libc }}", path: addon }
 

@@ -1,98 +1,42 @@
 // Written by `make fix-node` from bindings/javascript. Do not edit.
 
-/** How many numbers both sides can read and write. */
-export const SLOTS = 524;
-/** The answer of a verb: a number, or -1 if it failed. */
-export const ANSWER = 0;
-/** How many calls can wait for a new limiter; NaN for the default. */
-export const WAITERS = 7;
-/** The limiter of a call. */
-export const LIMITER = 8;
-/** The cost of a call. */
-export const COST = 9;
-/** The time of a call; NaN to read the system's clock. */
-export const NOW = 10;
-/** How many keys or parts a call has; below 0 for one plain key. */
-export const COUNT = 11;
-/** The first number of a list. */
-export const LIST = 12;
-/** Numbers of a decision in a list. */
-export const DECISION_LENGTH = 8;
-/** Numbers of a policy in a list. */
-export const POLICY_LENGTH = 4;
-/** Keys that one batch can have. */
+/** How many slots there are. */
+export const SLOTS = 522;
+/** How many decisions the list can hold. */
 export const BATCH = 64;
-
-/** What a call can ask for, by number. */
-export const VERBS = [
-  "check",
-  "peek",
-  "remaining",
-  "refund",
-  "reset",
-  "checkMany",
-  "sweep",
-  "size",
-  "stats",
-  "clear",
-  "make",
-  "makeFromText",
-  "policies",
-  "maxIdentities",
-  "free",
-  "now",
-  "share",
-  "open",
-  "refuse",
-  "policiesText",
-  "save",
-  "restore",
-  "makeClient",
-  "client",
-  "header",
-  "makeTerms",
-  "respond",
-  "missingKey",
-  "refunds",
-  "freeHttp",
-  "openFolder",
-  "makeCounts",
-  "hit",
-  "decideCount",
-  "freeCounts",
-  "wait",
-  "poll",
-  "leave",
-  "woken",
-  "close",
-  "openStore",
-  "ask",
-  "answered",
-  "cancel",
-  "runRemote",
-  "join",
-  "leaveCluster",
-  "ready",
-] as const;
-
-/** The kinds of a decision, by number. */
-export const KINDS = [
-  "allowed",
-  "denied",
-  "saturated",
-  "exceeds_limit",
-] as const;
-
-/** Fields that errors can be about, by number. */
-export const FIELDS = [
-  "limit",
-  "capacity",
-  "window_ms",
-  "refill",
-  "refill_period_ms",
-  "cost",
-  "now_ms",
-  "max_identities",
-  "policies",
-  "ms",
-] as const;
+/** How many slots a decision takes. */
+export const DECISION_LENGTH = 8;
+/** The slot of the limiter's number. */
+export const LIMITER = 0;
+/** The slot of the cost. */
+export const COST = 1;
+/** The slot of the time; NaN for the limiter's own clock. */
+export const NOW = 2;
+/** The slot that is 1 if the key is a packed list. */
+export const IS_LIST = 3;
+/** The slot of the timeout. */
+export const TIMEOUT = 4;
+/** The slot of the number of a call that has no answer yet. */
+export const CALL = 5;
+/** The slot of how long that call sleeps. */
+export const SLEEP = 6;
+/** The slot of what the result is: the kind of its decision, or one of the outcomes. */
+export const OUTCOME = 7;
+/** The slot of a result that is a number. */
+export const NUMBER = 8;
+/** The slot of how many items the list has. */
+export const LENGTH = 9;
+/** The first slot of the list: decisions, or numbers of calls. */
+export const LIST = 10;
+/** The outcome of a call that failed. The engine has the failure. */
+export const FAILED = -1;
+/** The outcome whose result is the number. */
+export const COUNTED = 4;
+/** The outcome whose result is the list. */
+export const LISTED = 5;
+/** The outcome of a list that goes on at the next call. */
+export const CONTINUED = 6;
+/** The outcome of parts of which one refused. The number is its index, and the list has its decision. */
+export const PART_REFUSED = 7;
+/** The outcome of a call that has no answer yet. */
+export const SLEEPS = 8;

@@ -53,18 +53,3 @@ function checked(field: "now_ms" | "ms", value: number): number {
   const ms = integer(field, value);
   return ms >= 0 && ms < 2 ** 52 ? ms : refuse(field, ms);
 }
-
-/** Stored, because in Node.js the global is a getter, which takes as long as reading the clock. */
-const { performance } = globalThis;
-
-let offsetMs: number | undefined;
-
-/**
- * Returns Unix time. It is read once, at the first call, because a worker has no time while it loads. After that the
- * monotonic clock counts, so setting the machine's clock changes nothing.
- */
-export function systemMs(): number {
-  const monotonicMs = performance.now();
-  offsetMs ??= Date.now() - monotonicMs;
-  return Math.max(0, Math.floor(offsetMs + monotonicMs));
-}

@@ -1,8 +1,8 @@
-import { COST, COUNT, LIMITER, NOW, engine } from "./engine.js";
-import { answer, checkOptions, duration, integer, wrongType } from "./error.js";
-import { listen } from "./events.js";
-import { encode } from "./key.js";
-import { answerOf, readAnswers } from "./remote.js";
+import { type Subject, later, poll } from "./calls.js";
+import type { Native } from "./engine.js";
+import { checkOptions, duration, integer, refuse, wrongType } from "./error.js";
+import { pack } from "./key.js";
+import { native } from "./open.js";
 
 /** How a process joins a cluster. */
 export interface ClusterOptions {
@@ -54,18 +54,32 @@ function pairs(options: ClusterOptions): (string | Uint8Array)[] {
   return all;
 }
 
-/** Returns the engine's number of a cluster; `undefined` for other values. */
-export let numberOfCluster: (cluster: unknown) => number | undefined;
+/**
+ * Returns the addon, which from now on reports the news of its threads.
+ *
+ * @internal
+ */
+export function network(): Native {
+  const instead = "redisThrough((args) => client.sendCommand(args)), or give a function as store";
+  const addon = native("store", "a store at an address", `. Without the addon use your own Redis client by ${instead}`);
+  addon.listen();
+  return addon;
+}
+
+/** What the addon has for each cluster. A process stays a member also if the program drops the object. */
+export const memberships = new Map<unknown, object>();
+
+const NO_LIMITER: Subject = { now: () => NaN, checkAlive() {}, manualClock: undefined, hasClient: false };
 
 /**
  * Connected processes that share exact limits without a server. Join once, and pass the cluster to `shared` as `store`. It
  * needs the native addon.
  */
 export class Cluster {
-  readonly #number: number;
+  readonly #membership: object;
 
-  private constructor(number: number) {
-    this.#number = number;
+  private constructor(membership: object) {
+    memberships.set(this, (this.#membership = membership));
   }
 
   /**
@@ -77,19 +91,8 @@ export class Cluster {
     if (!Array.isArray(addresses)) wrongType("addresses", addresses, "a list of addresses");
     const { maxIdentities } = options;
     for (const address of addresses) if (typeof address !== "string") wrongType("addresses", address, "a string");
-    const most = maxIdentities === undefined ? NaN : integer("max_identities", maxIdentities);
-    const runs = [...pairs(options), ...addresses.flatMap((address) => ["", address])];
-    const texts = encode(runs);
-    engine.slots[COST] = most;
-    engine.slots[COUNT] = runs.length;
-    engine.join(texts);
-    const cluster = new Cluster(answer());
-    listen(readAnswers);
-    return cluster;
-  }
-
-  static {
-    numberOfCluster = (cluster) => (cluster instanceof Cluster ? cluster.#number : undefined);
+    if (maxIdentities !== undefined && integer("max_identities", maxIdentities) < 0) refuse("max_identities", maxIdentities);
+    return new Cluster(network().join(addresses, pack(pairs(options)), maxIdentities));
   }
 
   /**
@@ -98,9 +101,6 @@ export class Cluster {
    */
   async leave(deadlineMs = 5000): Promise<boolean> {
     const ms = duration("deadlineMs", deadlineMs);
-    engine.slots[LIMITER] = this.#number;
-    engine.slots[NOW] = ms;
-    engine.leaveCluster();
-    return (await answerOf<number>(answer())) === 1;
+    return (await later(NO_LIMITER, () => poll(network().leave(this.#membership, ms)))) === 1;
   }
 }

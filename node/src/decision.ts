@@ -1,6 +1,9 @@
-import { DECISION_LENGTH, KINDS, LIST, engine } from "./engine.js";
+import { DECISION_LENGTH, LIST } from "./border.js";
+import { hot } from "./engine.js";
 import { integer, wrongType } from "./error.js";
-import { reportDegraded } from "./warning.js";
+
+/** By their numbers in the engine. */
+const KINDS = ["allowed", "denied", "saturated", "exceeds_limit"] as const;
 
 /** The four kinds of a decision. Only `allowed` takes permits. */
 export type Kind = (typeof KINDS)[number];
@@ -39,20 +42,20 @@ export interface Decision {
   readonly decidedBy?: (typeof DECIDERS)[number];
   /** `true` if `consume` gave up because its timeout is too short. Else it is not there. */
   readonly timedOut?: true;
+  /** `true` if the call is denied because of `block` or a lockout. Else it is not there. */
+  readonly blocked?: true;
 }
 
 /** Flags in the numbers of a decision. */
 const DEGRADED = 1;
 const TIMED_OUT = 2;
+const BLOCKED = 4;
 /** Above the flags is an index in this list. */
 const DECIDERS = ["store", "local", "nobody"] as const;
 
-/**
- * Reads a decision of the list, as `bindings/javascript/src/decision.rs` writes it. Reports a degraded one, unless the
- * store has done that.
- */
-export function read(index: number, reports = true): Decision {
-  const { slots, integers } = engine;
+/** Reads a decision of the list, as `bindings/javascript/src/decision.rs` writes it. */
+export function read(index: number): Decision {
+  const { slots, integers } = hot;
   const at = LIST + index * DECISION_LENGTH;
   const from = 2 * at;
   const policy = integers[from + 1] as number;
@@ -81,9 +84,12 @@ export function read(index: number, reports = true): Decision {
   };
   const flags = integers[from + 5] as number;
   if (flags === 0) return decision;
-  if (flags & DEGRADED && reports) reportDegraded();
-  const degradation = { degraded: true, decidedBy: DECIDERS[flags >> 2] ?? "store" } as const;
-  return { ...decision, ...(flags & DEGRADED && degradation), ...(flags & TIMED_OUT && { timedOut: true }) };
+  return {
+    ...decision,
+    ...(flags & DEGRADED && { degraded: true, decidedBy: DECIDERS[flags >> 3] ?? "store" }),
+    ...(flags & TIMED_OUT && { timedOut: true }),
+    ...(flags & BLOCKED && { blocked: true }),
+  };
 }
 
 /** Returns the same number as a small integer if it is one, which needs no allocation. */
@@ -103,19 +109,9 @@ function kindOf({ kind, degraded, decidedBy = "store" }: Decision): number {
   return KINDS.indexOf(kind) + (degraded ? KINDS.length * (1 + DECIDERS.indexOf(decidedBy)) : 0);
 }
 
-/** Returns the decision, or throws if it is not an object. */
-export function given(decision: Decision): Decision {
+/** Returns the numbers that are needed to give permits back, or throws if this is no decision. */
+export function given(decision: Decision): Float64Array {
   if (typeof decision !== "object" || decision === null) wrongType("decision", decision, "what check returned");
-  return decision;
-}
-
-/** Writes the numbers that a refund reads. */
-export function write(decision: Decision): void {
   if (!KINDS.includes(decision.kind)) wrongType("decision.kind", decision.kind, "what check returned");
-  const cost = integer("cost", decision.cost);
-  const atMs = integer("now_ms", decision.atMs);
-  const { slots } = engine;
-  slots[0] = kindOf(decision);
-  slots[4] = cost;
-  slots[7] = atMs;
+  return new Float64Array([kindOf(decision), 0, 0, 0, integer("cost", decision.cost), 0, 0, integer("now_ms", decision.atMs)]);
 }

@@ -1,44 +1,63 @@
 // The interface between this package and its Rust, for the native addon and for WebAssembly.
-import type { VERBS } from "./border.js";
+import type { Engine as Generated } from "./generated/bindings.js";
 
-export * from "./border.js";
+type CamelCased<Name> = Name extends `${infer Head}_${infer Rest}` ? `${Head}${Capitalize<CamelCased<Rest>>}` : Name;
 
-/** How many policies are written to the list. Of more only the number is passed on, which is an error. */
-export const MOST_POLICIES = 4;
+/** The class `Engine` of `bindings/javascript`. Where WebAssembly returns a `Float64Array`, the addon returns an array. */
+export type Engine = { readonly [Name in keyof Generated as CamelCased<Name>]: Generated[Name] };
 
-/** Runs one function of the engine. It reads its numbers from the slots. */
-export type Verb = (key?: string | Uint8Array) => void;
+type Run = string | Uint8Array;
 
-export type Verbs = Record<(typeof VERBS)[number], Verb>;
-
-/** Checks one batch of keys. */
-export type CheckMany = (keys: readonly (string | Uint8Array)[]) => void;
-
-/**
- * Stores limiters by number. A call writes its numbers to `slots`, runs a verb and reads the result there. `slots` can
- * be another array after each verb. The result -1 means an error, which `failure` returns. If the time is NaN, the
- * system's clock is read. A count below 0 means one plain key.
- */
-export interface Engine extends Omit<Verbs, "checkMany"> {
+/** The calls of `bindings/javascript/src/hot.rs`. They read their numbers from `slots`, and write their results there. */
+export interface Hot {
+  /** It can be another array after each call of Rust. */
   readonly slots: Float64Array;
   /** The same memory as integers, for decisions. */
   readonly integers: Int32Array;
-  readonly checkMany: CheckMany;
-  failure(): string;
-  text(): string;
-  /** Returns the bytes of the limiter that was saved last. */
-  saved(): Uint8Array;
-  /** Sets the function that is called when another thread has woken a call that waits. Not needed without threads. */
-  listen?(wake: () => void): void;
+  check(key: Run): void;
+  peek(key: Run): void;
+  remaining(key: Run): void;
+  consume(key: Run): void;
+  checkMany(keys: readonly Run[]): void;
+  poll(): void;
+  news(): void;
 }
 
-/**
- * The engine of this module. Its properties are set once and never change, so the JavaScript engine treats them as
- * constants.
- */
-export const engine = {} as Engine;
+/** What only the addon has. */
+export interface Native {
+  inFolder(policies: Float64Array, options: Uint8Array, path: string): number;
+  inCluster(policies: Float64Array, options: Uint8Array, membership: object): number;
+  join(addresses: readonly string[], options: Uint8Array, maxIdentities: number | undefined): object;
+  leave(membership: object, deadlineMs: number): number;
+  share(limiter: number): number;
+  openShared(handle: number): number;
+  /** Has the news of other threads read from now on. */
+  listen(): void;
+  /** Tells the garbage collector how many limiters there are. */
+  weigh(): void;
+}
 
-/** Sets the engine. Each entry point calls this once, first. */
-export function install(installed: Engine): void {
-  Object.assign(engine, installed);
+// Each entry point fills these first. Properties that never change after that are constants for the JavaScript engine.
+export const engine = {} as Engine;
+export const hot = {} as Hot;
+export const platform: {
+  native?: Native;
+  /** How to get the addon, on a platform that can have it. */
+  advice?: string;
+  /** Loads a part of the WebAssembly module, unless that is done. */
+  loadPart?(part: WebAssembly.Module | Uint8Array<ArrayBuffer>): void;
+} = {};
+
+export function camelCased(name: string): string {
+  return name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+}
+
+type Method = (...values: unknown[]) => unknown;
+
+/** Fills `engine` with the methods of the generated class. `guard` adds what each call needs on this platform. */
+export function install(generated: object, guard: (method: Method, name: string) => Method): void {
+  const methods = Object.getPrototypeOf(generated);
+  for (const name of Object.getOwnPropertyNames(methods)) {
+    Object.assign(engine, { [camelCased(name)]: guard(methods[name].bind(generated), name) });
+  }
 }

@@ -2,7 +2,8 @@
 // The command `ratelimit`, from the native addon or as WebAssembly. Both are the same program.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { loadAddon, type Addon } from "./native.js";
+import { addonPackages, findAddon } from "./find-addon.js";
+import type { Addon } from "./native.js";
 
 declare const process: {
   readonly argv: string[];
@@ -15,7 +16,7 @@ const args = ["ratelimit-rs", ...process.argv.slice(2)];
 
 function addon(): Addon | undefined {
   try {
-    return loadAddon(createRequire(import.meta.url));
+    return findAddon(addonPackages().map((name) => () => createRequire(import.meta.url)(name)));
   } catch {
     return undefined;
   }

@@ -1,25 +1,35 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
 import bytes from "../dist/ratelimit.wasm";
-import { install, type Engine } from "./engine.js";
-import { loadAddon, nativeEngine } from "./native.js";
+import { platform } from "./engine.js";
+import { addonPackages, findAddon, waysFromBundle } from "./find-addon.js";
+import { useAddon } from "./native.js";
 import { warn } from "./warning.js";
-import { instantiate } from "./wasm.js";
+import { useWasm } from "./wasm.js";
 
 export * from "./index.js";
 export { default } from "./index.js";
 
 declare const require: (name: string) => unknown;
 
-function load(): Engine {
+/** Names the addon only to the tools that can handle it: see `addonFiles` in `test/build.mjs`. */
+function named(): unknown {
   try {
-    return nativeEngine(loadAddon((name) => require(name)));
-  } catch (error) {
-    const why = error instanceof Error ? error.message.split("\n")[0] : String(error);
-    const effect = "uses WebAssembly, which gives the same results but is slower";
-    const message = `ratelimit-rs found no native addon and ${effect}: ${why}`;
-    warn({ code: "native_unavailable", message });
-    return instantiate(new WebAssembly.Module(bytes));
+    return require("#addon");
+  } catch {
+    // With this clause bundlers that do not know such names go on too.
+    return undefined;
   }
 }
 
-install(load());
+try {
+  useAddon(findAddon([named, ...addonPackages().map((name) => () => require(name)), ...waysFromBundle()]));
+} catch (error) {
+  const why = error instanceof Error ? error.message.split("\n")[0] : String(error);
+  const effect = "uses WebAssembly, which gives the same results but is slower";
+  warn({ code: "native_unavailable", message: `ratelimit-rs found no native addon and ${effect}: ${why}` });
+  platform.advice =
+    `which was not found (${why}). Install ratelimit-rs with its optional dependencies, and keep it out of bundles: ` +
+    '--external:ratelimit-rs in esbuild, externals in webpack, serverExternalPackages: ["ratelimit-rs"] in Next. ' +
+    "Or bundle it, with esbuild by --loader:.node=copy --conditions=ratelimit-addon, or copy ratelimit.node beside the bundle";
+  useWasm(new WebAssembly.Module(bytes));
+}

@@ -1,7 +1,8 @@
-import { ANSWER, COST, COUNT, FIELDS, engine } from "./engine.js";
+import { camelCased, engine } from "./engine.js";
 
 /** A field that an error is about, as every language names it. */
-export type Field = (typeof FIELDS)[number];
+export type Field =
+  | "limit" | "capacity" | "window_ms" | "refill" | "refill_period_ms" | "cost" | "now_ms" | "max_identities" | "ms";
 
 /** The properties of every error that this package throws, beside its message. */
 export interface Details {
@@ -17,14 +18,14 @@ export interface Details {
 
 type Constructor = new (message: string) => Error;
 
-/** Throws the engine's last failure. */
-export function raise(kind: Constructor = RangeError): never {
-  const [number, code = "", field = "", offset, ...message] = engine.failure().split("\n");
+/** Converts what the engine has thrown, if that is one of its failures. */
+export function errorOf(thrown: unknown): Error | undefined {
+  const [number = "", code = "", field = "", offset, ...message] = String((thrown as Error)?.message).split("\n");
+  if (!/^\d+$/.test(number)) return undefined;
   const details = { code, number: Number(number), field, offset: offset === "" ? null : Number(offset) };
   // The engine writes `max_identities` where a program has `maxIdentities`.
-  const camelCased = (name: string) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-  const text = message.join("\n").replace(/^\w+(?= )/, camelCased);
-  throw Object.assign(new (details.number === 0 ? Error : kind)(text), details satisfies Details);
+  const text = message.join("\n").replace(/^\w+(?= )/, camelCased).replace(" as lockout_ms", "");
+  return Object.assign(new (details.number === 0 ? Error : RangeError)(text), details satisfies Details);
 }
 
 /** Options as a program wrote them, by the field that the engine has for each. */
@@ -48,12 +49,6 @@ export function duration(option: string, ms: unknown): number {
   return asWritten({ ms: [option, ms] }, () => (integer("ms", ms) >= 0 ? (ms as number) : refuse("ms", ms)));
 }
 
-/** Returns the engine's answer, or throws. */
-export function answer(): number {
-  const answer = engine.slots[ANSWER] as number;
-  return answer < 0 ? raise() : answer;
-}
-
 /** Returns an integer, or throws the error of the engine for other values. The engine checks the range. */
 export function integer(field: Field, value: unknown): number {
   return Number.isSafeInteger(value) ? (value as number) : refuse(field, value);
@@ -62,10 +57,11 @@ export function integer(field: Field, value: unknown): number {
 /** Throws the error of the engine for a value that is not an integer or is out of range. */
 export function refuse(field: Field, value: unknown): never {
   const whole = Number.isInteger(value);
-  engine.slots[COUNT] = FIELDS.indexOf(field);
-  engine.slots[COST] = whole ? 1 : 0;
-  engine.refuse(whole ? BigInt(value as number).toString() : show(value));
-  raise(typeof value === "number" ? RangeError : TypeError);
+  try {
+    return engine.refuse(field, whole ? BigInt(value as number).toString() : show(value), whole) as never;
+  } catch (error) {
+    throw typeof value === "number" ? error : Object.assign(new TypeError((error as Error).message), error);
+  }
 }
 
 /** Throws an error about an argument of a wrong type. */
@@ -80,8 +76,8 @@ export function checkOptions(options: unknown, ...names: string[]): void {
   // An instance of a class may have other properties. `Object.prototype` is compared by its own prototype, because
   // another frame has another one.
   if (above !== null && Object.getPrototypeOf(above) !== null) return;
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || names.includes(name)) continue;
+  for (const name of Object.keys(options)) {
+    if (names.includes(name) || options[name as keyof object] === undefined) continue;
     mistake(name, `unknown option ${name}; expected one of ${names.join(", ")}`);
   }
 }

@@ -1,9 +1,11 @@
 // Limits over HTTP, for the middlewares in `web/`. Core writes all texts; nothing here depends on a framework.
-import { ANSWER, COST, COUNT, DECISION_LENGTH, LIMITER, LIST, NOW, WAITERS, engine, type Verb } from "./engine.js";
+import { DECISION_LENGTH } from "./border.js";
 import { type Decision, numbers } from "./decision.js";
-import { answer, asWritten, checkOptions, wrongType } from "./error.js";
-import { areText, pack } from "./key.js";
-import { type Policy, write as writePolicies } from "./policy.js";
+import { engine } from "./engine.js";
+import { asWritten, checkOptions, wrongType } from "./error.js";
+import { areText, bytesOf, pack } from "./key.js";
+import { withHttp } from "./parts.js";
+import { type Policy, numbersOf } from "./policy.js";
 
 /** Lines of a field, in their order. */
 export type Lines = readonly (string | Uint8Array)[];
@@ -37,30 +39,18 @@ export interface Client {
   readonly untrustedField: boolean;
 }
 
-/** Runs a verb on a list of texts, with what its `cost` and `time` mean to it, and returns its answer. */
-function ask(verb: Verb, held: number, list: Lines, cost = 0, time = 0): number {
-  const packed = list.length === 0 ? undefined : pack(list);
-  const { slots } = engine;
-  slots[LIMITER] = held;
-  slots[COST] = cost;
-  slots[NOW] = time;
-  slots[COUNT] = list.length;
-  if (packed === undefined) verb();
-  else verb(packed);
-  return answer();
-}
-
 /** Makes what finds the client of a request, and returns its number. */
 export function makeClient(options: ClientOptions): number {
   checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
   const { trustedProxies = 0, forwardingField, ipv6Prefix = 64 } = options;
   const hasHops = typeof trustedProxies === "number";
   const networks = hasHops ? [] : texts("trustedProxies", trustedProxies, 'a number or a list such as ["10.0.0.0/8"]');
+  const hops = hasHops ? trustedProxies || 0 : undefined;
   const field = forwardingField ?? "x-forwarded-for";
   if (typeof field !== "string") wrongType("forwardingField", field, "the name of a header");
   return asWritten(
     { ipv6_prefix: ["ipv6Prefix", ipv6Prefix], ...(hasHops && { trusted_proxies: ["trustedProxies", trustedProxies] }) },
-    () => ask(engine.makeClient, 0, [...networks, field], hasHops ? trustedProxies : NaN, ipv6Prefix),
+    () => withHttp().makeClient(hops, pack(networks), field, +ipv6Prefix),
   );
 }
 
@@ -73,19 +63,23 @@ function texts(option: string, list: Iterable<string>, wanted: string): string[]
 
 /** Finds the client of a request from its peer, empty if there is none, and the lines of the forwarding field. */
 export function client(maker: number, peer: string | Uint8Array, lines: Lines): Client {
-  const untrustedField = ask(engine.client, maker, [peer, ...lines]) === 1;
-  return { key: engine.text(), untrustedField };
+  const key = engine.client(maker, pack([peer, ...lines]));
+  const untrustedField = key.endsWith("!");
+  return { key: untrustedField ? key.slice(0, -1) : key, untrustedField };
 }
 
 /** Returns the key that the lines of a header are; `null` if there is none. */
 export function headerKey(lines: Lines): string | Uint8Array | null {
-  const form = ask(engine.header, 0, lines);
-  if (form === 0) return null;
-  const key = engine.text();
-  return form === 1 ? key : Uint8Array.from(key, (character) => character.charCodeAt(0));
+  const key = withHttp().headerKey(pack(lines)) ?? null;
+  if (key === null || !/[^\0-\x7f]/.test(key)) return key;
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytesOf(key));
+  } catch {
+    return bytesOf(key);
+  }
 }
 
-const collected = new FinalizationRegistry<number>((terms) => free(terms, "terms"));
+const collected = /* @__PURE__ */ new FinalizationRegistry<number>((terms) => engine.freeTerms(terms));
 
 /** Does the same as `makeTerms`. The terms are freed with their owner. */
 export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions): number {
@@ -100,19 +94,8 @@ export function makeTerms(policies: readonly Policy[], options: TermsOptions): n
   const { names = [], fields = "standard", saturatedStatus = 429 } = options;
   const list = texts("names", names, 'a list such as ["burst", "daily"]');
   if (typeof fields !== "string") wrongType("fields", fields, '"standard", "legacy" or "off"');
-  writePolicies(policies);
-  engine.slots[COST] = 1;
-  engine.slots[COUNT] = policies.length;
-  engine.slots[WAITERS] = NaN;
-  engine.make();
-  const limiter = answer();
-  try {
-    const make = () => ask(engine.makeTerms, limiter, [...list, fields], 0, saturatedStatus);
-    return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
-  } finally {
-    engine.slots[LIMITER] = limiter;
-    engine.free();
-  }
+  const make = () => withHttp().makeTerms(numbersOf(policies), pack(list), fields, +saturatedStatus);
+  return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
 }
 
 /** A limit that is attached to a request's route: the number of its terms, and its decision if it was asked. */
@@ -143,6 +126,10 @@ export interface Refusal {
 /** Separates the parts of a response. */
 const PART = "\0";
 const NO_LINES: Lines = [];
+/** Numbers of a limit: its terms and its decision. */
+const LIMIT_LENGTH = 1 + DECISION_LENGTH;
+/** In place of a decision. */
+const NOT_ASKED = [-1];
 
 /**
  * Returns what a response contains, for the limits of its route, the outermost first. Only the last one that was asked
@@ -151,10 +138,16 @@ const NO_LINES: Lines = [];
 export function respond(limits: readonly AttachedLimit[], accept: () => Lines): Response {
   const isRefused = limits.some(({ decision }) => decision !== null && !decision.allowed);
   const lines = isRefused ? accept() : NO_LINES;
-  limits.forEach(place);
-  const status = ask(engine.respond, 0, lines, limits.length);
-  const [fields = "", warning = "", contentType = "", body = ""] = engine.text().split(PART);
-  return { fields: pairs(fields), refusal: status === 0 ? null : { status, contentType, body }, warning };
+  const list = new Float64Array(limits.length * LIMIT_LENGTH);
+  limits.forEach(({ terms, decision }, index) => {
+    list.set([terms, ...(decision === null ? NOT_ASKED : numbers(decision))], index * LIMIT_LENGTH);
+  });
+  const [fields = "", warning = "", ...refusal] = withHttp().respond(list, pack(lines)).split(PART);
+  return { fields: pairs(fields), refusal: refusal.length > 1 ? refusalOf(refusal) : null, warning };
+}
+
+function refusalOf([status, contentType = "", body = ""]: string[]): Refusal {
+  return { status: Number(status), contentType, body };
 }
 
 /** Reads names and values, each on a line. */
@@ -205,36 +198,10 @@ export function template(terms: number, decision: Decision): Template {
 
 /** Returns the answer to a request that is refused because it has no key. */
 export function missingKey(accept: Lines): Refusal {
-  const status = ask(engine.missingKey, 0, accept);
-  const [contentType = "", body = ""] = engine.text().split(PART);
-  return { status, contentType, body };
+  return refusalOf(withHttp().missingKey(pack(accept)).split(PART));
 }
 
 /** Tells whether a request costs nothing: its status is 0 if there was no response, -1 if one further in refused. */
 export function refunds(ranges: readonly (readonly [number, number])[], status: number): boolean {
-  const { slots } = engine;
-  slots.set(ranges.flat(), LIST);
-  slots[COST] = status;
-  slots[COUNT] = ranges.length;
-  engine.refunds();
-  return answer() === 1;
-}
-
-/** Ends terms, or what finds clients. */
-export function free(held: number, what: "terms" | "client"): boolean {
-  engine.slots[LIMITER] = held;
-  engine.slots[COST] = what === "client" ? 1 : 0;
-  engine.freeHttp();
-  return engine.slots[ANSWER] === 1;
-}
-
-/** In place of a decision's kind. */
-const NOT_ASKED = -1;
-
-/** Writes a limit into the list. */
-function place({ terms, decision }: AttachedLimit, index: number): void {
-  const at = LIST + index * (1 + DECISION_LENGTH);
-  engine.slots[at] = terms;
-  if (decision === null) engine.slots[at + 1] = NOT_ASKED;
-  else engine.slots.set(numbers(decision), at + 1);
+  return withHttp().refunds(new Float64Array(ranges.flat()), +status);
 }

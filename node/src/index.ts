@@ -1,11 +1,13 @@
+export { checkAll, consumeAll, type Decisions, type Part } from "./all.js";
 export { ManualClock, type Clock } from "./clock.js";
 export { Cluster, type ClusterOptions } from "./cluster.js";
-export type { Increment } from "./counted.js";
 export type { Decision, Kind } from "./decision.js";
 export type { Details } from "./error.js";
 export type { Key, KeyLike } from "./key.js";
-export { DEFAULT_MAX_IDENTITIES, Limiter, type Handle, type Options, type Restored, type Stats } from "./limiter.js";
-export { Limiter as default } from "./limiter.js";
+export { Limiter, Limiter as default } from "./limiter.js";
+export {
+  DEFAULT_MAX_IDENTITIES, type BlockOptions, type ConsumeOptions, type Handle, type Options, type Restored, type Stats,
+} from "./options.js";
 export {
   fixedWindow, slidingWindow, tokenBucket,
   type FixedWindow, type Policy, type SlidingWindow, type TokenBucket, type Window,
@@ -13,5 +15,5 @@ export {
 /** @internal */
 export * as internal from "./internal.js";
 export { shared, type SharedLimiter, type SharedOptions } from "./shared.js";
-export type { ConsumeOptions } from "./waiting.js";
+export { redisThrough, type ClientStore, type Increment } from "./stores.js";
 export { onWarning, type Warning } from "./warning.js";

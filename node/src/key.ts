@@ -84,26 +84,36 @@ const encoder = new TextEncoder();
 const KEPT = 1 << 16;
 let kept = new Uint8Array(8192);
 
-/** Packs texts and bytes: first the length of each in four bytes, then all of them. Valid until the next call. */
+/** Returns the bytes of a text from the engine in which each character stands for one. */
+export function bytesOf(text: string): Uint8Array {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+}
+
+/** Packs a list, or a plain key as a list of one. */
+export function packKey(key: Key): Uint8Array {
+  return pack(Array.isArray(key) ? key : [key]);
+}
+
+/** Packs texts and bytes: how many and the length of each in four bytes, then all of them. Valid until the next call. */
 export function pack(runs: readonly unknown[]): Uint8Array {
-  const start = 4 * runs.length;
+  const start = 4 + 4 * runs.length;
   if (areText(runs)) {
     const text = runs.join("");
     const room = reserve(start + 3 * text.length);
     const { written } = encoder.encodeInto(text, room.subarray(start));
     if (written === text.length) {
       // Each character is one byte, so the lengths are known.
-      const lengths = new Uint32Array(room.buffer, 0, runs.length);
-      for (let index = 0; index < runs.length; index++) lengths[index] = (runs[index] as string).length;
+      const lengths = new Uint32Array(room.buffer, 0, 1 + runs.length).fill(runs.length);
+      for (let index = 0; index < runs.length; index++) lengths[1 + index] = (runs[index] as string).length;
       return room.subarray(0, start + written);
     }
   }
   const pieces = Array.from(runs, (run) => (typeof run === "string" ? encoder.encode(run) : bytes(run)));
   const room = reserve(start + pieces.reduce((sum, piece) => sum + lengthOf(piece), 0));
-  const lengths = new Uint32Array(room.buffer, 0, runs.length);
+  const lengths = new Uint32Array(room.buffer, 0, 1 + runs.length).fill(runs.length);
   let end = start;
   pieces.forEach((piece, index) => {
-    lengths[index] = lengthOf(piece);
+    lengths[1 + index] = lengthOf(piece);
     room.set(piece, end);
     end += lengthOf(piece);
   });

@@ -1,38 +1,53 @@
-import { VERBS, type CheckMany, type Engine, type Verb, type Verbs } from "./engine.js";
+// Runs the package on the native addon.
+import { readNews } from "./calls.js";
+import { type Hot, type Native, hot, install, platform } from "./engine.js";
+import { errorOf } from "./error.js";
 
-declare const process: { readonly platform: string; readonly arch: string };
+type WithEngine = "inFolder" | "inCluster" | "leave" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
-export interface Addon {
-  readonly slots: Float64Array;
-  readonly verbs: readonly Verb[];
-  failure(): string;
-  text(): string;
-  saved(): Uint8Array;
-  listen(wake: () => void): void;
+export type Addon = {
+  [Name in WithEngine]: (engine: object, ...values: Parameters<Native[Name]>) => number;
+} & {
+  VERSION: string;
+  Engine: new () => object;
+  connect(engine: object): Omit<Hot, "integers"> & Pick<Native, "weigh">;
+  join: Native["join"];
+  listen(engine: object, look: () => void): void;
   command(args: readonly string[]): number;
-}
+};
 
-/** Loads the addon for this platform from its own package. Throws if it is not installed. */
-export function loadAddon(require: (name: string) => unknown): Addon {
-  const { platform, arch } = process;
-  const name = `ratelimit-rs-${platform}-${arch}`;
-  if (platform !== "linux") return require(name) as Addon;
-  try {
-    return require(`${name}-gnu`) as Addon;
-  } catch (error) {
+function guard<Values extends unknown[], T>(run: (...values: Values) => T): (...values: Values) => T {
+  return (...values) => {
     try {
-      return require(`${name}-musl`) as Addon;
-    } catch {
-      throw error;
+      return run(...values);
+    } catch (thrown) {
+      throw errorOf(thrown) ?? Object.assign(thrown as Error, { code: "bug", number: 0, field: "", offset: null });
     }
-  }
+  };
 }
 
-/** Makes an engine from the addon. */
-export function nativeEngine({ slots, verbs, failure, text, saved, listen }: Addon): Engine {
-  const named = Object.fromEntries(VERBS.map((name, index) => [name, verbs[index]])) as Verbs;
-  // Each key is an argument, because the addon reads arguments faster than a list.
-  const checkMany: CheckMany = (keys) => Reflect.apply(named.checkMany, undefined, keys);
-  return { ...named, checkMany, slots, integers: new Int32Array(slots.buffer), failure, text, saved, listen };
+/** A test runner loads the addon once and this file many times, so all state is in an engine of this load. */
+export function useAddon(addon: Addon): void {
+  const engine = new addon.Engine();
+  const { checkMany, weigh, ...calls } = addon.connect(engine);
+  install(engine, guard);
+  Object.assign(hot, calls, {
+    integers: new Int32Array(calls.slots.buffer),
+    checkMany: (keys: unknown[]) => Reflect.apply(checkMany, undefined, keys),
+  });
+  let listens = false;
+  platform.native = {
+    inFolder: guard(addon.inFolder.bind(addon, engine)),
+    inCluster: guard(addon.inCluster.bind(addon, engine)),
+    leave: guard(addon.leave.bind(addon, engine)),
+    share: guard(addon.share.bind(addon, engine)),
+    openShared: guard(addon.openShared.bind(addon, engine)),
+    join: guard(addon.join),
+    weigh,
+    listen() {
+      if (!listens) addon.listen(engine, readNews);
+      listens = true;
+    },
+  };
 }

@@ -1,4 +1,4 @@
-import { LIST, MOST_POLICIES, POLICY_LENGTH, engine } from "./engine.js";
+import { engine } from "./engine.js";
 import { integer, checkOptions, mistake, wrongType } from "./error.js";
 
 /** At most `limit` permits in each window. Windows are aligned to the clock: a minute begins at second 0. */
@@ -32,6 +32,9 @@ export interface SlidingWindow {
 
 /** How many permits a key can take. Plain data; its numbers are checked when a limiter is made from it. */
 export type Policy = FixedWindow | TokenBucket | SlidingWindow;
+
+/** Text such as `"100/minute"`, a policy or a list of them. */
+export type Policies = string | Policy | readonly Policy[];
 
 /** The length of a window, in seconds or milliseconds. */
 export type Window =
@@ -117,9 +120,15 @@ const SHAPES = [
   ["sliding_window", [["limit", "limit"], ["windowMs", "window_ms"]]],
 ] as const;
 
-/** Writes policies to the list. Too many are not written: their number alone is an error. */
-export function write(policies: readonly Policy[]): void {
-  if (policies.length > MOST_POLICIES) return;
+/** Numbers of a policy in a list. */
+const POLICY_LENGTH = 4;
+const MOST_POLICIES = 4;
+
+/** Returns policies as the engine reads them. Too many are not read: their number alone is an error. */
+export function numbersOf(given: Policies): Float64Array {
+  if (typeof given === "string") return new Float64Array(engine.parse(given));
+  const policies: Policy[] = Array.isArray(given) ? [...given] : [given];
+  if (policies.length > MOST_POLICIES) return new Float64Array(POLICY_LENGTH * policies.length);
   const numbers = policies.flatMap((policy) => {
     const algorithm = SHAPES.findIndex(([name]) => name === policy?.algorithm);
     const shape = SHAPES[algorithm] ?? wrongPolicy(policy, policies);
@@ -131,7 +140,7 @@ export function write(policies: readonly Policy[]): void {
     });
     return [algorithm, ...values, 0].slice(0, POLICY_LENGTH);
   });
-  engine.slots.set(numbers, LIST);
+  return new Float64Array(numbers);
 }
 
 /** Throws an error with what to write instead. */
@@ -151,10 +160,10 @@ function isFraction(value: unknown): value is number {
   return Number.isFinite(value) && !Number.isInteger(value) && (value as number) > 0;
 }
 
-/** Reads policies from the list. */
-export function read(count: number): Policy[] {
-  return Array.from({ length: count }, (_, index) => {
-    const [algorithm, ...numbers] = engine.slots.subarray(LIST + index * POLICY_LENGTH);
+/** Reads policies from the engine. */
+export function policiesOf(all: Float64Array): Policy[] {
+  return Array.from({ length: all.length / POLICY_LENGTH }, (_, index) => {
+    const [algorithm, ...numbers] = all.slice(index * POLICY_LENGTH);
     const [name, fields] = SHAPES[algorithm as 0 | 1 | 2];
     const members = fields.map(([member], at) => [member, numbers[at]]);
     return Object.freeze({ algorithm: name, ...Object.fromEntries(members) }) as Policy;

@@ -1,23 +1,25 @@
-import { type Cluster, numberOfCluster } from "./cluster.js";
-import { CountedLimiter, type Increment } from "./counted.js";
+import { type Cluster, memberships, network } from "./cluster.js";
+import type { Counts } from "./counts.js";
 import type { Decision } from "./decision.js";
-import { checkOptions, fail, wrongType } from "./error.js";
-import type { OnStoreError } from "./fallback.js";
+import { platform } from "./engine.js";
+import { checkOptions, wrongType } from "./error.js";
 import type { KeyLike } from "./key.js";
-import { type Stats, markShared } from "./limiter.js";
+import { type OpenStore, adopt, openStore } from "./open.js";
+import type { BlockOptions, ConsumeOptions, OnStoreError, Stats } from "./options.js";
+import { withStores } from "./parts.js";
 import type { Policy } from "./policy.js";
-import { RemoteLimiter } from "./remote.js";
-import type { ConsumeOptions } from "./waiting.js";
+import { StoredLimiter } from "./stored.js";
+import { ClientStore, type Increment, counterStore } from "./stores.js";
 
 /** Options of a limiter that several machines share. */
 export interface SharedOptions {
   /** Separates limits in a store. It is also the name that clients see in the fields of responses. */
   readonly name: string;
   /**
-   * Where the counts are: an address (`redis://`, `file://`, `cluster://` or `memory://`), a cluster, or a
-   * function of yours. Addresses and clusters need the native addon.
+   * Where the counts are: an address (`redis://`, `file://`, `cluster://` or `memory://`), a cluster, what
+   * `redisThrough` returns, or a function of yours. Clusters and all addresses but `memory://` need the native addon.
    */
-  readonly store: string | Cluster | Increment;
+  readonly store: string | Cluster | ClientStore | Increment;
   /** How long a call can wait for the store; 1000 by default. */
   readonly deadlineMs?: number | undefined;
   /** What a call answers if the store has failed; `"allow"` by default. */
@@ -28,6 +30,8 @@ export interface SharedOptions {
   readonly maxIdentities?: number | undefined;
   /** How many calls of this process can wait in `consume` at the same time; 10 000 by default. */
   readonly maxWaiters?: number | undefined;
+  /** A denied `check` blocks its key for so long, 1 ms to 366 days. Checks in the block do not extend it. */
+  readonly lockoutMs?: number | undefined;
 }
 
 /**
@@ -52,6 +56,14 @@ export interface SharedLimiter {
   remaining(key: KeyLike): Promise<number>;
   /** Gives back the permits of an allowed decision, and returns how many. */
   refund(key: KeyLike, decision: Decision): Promise<number>;
+  /** Returns a view: the same counts, judged by other limits, like `withLimits` of `Limiter`. */
+  withLimits(policies: string | Policy | readonly Policy[]): SharedLimiter;
+  /** Books a cost that is known only afterwards, also above the limit. */
+  charge(key: KeyLike, cost: number): Promise<Decision>;
+  /** Corrects what a decision took to the true cost. Returns the change: negative if permits came back. */
+  settle(key: KeyLike, decision: Decision, cost: number): Promise<number>;
+  /** Lets nothing pass for a key, in all processes, and returns the `peek` after that. */
+  block(key: KeyLike, options: BlockOptions): Promise<Decision>;
   /** Removes a key for all processes, and returns whether it was stored. */
   reset(key: KeyLike): Promise<boolean>;
   /** Removes all keys, for all processes. */
@@ -86,19 +98,30 @@ export interface SharedLimiter {
  */
 export function shared(policies: string | Policy | readonly Policy[], options: SharedOptions): SharedLimiter {
   const names = ["name", "store", "deadlineMs", "onStoreError", "refusalMemoryMs", "maxIdentities", "maxWaiters"];
-  checkOptions(options, ...names);
-  const { name, store } = options;
-  if (typeof name !== "string") wrongType("name", name, "a string");
-  if (name === "") fail("malformed", "name", "name is empty; each shared limit needs a name of its own");
-  const limiter = open(policies, store, options);
-  markShared(limiter);
-  return limiter;
+  checkOptions(options, ...names, "lockoutMs");
+  const [open, traits] = readStore(options.store);
+  return new StoredLimiter(options.name, adopt(openStore(policies, options, open), { store: "other", ...traits }));
 }
 
-function open(policies: string | Policy | readonly Policy[], store: unknown, options: SharedOptions): SharedLimiter {
-  if (typeof store === "function") return new CountedLimiter(policies, store as Increment, options);
-  if (typeof store === "string") return new RemoteLimiter(policies, store, 0, options);
-  const cluster = numberOfCluster(store);
-  if (cluster === undefined) wrongType("store", store, 'an address such as "redis://127.0.0.1:6379", a Cluster or a function');
-  return new RemoteLimiter(policies, "", cluster, options);
+/** Returns whether `shared` takes this as its store. */
+export function isStore(store: unknown): boolean {
+  return typeof store === "string" || typeof store === "function" || store instanceof ClientStore || memberships.has(store);
+}
+
+function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
+  if (typeof store === "function") {
+    const [open, traits] = readStore(counterStore(store as Increment));
+    return [open, { ...traits, store: "counter" }];
+  }
+  if (store instanceof ClientStore) {
+    return [(...common) => store.open(...common, store.number), { sender: store.sender }];
+  }
+  if (typeof store === "string") {
+    // Other threads of the addon can use memory:// too.
+    if (platform.native !== undefined || !/^\s*memory:/i.test(store)) network();
+    return [(...common) => withStores().atAddress(...common, store)];
+  }
+  const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), a Cluster or a function';
+  const membership = memberships.get(store) ?? wrongType("store", store, wanted);
+  return [(...common) => network().inCluster(...common, membership)];
 }

@@ -15,7 +15,9 @@ export class Sleepers {
     return this.#heap[0]?.atMs;
   }
 
+  /** Adds one, or moves it to its new time. */
   add(sleeper: Sleeper): void {
+    this.delete(sleeper);
     this.#place(sleeper, this.#heap.length);
     this.#rise(sleeper);
   }

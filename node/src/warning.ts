@@ -52,17 +52,3 @@ export function reportEmptyKey(): void {
   hasEmptyKey = true;
   report({ code: "empty_key", message: "the key is empty; all requests with an empty key share one limit" });
 }
-
-let reportedAtMs = -Infinity;
-
-/** Reports at most once a second that a shared limiter cannot use its folder. */
-export function reportDegraded(): void {
-  const nowMs = Date.now();
-  // The clock can have been set back.
-  if (Math.abs(nowMs - reportedAtMs) < 1000) return;
-  reportedAtMs = nowMs;
-  // Later, because the function can use a limiter, and a batch may still have decisions to read.
-  void Promise.resolve().then(() =>
-    report({ code: "store", message: "the folder of a limiter is busy or cannot be used, so calls are decided without it" }),
-  );
-}

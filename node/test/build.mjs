@@ -1,20 +1,24 @@
 // Builds `node/dist`: types with tsc, code with esbuild. Needs the WebAssembly module of `make build-wasm`.
 import { build } from "esbuild";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { empty, target } from "./stage.mjs";
+import { PLATFORMS, empty, manifest, platformName, target } from "./stage.mjs";
 
 const test = dirname(fileURLToPath(import.meta.url));
 const node = dirname(test);
 const root = dirname(node);
 const dist = join(node, "dist");
 
+const define = { VERSION: JSON.stringify(manifest.version) };
+
 const run = (command, args, cwd = root) => execFileSync(command, args, { cwd, stdio: "inherit" });
 
-/** Bundles one entry point. It contains the WebAssembly module, except for workers, which import it. */
-const bundle = (entry, file, format, inline = true) =>
+const parts = readdirSync(join(target, "wasm/parts"));
+
+/** Bundles one entry point. It contains the WebAssembly, unless a plugin imports that. */
+const bundle = (entry, file, format, ...plugins) =>
   build({
     entryPoints: [join(node, "src", entry)],
     outfile: join(dist, file),
@@ -24,8 +28,24 @@ const bundle = (entry, file, format, inline = true) =>
     platform: "neutral",
     charset: "utf8",
     logLevel: "warning",
-    ...(inline ? { loader: { ".wasm": "binary" } } : { external: ["*.wasm", "*.wasm?module"] }),
+    loader: { ".wasm": "binary" },
+    external: ["#addon"],
+    define,
+    plugins,
   });
+
+/** Workers import WebAssembly. Each part gets a file for that, because bundlers drop unused files but no single imports. */
+const imported = (runtime, query) => ({
+  name: "imported",
+  setup(build) {
+    build.onResolve({ filter: /\.wasm$/ }, ({ path }) => {
+      const [name, file] = [basename(path), `${runtime}-${basename(path, ".wasm")}.mjs`];
+      writeFileSync(join(dist, file), `import part from "./${name}${query}";\nexport default part;\n`);
+      // Under the condition `ratelimit-memory` a worker has no code of stores, whatever it imports.
+      return { path: `${/stores|redis/.test(name) ? "#stores" : "."}/${file}`, external: true };
+    });
+  },
+});
 
 /** Builds the middlewares. Their modules stay separate, so that all frameworks share them. */
 async function middlewares(format) {
@@ -54,17 +74,42 @@ async function middlewares(format) {
 
 async function command() {
   await build({
-    entryPoints: [join(node, "src/entry-command.ts")], outfile: join(dist, "command.mjs"),
+    entryPoints: [join(node, "src/entry-command.ts")], outfile: join(dist, "command.mjs"), define,
     bundle: true, format: "esm", target: "es2022", platform: "node", charset: "utf8", logLevel: "warning",
   });
 }
 
+/**
+ * Writes what `#addon` stands for. A bundler without a loader for addons fails if it sees one, so it gets their names only
+ * under the condition `ratelimit-addon`. Node.js and file tracers get them as expressions, which esbuild leaves alone.
+ */
+function addonFiles() {
+  const traced = ["-gnu", "-musl", ""].map((libc) => `\`ratelimit-rs-\${process.platform}-\${process.arch}${libc}\``);
+  const files = { traced, bundled: PLATFORMS.map((platform) => `"${platformName(platform)}"`) };
+  for (const [file, names] of Object.entries(files)) {
+    const lines = ["let addon;", ...names.map((name) => `try { addon ??= require(${name}); } catch {}`)];
+    writeFileSync(join(dist, `addon-${file}.cjs`), [...lines, "module.exports = addon;", ""].join("\n"));
+  }
+}
+
+/** esbuild fills the namespace `internal` by a statement, for which a user's bundler would keep all that it names. */
+function makeNamespacePure(file) {
+  const statements = /^var internal_exports = {};\n__export\(internal_exports, ({[^}]*})\);/m;
+  const expression = "var internal_exports = /* @__PURE__ */ ((all) => (__export(all, $1), all))({});";
+  const text = readFileSync(join(dist, file), "utf8");
+  if (!statements.test(text)) throw new Error(`${file} has its namespace in another form`);
+  writeFileSync(join(dist, file), text.replace(statements, expression));
+}
+
 async function code() {
+  writeFileSync(join(dist, "nothing.mjs"), "export default undefined;\n");
   await bundle("entry-node.ts", "node.cjs", "cjs");
   await bundle("entry-wasm.ts", "wasm.mjs", "esm");
   await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
-  await bundle("entry-workerd.ts", "workerd.mjs", "esm", false);
-  await bundle("entry-edge.ts", "edge.mjs", "esm", false);
+  await bundle("entry-worker.ts", "workerd.mjs", "esm", imported("workerd", ""));
+  // Vercel's edge runtime compiles a module if its path ends so.
+  await bundle("entry-worker.ts", "edge.mjs", "esm", imported("edge", "?module"));
+  ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(makeNamespacePure);
   const names = Object.keys((await import(`${join(dist, "wasm.mjs")}?${Date.now()}`)));
   const named = names.filter((name) => name !== "default").join(", ");
   // Both import and require use the same file, so that there is only one class Limiter.
@@ -88,8 +133,10 @@ function types() {
 }
 
 empty(dist);
-cpSync(join(target, "wasm/ratelimit.wasm"), join(dist, "ratelimit.wasm"));
+for (const part of parts) cpSync(join(target, "wasm", part), join(dist, part));
+for (const file of ["bindings.js", "bindings.d.ts"]) cpSync(join(target, "wasm", file), join(node, "src/generated", file));
 types();
+addonFiles();
 await code();
 for (const format of ["esm", "cjs"]) await middlewares(format);
 await command();

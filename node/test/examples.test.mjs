@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { Miniflare } from "miniflare";
+import { wasmModules } from "./wasm-parts.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Where the packages of the examples are installed.
@@ -56,7 +57,7 @@ async function startWorker(name, more = {}) {
   return new Miniflare({
     modules: [
       { type: "ESModule", path: "worker.mjs", contents: outputFiles[0].text },
-      { type: "CompiledWasm", path: "ratelimit.wasm", contents: readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm")) },
+      ...wasmModules,
     ],
     compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false, ...more,
   });

@@ -49,7 +49,7 @@ test("the counts stay when a limiter is ended", () => {
 test("wrong options are refused", () => {
   const path = join(root, "wrong");
   for (const [options, code, message] of [
-    [{ name: "a" }, "wrong_type", "unknown option name; expected one of maxIdentities, clock, path, maxWaiters"],
+    [{ name: "a" }, "wrong_type", "unknown option name; expected one of maxIdentities, clock, path, maxWaiters, lockoutMs"],
     [{ path }, "wrong_type", "name is undefined, must be a string"],
     [{ path: 3, name: "a" }, "wrong_type", "path is 3, must be a string"],
     [{ path, name: "a", clock: new ManualClock() }, "wrong_type", /^clock cannot be given with path/],

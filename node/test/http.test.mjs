@@ -14,6 +14,7 @@ const names = ["engine", "wasm", "native", "http", "limiter", "policy"];
 await build({
   stdin: { contents: names.map((name) => `export * from "./${name}.js";`).join("\n"), resolveDir: source },
   outfile: bundled, bundle: true, format: "esm", target: "es2022", platform: "neutral", logLevel: "warning",
+  loader: { ".wasm": "binary" },
 });
 after(() => rmSync(bundled));
 const rust = await import(bundled);
@@ -24,8 +25,8 @@ const cases = files.flatMap((file) => JSON.parse(readFileSync(join(folder, file)
 
 const wasm = readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm"));
 const engines = {
-  wasm: () => rust.instantiate(new WebAssembly.Module(wasm)),
-  native: () => rust.nativeEngine(createRequire(import.meta.resolve("ratelimit-rs"))(platformName(here))),
+  wasm: () => rust.useWasm(new WebAssembly.Module(wasm)),
+  native: () => rust.useAddon(createRequire(import.meta.resolve("ratelimit-rs"))(platformName(here))),
 };
 
 const bytes = ({ text, hex }) => (text === undefined ? Buffer.from(hex, "hex") : text);
@@ -52,14 +53,12 @@ function ask(question) {
       if (question.ipv6_prefix < 32) return undefined;
       const maker = clientOf({ ipv6_prefix: question.ipv6_prefix });
       const { key } = rust.client(maker, bytes(question.text), []);
-      assert.ok(rust.free(maker, "client") && !rust.free(maker, "client"));
       return { key: key === "unknown" ? null : key };
     }
     case "client": {
       const maker = clientOf(question.options);
       const peer = question.peer ? bytes(question.peer) : "";
       const { key, untrustedField } = rust.client(maker, peer, lines(question.lines));
-      rust.free(maker, "client");
       return { key, untrusted_field: untrustedField };
     }
     case "header": {
@@ -74,7 +73,7 @@ function ask(question) {
         return { terms, decision: decisionOf(decision) };
       });
       const { fields, refusal, warning } = rust.respond(limits, () => lines(question.accept));
-      limits.forEach(({ terms }) => assert.ok(rust.free(terms, "terms")));
+      limits.forEach(({ terms }) => rust.engine.freeTerms(terms));
       return { fields, refusal: refusalIs(refusal), warning: warning || null };
     }
     case "missing_key":
@@ -92,9 +91,8 @@ function ask(question) {
 function outcome(question) {
   try {
     return ask(question);
-  } catch {
-    const [code, name, field] = rust.engine.failure().split("\n");
-    return { error: { code: Number(code), name, field } };
+  } catch ({ number: code, code: name, field }) {
+    return { error: { code, name, field } };
   }
 }
 
@@ -105,7 +103,6 @@ function wanted({ expect }) {
 }
 
 test("an unknown option causes an error", () => {
-  rust.install(engines.wasm());
   const told = (field, all) =>
     ({ name: "TypeError", code: "wrong_type", field, message: `unknown option ${field}; expected one of ${all}` });
   const client = told("trustedProxy", "trustedProxies, forwardingField, ipv6Prefix");
@@ -118,7 +115,7 @@ test("an unknown option causes an error", () => {
 
 for (const [name, make] of Object.entries(engines)) {
   test(`the ${name} build gives the results of the vectors over HTTP`, (context) => {
-    rust.install(make());
+    make();
     const counts = {};
     for (const question of cases) {
       const got = outcome(question);

@@ -394,8 +394,8 @@ each("an unknown option causes an error that lists the known ones", (ours) => {
   const bucket = "capacity, refillPerSecond, refill, refillPeriodMs, algorithm";
   const open = (options) => Limiter.open({ ratelimit: 1 }, options);
   for (const [make, right, wrong, all] of [
-    [(given) => new Limiter("1/s", given), { maxIdentities: 5 }, "maxIdentites", "maxIdentities, clock, path, maxWaiters"],
-    [(given) => new Limiter("1/s", given), {}, "algorithm", "maxIdentities, clock, path, maxWaiters"],
+    [(given) => new Limiter("1/s", given), { maxIdentities: 5 }, "maxIdentites", "maxIdentities, clock, path, maxWaiters, lockoutMs"],
+    [(given) => new Limiter("1/s", given), {}, "algorithm", "maxIdentities, clock, path, maxWaiters, lockoutMs"],
     [open, {}, "maxIdentities", "clock"],
     [fixedWindow, { limit: 1, perSeconds: 60 }, "perSecond", window],
     [slidingWindow, { limit: 1, windowMs: 60 }, "windowMS", window],

@@ -36,6 +36,29 @@ export function replay(api, files) {
   return report;
 }
 
+/** Does the same for the cases of quotas, which have several limiters and their views. */
+export function replayQuotas(api, cases) {
+  const report = { steps: 0, failures: [] };
+  for (const { name, limiters, steps } of cases) {
+    const [clock, answers] = [new api.ManualClock(), []];
+    const all = limiters.map(({ limits, max_identities: maxIdentities, lockout_ms: lockoutMs }) =>
+      new api.Limiter(limits, { clock, maxIdentities, lockoutMs }));
+    const limiterOf = ({ limiter, view }) => (view === undefined ? all[limiter] : all[limiter].withLimits(view));
+    steps.forEach((step, at) => {
+      const say = (failure) => report.failures.push(`${name}, step ${at}: ${failure}`);
+      const got = attempt(() => {
+        if (step.op !== "check_all") return void (answers[at] = runStep(limiterOf(step), clock, step, "check", answers, say));
+        clock.set(step.now_ms);
+        const { decisions, index, refusal } = api.checkAll(step.parts.map((part) => [limiterOf(part), keyOf(part.key), part.cost]));
+        return refusal === null ? { decisions: decisions.map(snakeDecision) } : { index, refusal: snakeDecision(refusal) };
+      });
+      if (got !== undefined) compare(say, step.expect, got);
+      report.steps += 1;
+    });
+  }
+  return report;
+}
+
 function runText(api, { text, expect }, note) {
   const read = (text) =>
     attempt(() => {
@@ -94,6 +117,15 @@ function runStep(limiter, clock, step, way, answers, say) {
       got = plain("refunded", () => limiter.refundAt(key, given, now));
       break;
     }
+    case "charge":
+      got = decided(() => limiter.chargeAt(key, now, cost));
+      break;
+    case "settle":
+      got = plain("change", () => limiter.settleAt(key, answers[step.of], now, cost));
+      break;
+    case "block":
+      got = decided(() => limiter.blockAt(key, now, { ms: step.ms }));
+      break;
     case "reset":
       got = plain("had_row", () => limiter.reset(key));
       break;
@@ -211,9 +243,10 @@ function compare(say, expected, got) {
   if (wanted !== found) say(`expected ${wanted}\n  got      ${found}`);
 }
 
-/** Sorts the properties of objects. */
+/** Sorts the properties of objects. A decision has `blocked` only if that is true. */
 function sorted(value) {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(sorted);
-  return Object.fromEntries(Object.keys(value).sort().map((name) => [name, sorted(value[name])]));
+  const names = Object.keys(value).filter((name) => name !== "blocked" || value.blocked);
+  return Object.fromEntries(names.sort().map((name) => [name, sorted(value[name])]));
 }

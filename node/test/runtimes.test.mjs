@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import { Miniflare } from "miniflare";
 import { chromium } from "playwright-core";
 import { LEAST_STEPS, vectors } from "./builds.mjs";
+import { compileFor, compiled, wasmModules } from "./wasm-parts.mjs";
 
 const run = promisify(execFile);
 const modules = join(import.meta.dirname, "node_modules");
@@ -92,11 +93,10 @@ test("workerd gives the results of the vectors, and a limiter is made while the 
     };
   `;
   const main = await bundle("worker", worker, ["workerd", "import"]);
-  const wasm = join(modules, "ratelimit-rs/dist/ratelimit.wasm");
   const miniflare = new Miniflare({
     modules: [
       { type: "ESModule", path: "worker.mjs", contents: readFileSync(main, "utf8") },
-      { type: "CompiledWasm", path: "ratelimit.wasm", contents: readFileSync(wasm) },
+      ...wasmModules,
     ],
     compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
   });
@@ -118,23 +118,13 @@ test("workerd gives the results of the vectors, and a limiter is made while the 
 });
 
 test("the edge runtime gives the results of the vectors", async (context) => {
-  // Replaces the import by a compiled module, as the bundlers of this runtime do.
-  const compiled = {
-    name: "compiled",
-    setup(build) {
-      build.onResolve({ filter: /\.wasm\?module$/ }, ({ path }) => ({ path, namespace: "compiled" }));
-      build.onLoad({ filter: /.*/, namespace: "compiled" }, () => ({ contents: "export default compiledModule;" }));
-    },
-  };
   const bundled = await build({
     stdin: { contents: `${PROGRAM}; globalThis.said = said;`, resolveDir: folder },
     bundle: true, write: false, format: "iife", platform: "neutral", conditions: ["edge-light", "import"],
     plugins: [compiled], logLevel: "warning",
   });
   const runtime = new EdgeRuntime();
-  // The module must belong to the runtime's own realm.
-  const Module = runtime.evaluate("WebAssembly.Module");
-  runtime.context.compiledModule = new Module(readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm")));
+  compileFor(runtime);
   runtime.evaluate(bundled.outputFiles[0].text);
   verify(context, runtime.evaluate("said()"), false);
 });

@@ -98,7 +98,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const slow = shared("3/366d", options(() => new Promise(() => {}), { onStoreError: "deny", deadlineMs: 20 }));
     const { kind, retryAfterMs, limit, degraded } = await slow.check("ada");
     assert.deepEqual([kind, retryAfterMs, limit, degraded], ["denied", 1000, 3, true]);
-    assert.match(warnings.at(-1)[1], /: no answer after 20 ms$/);
+    assert.match(warnings.at(-1)[1], /: no answer after 20 ms/);
     const wrong = shared("3/366d", options(async () => "5"));
     assert.equal((await wrong.check("ada")).degraded, true);
     assert.match(warnings.at(-1)[1], /: store returned "5", must return the new count$/);
@@ -114,7 +114,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
   test(`${name}: while a store answers other calls, this process counts and keeps the store's refusals`, async () => {
     onWarning(() => {});
     let isBusy = false;
-    const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : 9);
+    const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : sleep(5, 9));
     const limiter = shared("2/366d", options(store, { deadlineMs: 20 }));
     await limiter.check("eve");
     isBusy = true;
@@ -124,18 +124,28 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [4, 0]);
   });
 
-  test(`${name}: a silent store is skipped until a late answer comes`, async (context) => {
-    context.mock.method(performance, "now", () => 0);
+  test(`${name}: a silent store is skipped until a late answer comes`, async () => {
     const [warnings, open] = [[], []];
     onWarning(({ message }) => warnings.push(message));
     const limiter = shared("2/366d", options(() => new Promise((resolve) => open.push(resolve)), { deadlineMs: 5 }));
-    for (let call = 0; call < 3; call++) assert.equal((await limiter.check("ada")).decidedBy, "nobody");
-    assert.deepEqual([open.length, limiter.stats().failed], [1, 3]);
+    // While this process has no time, the store counts as busy.
+    while (limiter.stats().failed === 0) await limiter.check("ada");
+    const asked = open.length;
+    for (let call = 0; call < 2; call++) assert.equal((await limiter.check("ada")).decidedBy, "nobody");
+    assert.deepEqual([open.length, limiter.stats().failed], [asked, 3]);
     open[0](1);
     await sleep(0);
+    const next = limiter.check("ada");
+    open[asked](2);
+    assert.equal((await next).degraded, undefined);
     assert.match(warnings.at(-1), /works again$/);
-    await limiter.check("ada");
-    assert.equal(open.length, 2);
+  });
+
+  test(`${name}: a call can wait for the next window, and a view judges the same counts`, async () => {
+    const counts = [2, 1, 7];
+    const limiter = shared("1/20ms", options(() => counts.shift()));
+    assert.equal((await limiter.consume("ada", { timeoutMs: Infinity })).allowed, true);
+    assert.equal((await limiter.withLimits("9/20ms").check("ada")).remaining, 2);
   });
 
   test(`${name}: ready waits for the store, or names the cause`, async () => {
@@ -177,10 +187,10 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     await assert.rejects(limiter.check("ada", 0), { message: "cost is 0, must be from 1 to 4294967295" });
     const single = "this store counts single calls only, so cost must be 1";
     await assert.rejects(limiter.check("ada", 2), { code: "unsupported", message: single });
+    const taken = new Limiter("1/s").check("ada");
     for (const method of ["peek", "remaining", "refund", "reset", "clear"]) {
-      await assert.rejects(limiter[method]("ada"), { code: "unsupported", message: /^this store can only count calls/ });
+      await assert.rejects(limiter[method]("ada", method === "refund" ? taken : 1), { code: "unsupported", message: /^this store can only count calls/ });
     }
-    await assert.rejects(limiter.consume("ada", { timeoutMs: 5 }), { code: "unsupported", message: /instead of consume$/ });
     assert.equal(store.calls.length, 0, "the store is not asked for any of these");
     assert.equal("allow" in limiter, false, "a promise is always true");
   });

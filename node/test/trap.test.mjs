@@ -9,10 +9,10 @@ const bug = { name: "Error", code: "bug", message: /the wasm module trapped/ };
 /** Loads a copy of the package, with access to its memory and a function that runs before each call of the module. */
 async function load(copy, before) {
   let memory;
-  WebAssembly.Instance = function (module) {
-    const { exports } = new Instance(module);
+  WebAssembly.Instance = function (module, imports) {
+    const { exports } = new Instance(module, imports);
     memory = exports.memory;
-    return { exports: { ...exports, run: (...call) => (before(), exports.run(...call)) } };
+    return { exports: { ...exports, check: (...call) => (before(), exports.check(...call)) } };
   };
   const { Limiter } = await import(`${import.meta.resolve("ratelimit-rs/wasm")}?${copy}`);
   return { Limiter, memory };

@@ -67,6 +67,16 @@ for (const [name, { Limiter, ManualClock }] of builds) {
     assert.ok(waits.length <= 3 * 21, `${waits.length} timers were set`);
   });
 
+  test(`${name}: a call whose timer a test runner has removed does not hold up later ones`, async (context) => {
+    const [left, later] = ["sliding 1/300ms", "sliding 1/310ms"].map((limit) => new Limiter(limit));
+    const fake = context.mock.method(globalThis, "setTimeout");
+    fake.mock.mockImplementationOnce(() => 0);
+    const twice = (limiter) => (limiter.check("ada"), limiter.consume("ada", forEver));
+    const first = twice(left);
+    await turn();
+    assert.deepEqual([(await twice(later)).allowed, (await first).allowed], [true, true]);
+  });
+
   test(`${name}: a wait that is longer than the timeout fails at once, a shorter one after it`, async () => {
     const clock = new ManualClock(0);
     const limiter = new Limiter("1/second", { clock });

@@ -5,12 +5,13 @@ import { EdgeRuntime } from "edge-runtime";
 import { build } from "esbuild";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { Miniflare } from "miniflare";
 import { ask } from "./servers.mjs";
+import { compileFor, compiled, wasmModules } from "./wasm-parts.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Beside the installed packages, where a runtime finds them as in a project.
@@ -75,14 +76,12 @@ async function bundled(program, conditions, plugins = []) {
   return outputFiles[0].text;
 }
 
-const wasm = () => readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm"));
-
 test("workerd limits by the address that Cloudflare sets", { timeout: 60_000 }, async () => {
   const contents = await bundled(`${PROGRAM} export default { fetch };`, ["workerd", "import"]);
   const miniflare = new Miniflare({
     modules: [
       { type: "ESModule", path: "worker.mjs", contents },
-      { type: "CompiledWasm", path: "ratelimit.wasm", contents: wasm() },
+      ...wasmModules,
     ],
     compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
   });
@@ -101,13 +100,6 @@ test("workerd limits by the address that Cloudflare sets", { timeout: 60_000 }, 
 });
 
 test("Vercel's edge runtime limits by the key that is given, and asks for one", { timeout: 60_000 }, async () => {
-  const compiled = {
-    name: "compiled",
-    setup(build) {
-      build.onResolve({ filter: /\.wasm\?module$/ }, ({ path }) => ({ path, namespace: "compiled" }));
-      build.onLoad({ filter: /.*/, namespace: "compiled" }, () => ({ contents: "export default compiledModule;" }));
-    },
-  };
   const text = await bundled(`
     import { byIp, rateLimit } from "ratelimit-rs/fetch";
     try { rateLimit("1/day"); } catch (error) { globalThis.refused = error.message; }
@@ -116,8 +108,7 @@ test("Vercel's edge runtime limits by the key that is given, and asks for one", 
     addEventListener("fetch", (event) => event.respondWith(handler(event.request)));
   `, ["edge-light", "import"], [compiled]);
   const runtime = new EdgeRuntime();
-  // Of the runtime's own kind, which is not this process's.
-  runtime.context.compiledModule = new (runtime.evaluate("WebAssembly.Module"))(wasm());
+  compileFor(runtime);
   runtime.evaluate(`(() => {${text}})()`);
   assert.match(runtime.evaluate("refused"), /^key is missing.*write key: byIp\(\{ trustedProxies: 1 \}\)/i);
   const statuses = [];

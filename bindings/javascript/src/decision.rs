@@ -1,10 +1,9 @@
 //! Decisions as numbers. Results are packed, because JavaScript reads them faster; arguments have one number in each
 //! place.
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::number::{checked, decimal, index, shown, whole};
-use crate::slots::{DECISION_LENGTH, GIVEN, Slots};
-use alloc::boxed::Box;
+use crate::slots::{DECISION_LENGTH, LIST, Slots};
 use ratelimit_core::{DecidedBy, Decision, Error, Field, Kind};
 
 /// The kinds by number.
@@ -12,19 +11,27 @@ pub(crate) const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturate
 /// Flags of a decision.
 const DEGRADED: u32 = 1;
 const TIMED_OUT: u32 = 2;
+const BLOCKED: u32 = 4;
 /// Above the flags is the number of who has decided.
-const DECIDED_BY: u32 = 4;
+const DECIDED_BY: u32 = 8;
 /// Stands for a wait that never ends.
 const NEVER: f64 = -1.0;
 /// Bits of an integer that is positive in an `Int32Array`.
 const PLAIN_BITS: u32 = 31;
 
-/// Writes a decision and returns its kind. The first four numbers contain eight integers of 32 bits: the kind, policy,
+/// Writes a decision to a place of the list, and returns its kind.
+#[inline(never)]
+pub(crate) fn write(decision: &Decision, place: usize, slots: &mut Slots) -> f64 {
+    write_inline(decision, place, slots)
+}
+
+/// Does the same for a check. The first four numbers contain eight integers of 32 bits: the kind, policy,
 /// limit, remaining permits, cost, flags, the wait until the reset, and 1 if the decision is allowed and all these are
 /// small. Then follow the two waits and the time as numbers.
 #[allow(clippy::cast_possible_truncation, reason = "a wait that is too large is read elsewhere")]
 #[inline(always)]
-pub(crate) fn write(decision: &Decision, to: &mut [f64; DECISION_LENGTH]) -> f64 {
+pub(crate) fn write_inline(decision: &Decision, place: usize, slots: &mut Slots) -> f64 {
+    let to = &mut slots[LIST + place * DECISION_LENGTH..][..DECISION_LENGTH];
     let kind = match decision.kind {
         Kind::Allowed => 0,
         Kind::Denied => 1,
@@ -33,13 +40,12 @@ pub(crate) fn write(decision: &Decision, to: &mut [f64; DECISION_LENGTH]) -> f64
     };
     let [limit, remaining, cost] = [apart(decision.limit), apart(decision.remaining), apart(decision.cost)];
     let reset_after_ms = decision.reset_after_ms;
-    // Without std there is no shared limiter, and no code for one.
-    let degraded = cfg!(feature = "std") && decision.degraded;
-    let is_plain = kind == 0 && !degraded && (u64::from(limit | remaining | cost) | reset_after_ms) >> PLAIN_BITS == 0;
+    let degradation = if decision.degraded { DEGRADED + decision.decided_by as u32 * DECIDED_BY } else { 0 };
+    let flags = degradation + u32::from(decision.timed_out) * TIMED_OUT + u32::from(decision.blocked) * BLOCKED;
+    let is_plain = kind | flags == 0 && (u64::from(limit | remaining | cost) | reset_after_ms) >> PLAIN_BITS == 0;
     to[0] = pair(kind, apart(decision.policy).into());
     to[1] = pair(limit, remaining);
-    let degradation = if degraded { DEGRADED + decision.decided_by as u32 * DECIDED_BY } else { 0 };
-    to[2] = pair(cost, degradation + u32::from(decision.timed_out) * TIMED_OUT);
+    to[2] = pair(cost, flags);
     to[3] = pair(reset_after_ms as u32, is_plain.into());
     to[4] = shown(reset_after_ms);
     to[5] = decision.retry_after_ms.map_or(NEVER, shown);
@@ -61,17 +67,13 @@ fn apart<T>(field: T) -> T {
     if cfg!(target_arch = "wasm32") { field } else { core::hint::black_box(field) }
 }
 
-/// Reads the decision for a refund.
-pub(crate) fn given(slots: &Slots) -> Result<Decision, Box<Failure>> {
-    read(slots[GIVEN..].first_chunk().unwrap_or(&[0.0; _]))
-}
-
 /// Reads a decision. JavaScript has checked its numbers, except the cost and the time.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the casts saturate")]
-pub(crate) fn read(from: &[f64; DECISION_LENGTH]) -> Result<Decision, Box<Failure>> {
+pub(crate) fn read(from: &[f64]) -> Result<Decision> {
+    let from: &[f64; DECISION_LENGTH] = from.first_chunk().ok_or_else(|| Failure::bug("a decision is cut short"))?;
     let mut decision = Decision::default();
     // A degraded decision has a higher kind, which also says who made it.
-    let kind = index(from[0]);
+    let kind = index(from[0]) as usize;
     decision.kind = KINDS[kind % KINDS.len()];
     if let Some(by) = (kind / KINDS.len()).checked_sub(1) {
         decision.degraded = true;

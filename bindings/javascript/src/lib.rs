@@ -1,48 +1,47 @@
-//! Passes calls from JavaScript to core. The native addon and the WebAssembly module both use this crate.
+//! What JavaScript calls. `napi` exports [`Engine`] from the native addon, and `wasm-bindgen` from the WebAssembly module.
 //!
-//! JavaScript refers to a limiter by its number. For a call it writes numbers to [`Slots`], names a [`Verb`] and passes at
-//! most one piece of bytes; the addon takes the keys of a batch one by one. The result is in the slots. So almost nothing
-//! has to be converted.
+//! The calls that have to be fast are in [`hot`]. They read and write an array of numbers, the [`Slots`].
+//!
+//! Rust never runs code of the user's. It leaves what JavaScript has to do in a [`Mailbox`], so no call begins inside
+//! another one.
 
-#![cfg_attr(not(feature = "std"), no_std)]
-#![forbid(unsafe_code)]
+#![cfg_attr(target_os = "unknown", no_std)]
+#![cfg_attr(target_os = "unknown", allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
 extern crate alloc;
 
 /// The allocator of the WebAssembly module. It is here because this crate is compiled for size, the module's for speed.
-#[cfg(all(target_arch = "wasm32", not(feature = "std")))]
+#[cfg(target_os = "unknown")]
 #[global_allocator]
 static ALLOCATOR: talc::wasm::WasmDynamicTalc = talc::wasm::new_wasm_dynamic_allocator();
 
-#[cfg(all(test, feature = "std"))]
-mod border;
-mod call;
-mod counting;
-mod decision;
+// napi has to see a class before its methods.
 mod engine;
+
+#[cfg(test)]
+mod border;
+mod calls;
+mod clock;
+mod decision;
 mod failure;
-#[cfg(feature = "std")]
-mod folder;
-#[cfg(not(feature = "std"))]
-#[path = "memory.rs"]
-mod folder;
+pub mod hot;
 mod http;
+mod mailbox;
 mod number;
+mod operations;
 mod pack;
 mod policy;
 mod registry;
-#[cfg(feature = "std")]
-mod remote;
-#[cfg(not(feature = "std"))]
-#[path = "no_remote.rs"]
-mod remote;
-#[cfg(feature = "std")]
-mod share;
 mod slots;
-mod verb;
-mod waiting;
+mod stores;
 
-pub use engine::Engine;
-pub use failure::Failure;
+pub use engine::{Engine, State};
+pub use failure::{Failure, Result};
+pub use mailbox::Mailbox;
+pub use pack::{text, unpack};
 pub use slots::{BATCH, SLOTS, Slots};
-pub use verb::Verb;
+
+#[cfg(not(target_os = "unknown"))]
+use parking_lot::Mutex;
+#[cfg(target_os = "unknown")]
+use spin::mutex::SpinMutex as Mutex;

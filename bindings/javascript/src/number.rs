@@ -1,8 +1,8 @@
 //! Converts between JavaScript's numbers and integers.
 
-use crate::failure::Failure;
-use alloc::boxed::Box;
+use crate::failure::{Failure, Result};
 use alloc::string::String;
+use core::time::Duration;
 use ratelimit_core::{Error, Field};
 
 const NS_PER_MS: f64 = 1_000_000.0;
@@ -10,7 +10,7 @@ const NS_PER_MS: f64 = 1_000_000.0;
 /// Converts a number to an integer in the range of `field`.
 #[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "what does not come back is refused")]
 #[inline(always)]
-pub(crate) fn checked(field: Field, value: f64) -> Result<u64, Box<Failure>> {
+pub(crate) fn checked(field: Field, value: f64) -> Result<u64> {
     // Signed, because that conversion is one instruction. No field has greater numbers.
     let whole = value as i64;
     match u64::try_from(whole) {
@@ -20,7 +20,7 @@ pub(crate) fn checked(field: Field, value: f64) -> Result<u64, Box<Failure>> {
 }
 
 #[cold]
-fn refuse(field: Field, value: f64) -> Result<u64, Box<Failure>> {
+fn refuse(field: Field, value: f64) -> Result<u64> {
     Err(Error::out_of_range(field, decimal(whole(field, value)?)).into())
 }
 
@@ -31,7 +31,7 @@ fn refuse(field: Field, value: f64) -> Result<u64, Box<Failure>> {
     clippy::cast_precision_loss,
     reason = "the casts saturate, and what does not come back as it was is refused"
 )]
-pub(crate) fn whole(field: Field, value: f64) -> Result<u64, Box<Failure>> {
+pub(crate) fn whole(field: Field, value: f64) -> Result<u64> {
     let whole = value as u64;
     if whole as f64 == value {
         return Ok(whole);
@@ -77,18 +77,54 @@ fn signed(value: i64) -> String {
 
 /// Converts an index or a count that this package wrote; 0 if it is wrong.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
-pub(crate) fn index(value: f64) -> usize {
-    value as usize
+#[inline(always)]
+pub(crate) fn index(value: f64) -> u32 {
+    value as u32
+}
+
+/// Converts a number that JavaScript has checked.
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
+#[inline(always)]
+pub(crate) fn saturated(value: f64) -> u64 {
+    value as u64
+}
+
+/// Converts an integer whose range core checks. A negative one becomes too large; JavaScript names the true value.
+pub(crate) fn unsigned(value: f64) -> u64 {
+    if value < 0.0 { u64::MAX } else { saturated(value) }
+}
+
+/// Converts the time of a call. NaN stands for the limiter's own clock.
+#[inline(always)]
+pub(crate) fn time(now_ms: f64) -> Result<Option<u64>> {
+    if now_ms.is_nan() { Ok(None) } else { given_time(now_ms) }
+}
+
+fn given_time(now_ms: f64) -> Result<Option<u64>> {
+    checked(Field::NowMs, now_ms).map(Some)
+}
+
+/// Converts a timeout in milliseconds; an infinite one waits for ever.
+pub(crate) fn timeout(ms: f64) -> Option<Duration> {
+    (ms < f64::INFINITY).then(|| Duration::from_millis(saturated(ms)))
+}
+
+/// Returns the error for a value of the field with this name.
+pub(crate) fn refusal(name: &str, shown: &str, is_integer: bool) -> Failure {
+    use Field::{Capacity, Cost, Limit, MaxIdentities, Ms, NowMs, Refill, RefillPeriodMs, WindowMs};
+    let fields = [Limit, Capacity, WindowMs, Refill, RefillPeriodMs, Cost, NowMs, MaxIdentities];
+    let field = fields.into_iter().find(|field| field.name() == name).unwrap_or(Ms);
+    if is_integer { Error::out_of_range(field, shown) } else { Error::not_an_integer(field, shown) }.into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::string::ToString;
 
     #[test]
     fn a_number_is_the_integer_that_it_shows_or_an_error_with_core_s_words() {
-        let reads = |value: f64| checked(Field::Cost, value).map_err(|failure| failure.to_string());
+        let reads =
+            |value: f64| checked(Field::Cost, value).map_err(|failure| failure.0.lines().skip(4).collect::<String>());
         let out = |value: &str| Err(alloc::format!("cost is {value}, must be from 1 to 4294967295"));
         assert_eq!(reads(1.0), Ok(1));
         assert_eq!(reads(4_294_967_295.0), Ok(4_294_967_295));

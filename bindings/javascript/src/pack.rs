@@ -1,50 +1,58 @@
-//! A list of byte strings in one piece: first the length of each in four bytes of this machine's order, then all of
-//! them.
+//! A list of byte strings in one piece: how many, the length of each, then all of them. Each number has four bytes in this
+//! machine's order.
 
-use crate::failure::Failure;
-use crate::number::index;
-use crate::slots::{COUNT, Slots};
-use alloc::boxed::Box;
+use crate::failure::{Failure, Result};
 use alloc::vec::Vec;
+use ratelimit_core::Key;
+use ratelimit_core::driver::OwnedKey;
 
-#[cold]
-fn broken() -> Box<Failure> {
-    Failure::bug("the lengths of a list do not fit its bytes")
-}
-
-/// Splits a list into its `count` parts.
+/// Splits a list into its parts.
+///
+/// # Errors
+/// If the lengths do not fit the bytes.
 #[inline(never)]
-pub(crate) fn unpack(bytes: &[u8], count: usize) -> Result<Vec<&[u8]>, Box<Failure>> {
-    let (lengths, mut rest) = count.checked_mul(4).and_then(|end| bytes.split_at_checked(end)).ok_or_else(broken)?;
-    let mut runs = Vec::with_capacity(count);
-    for length in lengths.as_chunks::<4>().0 {
-        let length = usize::try_from(u32::from_ne_bytes(*length)).unwrap_or(usize::MAX);
-        let (run, behind) = rest.split_at_checked(length).ok_or_else(broken)?;
-        runs.push(run);
-        rest = behind;
-    }
-    if rest.is_empty() { Ok(runs) } else { Err(broken()) }
+pub fn unpack(bytes: &[u8]) -> Result<Vec<&[u8]>> {
+    split(bytes).ok_or_else(|| Failure::bug("a list is damaged"))
 }
 
-/// Returns the list in the bytes of a call.
-pub(crate) fn list<'a>(bytes: &'a [u8], slots: &Slots) -> Result<Vec<&'a [u8]>, Box<Failure>> {
-    unpack(bytes, index(slots[COUNT]))
+fn split(bytes: &[u8]) -> Option<Vec<&[u8]>> {
+    let number = |bytes: &[u8; 4]| u32::from_ne_bytes(*bytes) as usize;
+    let (count, rest) = bytes.split_first_chunk()?;
+    let (lengths, mut rest) = rest.split_at_checked(number(count).checked_mul(4)?)?;
+    let mut runs = Vec::with_capacity(number(count));
+    for length in lengths.as_chunks().0 {
+        runs.push(rest.split_off(..number(length))?);
+    }
+    rest.is_empty().then_some(runs)
+}
+
+/// Converts a part of a list to text. JavaScript always passes UTF-8.
+#[must_use]
+pub fn text(bytes: &[u8]) -> &str {
+    core::str::from_utf8(bytes).unwrap_or_default()
+}
+
+/// Reads a key. A plain one is packed as a list of one part.
+#[cold]
+#[inline(never)]
+pub(crate) fn key(packed: &[u8], is_list: bool) -> Result<OwnedKey> {
+    Ok(match (&unpack(packed)?[..], is_list) {
+        ([plain], false) => OwnedKey::new(plain),
+        (parts, _) => OwnedKey::new(Key::parts(parts)),
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::split;
 
     #[test]
     fn a_list_is_cut_by_its_lengths_and_refused_where_they_do_not_fit() {
-        let list = [&2_u32.to_ne_bytes()[..], &0_u32.to_ne_bytes(), &1_u32.to_ne_bytes(), b"abc"].concat();
-        let runs = |bytes: &[u8], count| {
-            unpack(bytes, count).map(|runs| runs.into_iter().map(<[u8]>::to_vec).collect::<Vec<_>>())
-        };
-        assert_eq!(runs(&list, 3).ok(), Some(alloc::vec![b"ab".to_vec(), b"".to_vec(), b"c".to_vec()]));
-        assert_eq!(runs(b"", 0).ok(), Some(Vec::new()));
-        for (bytes, count) in [(&list[..], 2), (&list[..], 4), (&list[..14], 3), (&list[..], usize::MAX)] {
-            assert!(runs(bytes, count).is_err(), "{count} of {bytes:?}");
+        let list = |count| [[count, 2, 0, 1].map(u32::to_ne_bytes).as_flattened(), b"abc"].concat();
+        assert_eq!(split(&list(3)), Some(vec![&b"ab"[..], b"", b"c"]));
+        assert_eq!(split(&[0; 4]), Some(Vec::new()));
+        for bytes in [&list(2), &list(4), &list(3)[..18], &list(u32::MAX), &[]] {
+            assert_eq!(split(bytes), None, "{bytes:?}");
         }
     }
 }

@@ -1,58 +1,55 @@
 //! Objects that JavaScript refers to by number.
 
+use crate::failure::{Failure, Result};
 use alloc::vec::Vec;
 
 /// Stores items by number. 0 is never used: in JavaScript it stands for an item that was removed.
-#[derive(Debug)]
 pub(crate) struct Registry<T> {
     items: Vec<Option<T>>,
-    vacant: Vec<usize>,
+    vacant: Vec<u32>,
 }
 
 impl<T> Registry<T> {
-    pub(crate) const fn new() -> Registry<T> {
-        Registry { items: Vec::new(), vacant: Vec::new() }
-    }
-
     #[inline(always)]
-    pub(crate) fn get(&self, number: usize) -> Option<&T> {
-        self.items.get(number).and_then(Option::as_ref)
+    pub(crate) fn get(&self, number: u32) -> Result<&T> {
+        match self.items.get(place(number)) {
+            Some(Some(item)) => Ok(item),
+            _ => Err(Failure::disposed()),
+        }
     }
 
-    pub(crate) fn get_mut(&mut self, number: usize) -> Option<&mut T> {
-        self.items.get_mut(number).and_then(Option::as_mut)
+    pub(crate) fn get_mut(&mut self, number: u32) -> Result<&mut T> {
+        self.items.get_mut(place(number)).and_then(Option::as_mut).ok_or_else(Failure::disposed)
     }
 
-    /// Adds an item and returns its number.
-    pub(crate) fn add(&mut self, item: T) -> usize {
+    /// Adds an item, which can depend on its number, and returns that number.
+    pub(crate) fn add(&mut self, make: impl FnOnce(u32) -> T) -> u32 {
         let number = self.vacant.pop().unwrap_or_else(|| {
-            if self.items.is_empty() {
-                self.items.push(None);
-            }
             self.items.push(None);
-            self.items.len() - 1
+            u32::try_from(self.items.len()).unwrap_or(u32::MAX)
         });
-        self.items[number] = Some(item);
+        self.items[place(number)] = Some(make(number));
         number
     }
 
-    /// Removes an item. Returns whether it was there.
-    pub(crate) fn remove(&mut self, number: usize) -> bool {
-        self.take(number).is_some()
-    }
-
-    /// Removes an item and returns it.
-    pub(crate) fn take(&mut self, number: usize) -> Option<T> {
-        let held = self.items.get_mut(number).and_then(Option::take);
-        if held.is_some() {
+    pub(crate) fn remove(&mut self, number: u32) {
+        if self.items.get_mut(place(number)).and_then(Option::take).is_some() {
             self.vacant.push(number);
         }
-        held
     }
+
+    pub(crate) fn len(&self) -> usize {
+        self.items.len() - self.vacant.len()
+    }
+}
+
+#[inline(always)]
+fn place(number: u32) -> usize {
+    number.wrapping_sub(1) as usize
 }
 
 impl<T> Default for Registry<T> {
     fn default() -> Registry<T> {
-        Registry::new()
+        Registry { items: Vec::new(), vacant: Vec::new() }
     }
 }

@@ -1,6 +1,8 @@
 //! The bytes of a key that JavaScript passes: text as UTF-8, or a `Uint8Array`.
 
-use napi_sys::{TypedarrayType, napi_env, napi_value};
+#![allow(unsafe_code, reason = "raw calls of Node-API, each with its reason")]
+
+use napi::sys::{self as napi_sys, TypedarrayType, napi_env, napi_value};
 use std::mem::MaybeUninit;
 use std::ptr::null_mut;
 

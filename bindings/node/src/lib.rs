@@ -1,30 +1,46 @@
-//! The native addon: the engine of `bindings/javascript`, called through Node-API.
-//!
-//! It exports `slots`, the numbers that both sides read and write; `verbs`, a function for each verb, which takes a key
-//! or nothing (for a batch: its keys) and returns nothing; `failure` and `text`, which return text; `saved`, which
-//! returns bytes; `listen`, which sets the function that other threads call; and `command`, the command line.
+//! The native addon: the class `Engine` of `bindings/javascript`, its hot calls, and what needs an operating system.
 
-#![allow(unsafe_code, reason = "raw calls of Node-API, each with its reason")]
+#![allow(unreachable_pub, reason = "reached from JavaScript")]
 
-mod bell;
 mod bytes;
-mod command;
-mod function;
-mod state;
+mod cluster;
+mod hot;
+mod share;
 
-use napi_sys::{napi_env, napi_value};
-use state::State;
-use std::sync::Once;
+use napi::bindgen_prelude::Function;
+use napi::threadsafe_function::ThreadsafeFunctionCallMode::NonBlocking;
+use napi_derive::napi;
+use ratelimit_javascript::{Engine, Result};
+use std::ffi::OsString;
+use std::{panic, thread};
 
-/// Sets up the addon for one JavaScript thread. Node calls it after it has loaded the library.
-///
-/// # Safety
-/// `env` and `exports` must come from Node.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn napi_register_module_v1(env: napi_env, exports: napi_value) -> napi_value {
-    static LOADED: Once = Once::new();
-    // SAFETY: this runs once, before any other call of Node-API, and the program is never unloaded.
-    LOADED.call_once(|| std::mem::forget(unsafe { napi_sys::setup() }));
-    State::set_up(env, exports);
-    exports
+/// The exit status after a panic, which has already printed its message.
+const PANICKED: u8 = 101;
+
+/// JavaScript uses only an addon of its own version.
+#[napi]
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Runs the command line, and returns its exit status.
+#[napi]
+pub fn command(arguments: Vec<String>) -> u8 {
+    let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
+    panic::catch_unwind(|| ratelimit_cli::run(arguments)).unwrap_or(PANICKED)
+}
+
+/// Opens a limiter in a folder.
+#[napi(catch_unwind)]
+pub fn in_folder(engine: &Engine, policies: &[f64], options: &[u8], path: String) -> Result<u32> {
+    engine.open_folder(policies, options, &path)
+}
+
+/// Sets the function that is called when another thread has news for an engine. It does not keep the process alive.
+#[napi(catch_unwind)]
+pub fn listen(engine: &Engine, look: Function<'_, (), ()>) -> napi::Result<()> {
+    let (look, own) = (look.build_threadsafe_function::<()>().weak::<true>().build()?, thread::current().id());
+    let mailbox = engine.mailbox();
+    // JavaScript looks after each of its own calls.
+    mailbox.listen(move || thread::current().id() != own && look.call((), NonBlocking) == napi::Status::Ok);
+    cluster::forward_warnings(&mailbox);
+    Ok(())
 }

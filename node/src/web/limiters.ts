@@ -1,6 +1,6 @@
 // Makes the limiters of middlewares, and notices those that cannot limit.
 import type { Policy } from "../policy.js";
-import { CountedLimiter, Limiter, isShared, mistake, shared, wrongType } from "../internal.js";
+import { Limiter, countsOnly, isShared, mistake, shared, wrongType } from "../internal.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { register } from "./testing.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
@@ -40,7 +40,7 @@ export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Wa
 
 /** Returns whether the store can only count single calls, and reports the options that need more. */
 export function onlyCounts(limiter: RequestLimiter, { cost = 1, refundIf }: Options, warn: Warn): boolean {
-  if (!(limiter instanceof CountedLimiter)) return false;
+  if (!countsOnly(limiter)) return false;
   const instead = 'Write store: "redis://…", or leave the option out';
   if (cost !== 1) ignored(warn, "cost", `with a function as store each request takes 1 permit. ${instead}`);
   if (refundIf !== undefined) ignored(warn, "refundIf", `a function as store gives no permits back. ${instead}`);

@@ -4,7 +4,7 @@ import type { TermsOptions } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
 import type { SharedOptions } from "../shared.js";
-import { Cluster, checkOptions, mistake, refunds, wrongType } from "../internal.js";
+import { checkOptions, isStore, mistake, refunds, wrongType } from "../internal.js";
 import type { KeySource } from "./key.js";
 import type { Policies } from "./limiters.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -103,7 +103,7 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
   if (name !== undefined && names !== undefined && !("store" in options)) {
     ignored(warn, "name", "names replaces it. Leave one of them out");
   }
-  if (typeof store === "object" && !(store instanceof Cluster)) {
+  if (typeof store === "object" && !isStore(store)) {
     wrongType("store", store, 'what shared(…) takes: an address such as "redis://127.0.0.1:6379", a Cluster or a function');
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.

@@ -1,5 +1,5 @@
 // Helpers for the tests of an application.
-import { CountedLimiter, attached } from "../internal.js";
+import { attached, countsOnly } from "../internal.js";
 import type { RequestLimiter } from "./options.js";
 import { warnOnce } from "./warnings.js";
 
@@ -28,7 +28,7 @@ export async function clearLimits(): Promise<void> {
   for (const reference of [...attached.limiters]) {
     const limiter = reference.deref();
     if (limiter === undefined) continue;
-    if (limiter.clear === undefined || limiter instanceof CountedLimiter) {
+    if (limiter.clear === undefined || countsOnly(limiter)) {
       warn("not_cleared", "clearLimits cannot clear a store or a limiter of your own. Remove its counts in your test");
       continue;
     }

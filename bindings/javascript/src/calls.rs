@@ -1,0 +1,108 @@
+//! The calls that have no answer yet. JavaScript polls them, and lets them sleep in between.
+
+use crate::engine::State;
+use crate::failure::{Failure, Result};
+use crate::number::shown;
+use crate::slots::{BATCH, CALL, CONTINUED, COUNTED, LENGTH, LISTED, NUMBER, PART_REFUSED, SLEEP, SLEEPS, Slots};
+use crate::{clock, decision};
+use core::task::Waker;
+use ratelimit_any::{CallError, Handle};
+use ratelimit_core::driver::{Call, Reply, Step};
+use ratelimit_core::queue::{self, Waiting};
+use ratelimit_core::{Decision, Decisions};
+
+type Answer<T> = core::result::Result<T, CallError>;
+
+/// A call by the type of its answer.
+pub(crate) enum Work {
+    Reply(Call<Answer<Reply>>),
+    Decision(Call<Answer<Decision>>),
+    Change(Call<Answer<i64>>),
+    Parts(Call<Answer<Decisions>>),
+    /// A wait in memory. It gets the time with each poll, because each thread can have its own clock for a limiter.
+    Wait(Handle, Waiting),
+}
+
+impl State {
+    /// Adds a call and returns its number.
+    pub(crate) fn begin(&mut self, work: Work) -> u32 {
+        self.calls.add(|number| (work, self.mailbox.waker(number)))
+    }
+
+    /// Adds a call and polls it.
+    pub(crate) fn run(&mut self, work: Work, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
+        let call = self.begin(work);
+        slots[CALL] = call.into();
+        self.poll(call, at_ms, slots)
+    }
+
+    /// Moves a call on, and returns the outcome. A call that has ended is removed.
+    pub(crate) fn poll(&mut self, call: u32, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
+        let (work, waker) = self.calls.get_mut(call)?;
+        let outcome = clock::at(at_ms, || work.poll(waker, at_ms, slots));
+        if !matches!(outcome, Ok(SLEEPS | CONTINUED)) {
+            self.calls.remove(call);
+        }
+        outcome
+    }
+}
+
+impl Work {
+    fn poll(&mut self, waker: &Waker, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
+        match self {
+            Work::Reply(call) => write_step(call.poll(waker), slots, write_reply),
+            Work::Decision(call) => write_step(call.poll(waker), slots, |made, slots| decision::write(&made, 0, slots)),
+            Work::Change(call) => write_step(call.poll(waker), slots, write_number),
+            Work::Parts(call) => write_step(call.poll(waker), slots, |parts, slots| write_parts(parts, call, slots)),
+            Work::Wait(handle, waiting) => {
+                let limiter = handle.memory().ok_or_else(Failure::disposed)?;
+                Ok(match waiting.poll_at(limiter, at_ms.unwrap_or_else(|| limiter.clock().now_ms()), waker)? {
+                    queue::Step::Done(made) => decision::write(&made, 0, slots),
+                    queue::Step::Sleep { wait_ms } => write_sleep(wait_ms, slots),
+                })
+            }
+        }
+    }
+}
+
+fn write_step<T>(step: Step<Answer<T>>, slots: &mut Slots, write: impl FnOnce(T, &mut Slots) -> f64) -> Result<f64> {
+    match step {
+        Step::Done(answer) => Ok(write(answer?, slots)),
+        Step::Sleep(wait_ms) => Ok(write_sleep(wait_ms, slots)),
+        Step::Count(..) => Err(Failure::bug("a call asks for a function")),
+    }
+}
+
+fn write_sleep(wait_ms: Option<u64>, slots: &mut Slots) -> f64 {
+    slots[SLEEP] = wait_ms.filter(|wait_ms| *wait_ms < 1 << 53).map_or(f64::INFINITY, shown);
+    SLEEPS
+}
+
+pub(crate) fn write_reply(reply: Reply, slots: &mut Slots) -> f64 {
+    match reply {
+        Reply::Decision(made) => decision::write(&made, 0, slots),
+        Reply::Count(_) | Reply::Done => write_number(reply.count().cast_signed(), slots),
+    }
+}
+
+#[allow(clippy::cast_precision_loss, reason = "counts are below 2^53")]
+fn write_number(number: i64, slots: &mut Slots) -> f64 {
+    slots[NUMBER] = number as f64;
+    COUNTED
+}
+
+/// Writes the refusal, or as many decisions as fit. The others become the next answer of the call.
+fn write_parts(mut parts: Decisions, call: &mut Call<Answer<Decisions>>, slots: &mut Slots) -> f64 {
+    if let (Some(refusal), Some(index)) = (&parts.refusal, parts.index) {
+        decision::write(refusal, 0, slots);
+        slots[NUMBER] = shown(index as u64);
+        return PART_REFUSED;
+    }
+    let length = parts.decisions.len().min(BATCH);
+    slots[LENGTH] = shown(length as u64);
+    for (index, made) in parts.decisions.drain(..length).enumerate() {
+        decision::write(&made, index, slots);
+    }
+    *call = Call::done(Ok(parts));
+    if length == BATCH { CONTINUED } else { LISTED }
+}

@@ -1,0 +1,52 @@
+//! The clocks of limiters: the system's, and those of JavaScript, whose time comes with each call.
+
+use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use ratelimit_core::Clock;
+
+const NOT_GIVEN: u64 = u64::MAX;
+
+#[cfg(not(target_os = "unknown"))]
+pub(crate) fn system() -> Clock {
+    Clock::system()
+}
+
+#[cfg(target_os = "unknown")]
+pub(crate) fn system() -> Clock {
+    use wasm_bindgen::prelude::wasm_bindgen;
+
+    #[wasm_bindgen(raw_module = "../system-clock.js")]
+    extern "C" {
+        #[wasm_bindgen(js_name = systemMs)]
+        fn system_ms() -> f64;
+    }
+    Clock::from_fn(|| crate::number::saturated(system_ms()))
+}
+
+/// Returns a clock that shows the time of [`at`]. A thread that gives none reads the system's.
+pub(crate) fn given() -> Clock {
+    let system = system();
+    Clock::from_fn(move || match with_given(|given| given.load(Relaxed)) {
+        NOT_GIVEN => system.now_ms(),
+        now_ms => now_ms,
+    })
+}
+
+/// Runs a function in which limiters read their clocks themselves.
+pub(crate) fn at<T>(now_ms: Option<u64>, run: impl FnOnce() -> T) -> T {
+    with_given(|given| given.store(now_ms.unwrap_or(NOT_GIVEN), Relaxed));
+    let result = run();
+    with_given(|given| given.store(NOT_GIVEN, Relaxed));
+    result
+}
+
+#[cfg(not(target_os = "unknown"))]
+fn with_given<T>(run: impl FnOnce(&AtomicU64) -> T) -> T {
+    thread_local!(static GIVEN: AtomicU64 = const { AtomicU64::new(NOT_GIVEN) });
+    GIVEN.with(run)
+}
+
+#[cfg(target_os = "unknown")]
+fn with_given<T>(run: impl FnOnce(&AtomicU64) -> T) -> T {
+    static GIVEN: AtomicU64 = AtomicU64::new(NOT_GIVEN);
+    run(&GIVEN)
+}

@@ -1,0 +1,134 @@
+//! The calls that have to be fast. Each takes the bytes of a key, reads its numbers from the slots and writes its result
+//! there. It returns the outcome, which [`finish`] passes on.
+//!
+//! A check is inlined into the crate of the WebAssembly module, which is compiled for speed.
+
+use crate::calls::{Work, write_reply};
+use crate::engine::State;
+use crate::failure::{Failure, Result};
+use crate::number::{checked, index, shown, time, timeout};
+use crate::slots::{
+    CALL, CONTINUED, COST, FAILED, IS_LIST, LENGTH, LIMITER, LIST, LISTED, NOW, NUMBER, OUTCOME, Slots, TIMEOUT,
+};
+use crate::{clock, decision, pack};
+use core::task::Waker;
+use ratelimit_core::driver::{Operation, Step};
+use ratelimit_core::queue::Waiting;
+use ratelimit_core::{AsKey, Field, KeyRef};
+
+/// Writes an outcome to the slots, and keeps its failure.
+#[inline(always)]
+pub fn finish(state: &mut State, outcome: Result<f64>, slots: &mut Slots) {
+    slots[OUTCOME] = match outcome {
+        Ok(outcome) => outcome,
+        Err(failure) => {
+            state.failure = Some(failure);
+            FAILED
+        }
+    };
+}
+
+/// Decides, and takes permits.
+#[inline(always)]
+pub fn check(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
+    match state.limiters.get(index(slots[LIMITER]))?.memory() {
+        Some(limiter) if slots[IS_LIST] == 0.0 => {
+            let (key, at_ms, cost) = (KeyRef::plain(bytes), time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
+            let made = match at_ms {
+                Some(at_ms) => limiter.check_at(key, at_ms, cost),
+                None => limiter.check_cost(key, cost),
+            };
+            // By reference: a copy of memory that was just written in smaller pieces would let the processor wait.
+            match &made {
+                Ok(made) => Ok(decision::write_inline(made, 0, slots)),
+                Err(error) => Err(error.clone().into()),
+            }
+        }
+        _ => decide(state, bytes, slots, true),
+    }
+}
+
+/// Decides, and takes nothing.
+pub fn peek(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
+    decide(state, bytes, slots, false)
+}
+
+/// Counts the largest cost that would be allowed.
+pub fn remaining(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
+    with_key(bytes, slots, &mut |key, slots| apply(state, Operation::Remaining(key), slots))
+}
+
+/// Checks a batch of keys at one time, in a store that answers at once.
+pub fn check_many(state: &mut State, keys: &[&[u8]], slots: &mut Slots) -> Result<f64> {
+    let handle = state.limiters.get(index(slots[LIMITER]))?;
+    let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
+    let mut places = 0..;
+    let mut write = |made| {
+        decision::write_inline(&made, places.next().unwrap_or_default(), slots);
+    };
+    let now_ms = || at_ms.unwrap_or_else(|| clock::system().now_ms());
+    match handle.memory() {
+        // The code for batches would make the module larger.
+        Some(limiter) if cfg!(target_os = "unknown") => {
+            let now_ms = now_ms();
+            keys.iter().try_for_each(|key| limiter.check_at(KeyRef::plain(key), now_ms, cost).map(&mut write))?;
+        }
+        Some(limiter) => limiter.check_each_at(keys, now_ms(), cost, write)?,
+        #[cfg(not(target_os = "unknown"))]
+        None => handle.start_many(keys, cost, at_ms).wait()?.into_iter().for_each(write),
+        #[cfg(target_os = "unknown")]
+        None => return Err(Failure::disposed()),
+    }
+    Ok(LISTED)
+}
+
+/// Begins to wait for permits.
+pub fn consume(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
+    with_key(bytes, slots, &mut |key, slots| {
+        let handle = state.limiters.get(index(slots[LIMITER]))?;
+        let (at_ms, cost, timeout) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?, timeout(slots[TIMEOUT]));
+        let work = match handle.memory() {
+            Some(_) => Work::Wait(handle.clone(), Waiting::new(key, cost, timeout)?),
+            None => Work::Decision(handle.wait(key, cost, timeout)),
+        };
+        state.run(work, at_ms, slots)
+    })
+}
+
+/// Moves a call on.
+pub fn poll(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
+    state.poll(index(slots[CALL]), time(slots[NOW])?, slots)
+}
+
+/// Lists the calls that can go on. The number is 1 if stores have warnings or requests.
+pub fn news(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
+    let (count, has_warnings) = state.mailbox.take_woken(&mut slots[LIST..]);
+    slots[LENGTH] = shown(count as u64);
+    slots[NUMBER] = u8::from(has_warnings || state.stores.as_ref().is_some_and(|stores| stores.has_work())).into();
+    Ok(if LIST + count == slots.len() { CONTINUED } else { LISTED })
+}
+
+#[inline(never)]
+fn decide(state: &mut State, bytes: &[u8], slots: &mut Slots, take: bool) -> Result<f64> {
+    with_key(bytes, slots, &mut |key, slots| {
+        let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
+        apply(state, Operation::decide(key, cost, take, at_ms)?, slots)
+    })
+}
+
+fn apply(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots) -> Result<f64> {
+    let (handle, at_ms) = (state.limiters.get(index(slots[LIMITER]))?, time(slots[NOW])?);
+    let mut call = handle.start(operation, at_ms);
+    if handle.capabilities().max_identities().is_none() {
+        return state.run(Work::Reply(call), at_ms, slots);
+    }
+    // Memory and folders answer at once, so the call needs no number and no waker.
+    let Step::Done(reply) = call.poll(Waker::noop()) else { return Err(Failure::bug("a call has no answer")) };
+    Ok(write_reply(reply?, slots))
+}
+
+type OnKey<'a> = dyn FnMut(KeyRef<'_>, &mut Slots) -> Result<f64> + 'a;
+
+fn with_key(bytes: &[u8], slots: &mut Slots, run: &mut OnKey<'_>) -> Result<f64> {
+    if slots[IS_LIST] == 0.0 { run(KeyRef::plain(bytes), slots) } else { run(pack::key(bytes, true)?.as_key(), slots) }
+}

@@ -1,0 +1,78 @@
+//! What JavaScript has to do next. Any thread can add to it.
+
+use crate::Mutex;
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::task::Wake;
+use alloc::vec::Vec;
+use core::task::Waker;
+use core::{fmt, mem};
+
+type Bell = Box<dyn Fn() -> bool + Send>;
+
+/// The calls that can go on, and the warnings.
+#[derive(Default)]
+pub struct Mailbox(Mutex<Contents>);
+
+#[derive(Default)]
+struct Contents {
+    woken: VecDeque<u32>,
+    warnings: Vec<String>,
+    bell: Option<Bell>,
+    has_rung: bool,
+}
+
+impl Mailbox {
+    /// Sets the function that is called for news. It returns whether JavaScript will look because of it.
+    pub fn listen(&self, bell: impl Fn() -> bool + Send + 'static) {
+        self.0.lock().bell = Some(Box::new(bell));
+    }
+
+    /// Adds a warning.
+    pub fn warn(&self, text: &str) {
+        let text = text.into();
+        self.add(|contents| contents.warnings.push(text));
+    }
+
+    /// Returns what wakes the call with this number.
+    pub(crate) fn waker(self: &Arc<Mailbox>, call: u32) -> Waker {
+        Arc::new(CallWaker { call, mailbox: Arc::clone(self) }).into()
+    }
+
+    /// Moves woken calls to a list. Returns how many, and whether there are warnings.
+    pub(crate) fn take_woken(&self, list: &mut [f64]) -> (usize, bool) {
+        let mut contents = self.0.lock();
+        contents.has_rung = false;
+        let count = list.iter_mut().map_while(|to| contents.woken.pop_front().map(|call| *to = call.into())).count();
+        (count, !contents.warnings.is_empty())
+    }
+
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        mem::take(&mut self.0.lock().warnings)
+    }
+
+    fn add(&self, change: impl FnOnce(&mut Contents)) {
+        let mut contents = self.0.lock();
+        change(&mut contents);
+        contents.has_rung = contents.has_rung || contents.bell.as_ref().is_some_and(|ring| ring());
+    }
+}
+
+struct CallWaker {
+    call: u32,
+    mailbox: Arc<Mailbox>,
+}
+
+impl Wake for CallWaker {
+    fn wake(self: Arc<CallWaker>) {
+        self.mailbox.add(|contents| contents.woken.push_back(self.call));
+    }
+}
+
+impl fmt::Debug for Mailbox {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Mailbox")
+    }
+}

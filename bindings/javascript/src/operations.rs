@@ -1,0 +1,122 @@
+//! The calls that need not be fast, for limiters in every store. Each returns the number of a call, which JavaScript polls.
+
+use crate::calls::Work;
+use crate::engine::Engine;
+use crate::failure::Result;
+use crate::number::{index, time, timeout, unsigned, whole};
+use crate::{clock, decision, pack};
+use alloc::vec::Vec;
+#[cfg(not(target_os = "unknown"))]
+use napi_derive::napi;
+use ratelimit_any::Handle;
+use ratelimit_core::driver::{Call, Operation, Reply, Task};
+use ratelimit_core::{AsKey, Field, KeyRef};
+#[cfg(target_os = "unknown")]
+use wasm_bindgen::prelude::wasm_bindgen;
+
+#[cfg_attr(target_os = "unknown", wasm_bindgen)]
+#[cfg_attr(not(target_os = "unknown"), napi)]
+impl Engine {
+    /// Gives back the permits of a decision.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn refund(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
+        let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
+        self.apply(limiter, Operation::Refund { key: key.as_key(), decision }, now_ms)
+    }
+
+    /// Gives them back as completely as the store can.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn undo(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
+        let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
+        let call = self.handle(limiter)?.start_undo(key.as_key(), &decision, time(now_ms)?);
+        self.begin(Work::Change(call.map(|permits| permits.map(i64::from))))
+    }
+
+    /// Corrects the cost of a decision.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn settle(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64], cost: f64) -> Result<u32> {
+        let (key, at_ms, decision) = (pack::key(key, is_list)?, time(now_ms)?, decision::read(made)?);
+        self.begin(Work::Change(self.handle(limiter)?.start_settle(key.as_key(), &decision, unsigned(cost), at_ms)))
+    }
+
+    /// Books a cost.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn charge(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, cost: f64) -> Result<u32> {
+        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
+        self.begin(Work::Decision(self.handle(limiter)?.start_charge(key.as_key(), whole(Field::Cost, cost)?, at_ms)))
+    }
+
+    /// Blocks a key.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn block(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, ms: f64) -> Result<u32> {
+        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
+        self.begin(Work::Decision(self.handle(limiter)?.start_block(key.as_key(), unsigned(ms), at_ms)))
+    }
+
+    /// Removes a key.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn reset(&self, limiter: u32, key: &[u8], is_list: bool) -> Result<u32> {
+        self.apply(limiter, Operation::Reset(pack::key(key, is_list)?.as_key()), f64::NAN)
+    }
+
+    /// Removes all keys.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn clear(&self, limiter: u32) -> Result<u32> {
+        self.apply(limiter, Operation::Clear, f64::NAN)
+    }
+
+    /// Removes the keys that have their full limit again.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn sweep(&self, limiter: u32, now_ms: f64) -> Result<u32> {
+        self.apply(limiter, Operation::Sweep, now_ms)
+    }
+
+    /// Counts the keys.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn size(&self, limiter: u32) -> Result<u32> {
+        self.apply(limiter, Operation::Len, f64::NAN)
+    }
+
+    /// Waits until the store works.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn ready(&self, limiter: u32, timeout_ms: f64) -> Result<u32> {
+        let call = self.handle(limiter)?.start_ready(timeout(timeout_ms));
+        self.begin(Work::Change(call.map(|ready| ready.map(|()| 0))))
+    }
+
+    /// Checks all parts, or with a timeout waits for them. Each part has a packed key and three numbers: its limiter, its
+    /// cost, and 1 if the key is a list. The time is that of the limiters that have a clock in JavaScript.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn check_all(&self, numbers: &[f64], keys: &[u8], now_ms: f64, timeout_ms: Option<f64>) -> Result<u32> {
+        let (at_ms, mut owned) = (time(now_ms)?, Vec::new());
+        for ([limiter, cost, is_list], key) in numbers.as_chunks().0.iter().zip(pack::unpack(keys)?) {
+            owned.push((self.handle(index(*limiter))?, pack::key(key, *is_list == 1.0)?, whole(Field::Cost, *cost)?));
+        }
+        let parts: Vec<_> = owned.iter().map(|(handle, key, cost)| (handle, key.as_key(), *cost)).collect();
+        self.begin(Work::Parts(clock::at(at_ms, || match timeout_ms {
+            Some(timeout_ms) => Handle::start_consume_all(&parts, timeout(timeout_ms)),
+            None => Handle::start_check_all(&parts, None),
+        })))
+    }
+
+    /// Ends a call whose caller has gone. What it has taken is given back.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn cancel(&self, call: u32, now_ms: f64) {
+        clock::at(time(now_ms).unwrap_or_default(), || self.state().calls.remove(call));
+    }
+}
+
+impl Engine {
+    /// Begins a call whose answer is that of a task, as 1 or 0.
+    pub fn wait_for(&self, task: Task<bool>) -> Result<u32> {
+        self.begin(Work::Reply(Call::of_task(task).map(|answer| Ok(Reply::Count(answer.into())))))
+    }
+
+    fn apply(&self, limiter: u32, operation: Operation<KeyRef<'_>>, now_ms: f64) -> Result<u32> {
+        self.begin(Work::Reply(self.handle(limiter)?.start(operation, time(now_ms)?)))
+    }
+
+    fn begin(&self, work: Work) -> Result<u32> {
+        Ok(self.state().begin(work))
+    }
+}

@@ -1,0 +1,129 @@
+//! The way from a store to its function in JavaScript and back. All of it runs in JavaScript's thread.
+
+use super::recent::Recent;
+use crate::number::decimal;
+use crate::{Mutex, clock};
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use alloc::sync::{Arc, Weak};
+use alloc::task::Wake;
+use alloc::vec::Vec;
+use core::pin::Pin;
+use core::task::{Context, Poll, Waker};
+use ratelimit_core::driver::Task;
+use ratelimit_redis_script::Client;
+
+type Answer = Result<String, String>;
+type Woken = Mutex<VecDeque<u64>>;
+
+/// The requests of all such stores, and the tasks that wait for answers without a caller.
+#[derive(Default)]
+pub(super) struct Exchange {
+    unsent: Mutex<VecDeque<Vec<String>>>,
+    open: Mutex<Recent<(Option<Answer>, Option<Waker>)>>,
+    /// Each with the time at which it is given up. A task is not there while it runs.
+    tasks: Mutex<Recent<(u64, Option<Task<()>>)>>,
+    woken: Arc<Woken>,
+}
+
+impl Exchange {
+    pub(super) fn has_work(&self) -> bool {
+        !(self.unsent.lock().is_empty() && self.woken.lock().is_empty())
+    }
+
+    /// Runs the tasks that can go on, and returns the next request.
+    pub(super) fn next_request(&self) -> Vec<String> {
+        let next_woken = || self.woken.lock().pop_front();
+        while let Some(task) = next_woken() {
+            self.run(task);
+        }
+        self.unsent.lock().pop_front().unwrap_or_default()
+    }
+
+    pub(super) fn answer(&self, request: u64, answer: Answer) {
+        if let Some((to, waker)) = self.open.lock().get(request) {
+            *to = Some(answer);
+            waker.take().into_iter().for_each(Waker::wake);
+        }
+    }
+
+    fn run(&self, number: u64) -> Option<()> {
+        let mut task = self.tasks.lock().get(number)?.1.take()?;
+        let waker = Arc::new(TaskWaker(number, Arc::clone(&self.woken))).into();
+        match task.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(()) => drop(self.tasks.lock().remove(number)),
+            Poll::Pending => self.tasks.lock().get(number)?.1 = Some(task),
+        }
+        Some(())
+    }
+}
+
+/// Leads to one function. It is weak, because the tasks of the exchange hold it.
+#[derive(Clone)]
+pub(super) struct Channel {
+    exchange: Weak<Exchange>,
+    sender: u64,
+}
+
+impl Channel {
+    pub(super) fn new(exchange: &Arc<Exchange>, sender: u64) -> Channel {
+        Channel { exchange: Arc::downgrade(exchange), sender }
+    }
+}
+
+impl Client for Channel {
+    fn send(&self, mut words: Vec<String>) -> Task<Answer> {
+        let number = self.exchange.upgrade().map_or(0, |exchange| {
+            let number = exchange.open.lock().add((None, None));
+            for first in [self.sender, number] {
+                words.insert(0, decimal(first));
+            }
+            exchange.unsent.lock().push_back(words);
+            number
+        });
+        Box::pin(Request(number, self.exchange.clone()))
+    }
+
+    /// Old tasks end when a new one comes, so they need no timer.
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        let Some(exchange) = self.exchange.upgrade() else { return };
+        let now_ms = clock::system().now_ms();
+        let remove_old = || exchange.tasks.lock().remove_oldest(|(until_ms, _)| *until_ms < now_ms);
+        while remove_old().is_some() {}
+        let number = exchange.tasks.lock().add((now_ms + at_most_ms, Some(task)));
+        exchange.woken.lock().push_back(number);
+    }
+}
+
+struct Request(u64, Weak<Exchange>);
+
+impl Future for Request {
+    type Output = Answer;
+
+    fn poll(self: Pin<&mut Request>, context: &mut Context<'_>) -> Poll<Answer> {
+        let take = |exchange: Arc<Exchange>| {
+            let mut open = exchange.open.lock();
+            let (answer, waker) = open.get(self.0)?;
+            *waker = Some(context.waker().clone());
+            answer.take()
+        };
+        self.1.upgrade().and_then(take).map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+impl Drop for Request {
+    fn drop(&mut self) {
+        if let Some(exchange) = self.1.upgrade() {
+            exchange.open.lock().remove(self.0);
+        }
+    }
+}
+
+struct TaskWaker(u64, Arc<Woken>);
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<TaskWaker>) {
+        self.1.lock().push_back(self.0);
+    }
+}

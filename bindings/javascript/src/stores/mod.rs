@@ -1,0 +1,142 @@
+//! Opens limiters in stores: at an address, or behind a function in JavaScript.
+
+mod channel;
+mod counter;
+mod recent;
+mod records;
+
+use crate::engine::Engine;
+use crate::failure::Result;
+use crate::number::saturated;
+use crate::pack::{text, unpack};
+use crate::policy;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use channel::{Channel, Exchange};
+#[cfg(not(target_os = "unknown"))]
+use napi_derive::napi;
+use ratelimit_any::{OpenError, Options};
+use ratelimit_core::Policy;
+use ratelimit_core::driver::Backend;
+#[cfg(target_os = "unknown")]
+use wasm_bindgen::prelude::wasm_bindgen;
+
+/// What the stores of an engine share.
+#[derive(Clone)]
+pub(crate) struct Stores {
+    defaults: Options,
+    exchange: Arc<Exchange>,
+}
+
+impl Stores {
+    pub(crate) fn has_work(&self) -> bool {
+        self.exchange.has_work()
+    }
+}
+
+type Opened = core::result::Result<Arc<dyn Backend>, OpenError>;
+
+/// Options are a packed list of names and values, as `ratelimit-any` reads them. `sender` is the number of a function in
+/// JavaScript, which gets the store's requests.
+#[cfg_attr(target_os = "unknown", wasm_bindgen)]
+#[cfg_attr(not(target_os = "unknown"), napi)]
+impl Engine {
+    /// Opens a limiter at an address.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn at_address(&self, policies: &[f64], options: &[u8], address: String) -> Result<u32> {
+        self.open(policies, &self.options(options)?.address(&address))
+    }
+
+    /// Opens a limiter whose function counts calls.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn in_counter(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
+        self.behind(policies, options, sender, counter::open)
+    }
+
+    /// Opens a limiter whose function sends commands to Redis.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn in_redis(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
+        self.behind(policies, options, sender, |channel, name, policies| {
+            Ok(ratelimit_redis_script::through(Arc::new(channel), name, policies)?)
+        })
+    }
+
+    /// Opens a limiter whose function takes messages to where the records of its keys are.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn in_records(&self, policies: &[f64], options: &[u8], sender: f64, description: String) -> Result<u32> {
+        self.behind(policies, options, sender, move |channel, name, policies| {
+            Ok(records::open(channel, &description, name, policies))
+        })
+    }
+
+    /// Applies such a message to a record, which is empty for a new key. Returns the reply, when the record ends, and the
+    /// new record, in which each character stands for a byte.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn apply_to_record(&self, message: String, record: &[u8], now_ms: f64) -> Result<Vec<String>> {
+        records::apply(&message, record.into(), now_ms)
+    }
+
+    /// Returns the next request: its number, its sender and its words. It is empty if there is none.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn next_request(&self) -> Vec<String> {
+        self.stores().exchange.next_request()
+    }
+
+    /// Takes the answer to a request, or the message of its error.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn answer(&self, request: f64, text: String, is_error: bool) {
+        self.stores().exchange.answer(saturated(request), if is_error { Err(text) } else { Ok(text) });
+    }
+
+    /// Returns the warnings since the last call.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn warnings(&self) -> Vec<String> {
+        self.mailbox().take_warnings()
+    }
+}
+
+impl Engine {
+    /// Reads options.
+    pub fn options(&self, packed: &[u8]) -> Result<Options> {
+        let set = |options: Options, [name, value]: &[&[u8]; 2]| options.set(text(name), text(value));
+        Ok(unpack(packed)?.as_chunks().0.iter().try_fold(self.stores().defaults, set)?)
+    }
+
+    /// Opens a limiter and returns its number.
+    pub fn open(&self, policies: &[f64], options: &Options) -> Result<u32> {
+        Ok(self.add(options.open(&policy::read(policies)?)?))
+    }
+
+    /// Does the same for `new Limiter` with a path, whose errors name that option.
+    #[cfg(not(target_os = "unknown"))]
+    pub fn open_folder(&self, policies: &[f64], options: &[u8], path: &str) -> Result<u32> {
+        let opened = self.options(options)?.folder(path).open(&policy::read(policies)?);
+        Ok(self.add(opened.map_err(|error| crate::Failure::of_opening(error, ["folder", "path"]))?))
+    }
+
+    fn behind(
+        &self,
+        policies: &[f64],
+        options: &[u8],
+        sender: f64,
+        open: impl Fn(Channel, &str, &[Policy]) -> Opened + Send + Sync + 'static,
+    ) -> Result<u32> {
+        let channel = Channel::new(&self.stores().exchange, saturated(sender));
+        self.open(
+            policies,
+            &self.options(options)?.backend(move |name, policies| open(channel.clone(), name, policies)),
+        )
+    }
+
+    fn stores(&self) -> Stores {
+        let mailbox = self.mailbox();
+        let new = || {
+            let defaults = Options::new().on_warning(move |text| mailbox.warn(text));
+            #[cfg(target_os = "unknown")]
+            let defaults = defaults.host(crate::clock::system());
+            Stores { defaults, exchange: Arc::default() }
+        };
+        self.state().stores.get_or_insert_with(new).clone()
+    }
+}

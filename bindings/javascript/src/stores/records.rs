@@ -1,0 +1,132 @@
+//! A store whose records are elsewhere, such as in a Durable Object. Each operation travels there as a message.
+//!
+//! A message has five lines: the operation, its numbers, the time of a test or nothing, the policies, and those of the
+//! view. A reply is one number, or those of a decision. The two sides can have different versions during a deployment, so
+//! the meaning of a message never changes.
+
+use super::channel::Channel;
+use crate::decision::KINDS;
+use crate::failure::{Failure, Result};
+use crate::number::{checked, decimal};
+use crate::policy;
+use alloc::boxed::Box;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
+use ratelimit_redis_script::Client;
+
+#[derive(Clone)]
+struct Elsewhere {
+    channel: Channel,
+    description: String,
+    /// Names the counts. It is stored data, as the names of keys are.
+    limit: String,
+    policies: String,
+    view: String,
+}
+
+pub(super) fn open(channel: Channel, description: &str, name: &str, policies: &[Policy]) -> Arc<dyn Backend> {
+    let policies = policy::text(policies);
+    let limit = String::from(name) + ":" + &*policies;
+    Arc::new(Elsewhere { channel, description: description.into(), limit, view: policies.clone(), policies })
+}
+
+impl Backend for Elsewhere {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn describe(&self) -> String {
+        self.description.clone()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        let (name, numbers) = match operation {
+            Operation::Decide { cost, take, .. } => (if take { "check" } else { "peek" }, decimal(cost.into())),
+            Operation::Charge { cost, .. } => ("charge", decimal(cost.into())),
+            Operation::Block { for_ms, .. } => ("block", decimal(for_ms)),
+            Operation::Refund { decision, .. } => ("refund", write_decision(&decision)),
+            Operation::Release { decision, .. } => ("release", write_decision(&decision)),
+            Operation::Remaining(_) => ("remaining", String::new()),
+            Operation::Reset(_) => ("reset", String::new()),
+            Operation::Clear => ("clear", String::new()),
+            Operation::Sweep | Operation::Len => return Sent::Done(Ok(Reply::Count(0))),
+        };
+        let at_ms = times.at_ms.map(decimal).unwrap_or_default();
+        let message = [name, &numbers, &at_ms, &self.policies, &self.view].join("\n");
+        // Named as in Redis, with escapes for the bytes that are not printable.
+        let key = operation.key().map(|key| ratelimit_redis_script::key::name("", *key).escape_ascii().to_string());
+        let answer = self.channel.send([message, self.limit.clone()].into_iter().chain(key).collect());
+        Sent::Later(Box::pin(async move {
+            let answer = answer.await.map_err(driver::Failure::Error)?;
+            if let Some(cause) = answer.strip_prefix("busy: ") {
+                return Err(driver::Failure::Busy(cause.into()));
+            }
+            let reply = match name {
+                "check" | "peek" | "charge" | "block" => read_decision(&answer).map(Reply::Decision),
+                "clear" => Some(Reply::Done),
+                _ => answer.parse().ok().map(Reply::Count),
+            };
+            reply.ok_or_else(|| driver::Failure::Error("its answer is not one of ratelimit".into()))
+        }))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Elsewhere { view: policy::text(policies), ..self.clone() }))
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.channel.spawn(task, at_most_ms);
+    }
+}
+
+pub(super) fn apply(message: &str, mut record: Vec<u8>, now_ms: f64) -> Result<Vec<String>> {
+    let unknown = || Failure::new("malformed", "message", "the message is unknown; update ratelimit-rs on both sides");
+    let damaged = |error: RecordError| Failure::new("damaged", "record", &error.to_string());
+    let [name, numbers, at_ms, policies, view] = message.split('\n').collect::<Vec<_>>()[..] else {
+        return Err(unknown());
+    };
+    let operation = read_operation(name, numbers).ok_or_else(unknown)?;
+    let records = Records::new(&Policy::parse_stack(policies)?)?.with_policies(&Policy::parse_stack(view)?)?;
+    let now_ms = checked(Field::NowMs, now_ms)?;
+    let at_ms = at_ms.parse().unwrap_or(now_ms);
+    let reply = match records.apply(&mut record, operation, at_ms).map_err(damaged)? {
+        Reply::Decision(decision) => write_decision(&decision),
+        reply => decimal(reply.count()),
+    };
+    // The end is by the store's clock, also if a test has given another time.
+    let ends_at_ms = now_ms + records.ends_at(&record).map_err(damaged)?.saturating_sub(at_ms);
+    Ok([reply, decimal(ends_at_ms), record.into_iter().map(char::from).collect()].into())
+}
+
+fn read_operation(name: &str, numbers: &str) -> Option<Operation<()>> {
+    Some(match name {
+        "check" | "peek" => Operation::Decide { key: (), cost: numbers.parse().ok()?, take: name == "check" },
+        "charge" => Operation::Charge { key: (), cost: numbers.parse().ok()? },
+        "block" => Operation::Block { key: (), for_ms: numbers.parse().ok()? },
+        "refund" => Operation::Refund { key: (), decision: read_decision(numbers)? },
+        "release" => Operation::Release { key: (), decision: read_decision(numbers)? },
+        "remaining" => Operation::Remaining(()),
+        "reset" => Operation::Reset(()),
+        _ => return None,
+    })
+}
+
+/// The wait is last, and left out if waiting never helps.
+fn write_decision(made: &Decision) -> String {
+    let small = [made.kind as u32, made.blocked.into(), made.policy.into(), made.limit, made.remaining, made.cost];
+    let numbers = small.into_iter().map(u64::from).chain([made.at_ms, made.reset_after_ms]).chain(made.retry_after_ms);
+    numbers.map(decimal).collect::<Vec<_>>().join(" ")
+}
+
+fn read_decision(text: &str) -> Option<Decision> {
+    let mut numbers = text.split(' ').map_while(|number| number.parse::<u64>().ok());
+    let mut small = || u32::try_from(numbers.next()?).ok();
+    let mut made = Decision::default();
+    (made.kind, made.blocked, made.policy) = (*KINDS.get(small()? as usize)?, small()? == 1, small()?.try_into().ok()?);
+    (made.limit, made.remaining, made.cost) = (small()?, small()?, small()?);
+    (made.at_ms, made.reset_after_ms, made.retry_after_ms) = (numbers.next()?, numbers.next()?, numbers.next());
+    Some(made)
+}

@@ -1,0 +1,72 @@
+//! Clusters of processes.
+
+use log::{Level, LevelFilter, Log, Metadata, Record};
+use napi_derive::napi;
+use ratelimit_any::{ClusterConfig, runtime};
+use ratelimit_javascript::{Engine, Mailbox, Result, text, unpack};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+/// This process as a member of a cluster.
+#[napi]
+#[derive(Debug)]
+pub struct Membership {
+    cluster: ratelimit_any::Cluster,
+}
+
+/// Joins a cluster. The options are a packed list of names and values.
+#[napi(catch_unwind)]
+pub fn join(addresses: Vec<String>, options: &[u8], max_identities: Option<i64>) -> Result<Membership> {
+    let mut config = ClusterConfig::new(addresses);
+    for [name, value] in unpack(options)?.as_chunks().0 {
+        config.set(text(name), value)?;
+    }
+    if let Some(most) = max_identities {
+        config = config.max_identities(most.unsigned_abs());
+    }
+    Ok(Membership { cluster: ratelimit_any::Cluster::join(config)? })
+}
+
+/// Opens a limiter in a cluster.
+#[napi(catch_unwind)]
+pub fn in_cluster(engine: &Engine, policies: &[f64], options: &[u8], membership: &Membership) -> Result<u32> {
+    engine.open(policies, &engine.options(options)?.store(Arc::new(membership.cluster.clone())))
+}
+
+/// Begins to leave a cluster. The answer of the call is 1 if that was in order.
+#[napi(catch_unwind)]
+pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Result<u32> {
+    let (cluster, deadline) = (membership.cluster.clone(), Duration::from_millis(deadline_ms.unsigned_abs()));
+    let left = runtime().spawn(async move { cluster.leave(deadline).await });
+    engine.wait_for(Box::pin(async { left.await.unwrap_or(false) }))
+}
+
+/// Passes on the warnings of clusters, which go to the crate `log`.
+struct Forward;
+
+static MAILBOXES: Mutex<Vec<Weak<Mailbox>>> = Mutex::new(Vec::new());
+
+impl Log for Forward {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.target().starts_with("ratelimit_cluster") && metadata.level() <= Level::Warn
+    }
+
+    fn log(&self, record: &Record<'_>) {
+        if self.enabled(record.metadata()) {
+            let mailboxes = MAILBOXES.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            mailboxes.iter().filter_map(Weak::upgrade).for_each(|mailbox| mailbox.warn(&record.args().to_string()));
+        }
+    }
+
+    fn flush(&self) {}
+}
+
+pub(crate) fn forward_warnings(mailbox: &Arc<Mailbox>) {
+    let mut mailboxes = MAILBOXES.lock().unwrap_or_else(PoisonError::into_inner);
+    mailboxes.retain(|other| other.strong_count() > 0);
+    mailboxes.push(Arc::downgrade(mailbox));
+    // It fails if an earlier call has done it.
+    if log::set_logger(&Forward).is_ok() {
+        log::set_max_level(LevelFilter::Warn);
+    }
+}

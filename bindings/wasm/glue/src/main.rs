@@ -1,0 +1,37 @@
+//! Runs wasm-bindgen, and splits the module into parts, so that a bundle contains only those that its program can use.
+//!
+//! It writes `bindings.js`, `bindings.d.ts`, and a file in `parts` for each part.
+
+mod cut;
+mod reach;
+
+use std::fs;
+use walrus::Module;
+use wasm_bindgen_cli_support::Bindgen;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [input, folder] = &arguments[..] else { return Err("usage: MODULE FOLDER".into()) };
+    let bytes = fs::read(input)?;
+    let owners = reach::owners(&bytes, &Module::from_buffer(&bytes)?)?;
+    fs::create_dir_all(format!("{folder}/parts"))?;
+    // A module cannot be copied, so each part begins with the file again.
+    for (part, (name, _)) in reach::PARTS.iter().enumerate() {
+        let mut module = Module::from_buffer(&bytes)?;
+        // With the list of features wasm-bindgen would add a second table, which wasm-opt before version 110 damages.
+        for section in ["target_features", "linking", "reloc.CODE", "reloc.DATA"] {
+            module.customs.remove_raw(section);
+        }
+        let mut output =
+            Bindgen::new().input_module("bindings", module).typescript(true).web(true)?.generate_output()?;
+        if part == 0 {
+            fs::write(format!("{folder}/bindings.js"), output.js())?;
+            fs::write(format!("{folder}/bindings.d.ts"), output.ts().unwrap_or_default())?;
+        }
+        cut::keep_only(output.wasm_mut(), part, &owners)?;
+        output.wasm_mut().emit_wasm_file(format!("{folder}/parts/{name}.wasm"))?;
+    }
+    Ok(())
+}

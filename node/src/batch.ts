@@ -1,0 +1,36 @@
+// Checks many keys at one time.
+import { BATCH, OUTCOME, FAILED } from "./border.js";
+import { readNews, result } from "./calls.js";
+import type { Counts } from "./counts.js";
+import { type Decision, read as readDecision } from "./decision.js";
+import { engine, hot } from "./engine.js";
+import { wrongType } from "./error.js";
+import { type KeyLike, areText, checkKey, encode, read, readKey } from "./key.js";
+
+export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number): Decision[] {
+  if (!Array.isArray(keys)) wrongType("keys", keys, "a list of keys");
+  const ownMs = counts.now();
+  // The engine reads the system's clock once a batch. For several it is read here.
+  const once = () => (Number.isNaN(ownMs) ? engine.now() : ownMs);
+  let runs = read(keys) as readonly (string | Uint8Array)[];
+  if (!areText(runs)) {
+    const all = runs.map(readKey);
+    all.forEach(checkKey);
+    if (all.some(Array.isArray)) {
+      const nowMs = once();
+      return all.map((key) => (hot.check(counts.begin(key, nowMs, cost)), result()));
+    }
+    runs = all.map((key) => (typeof key === "string" ? key : encode(key)));
+  }
+  counts.begin("each", runs.length > BATCH ? once() : ownMs, cost);
+  const decisions = new Array<Decision>(runs.length);
+  let from = 0;
+  do {
+    const batch = runs.length > BATCH ? runs.slice(from, from + BATCH) : runs;
+    hot.checkMany(batch);
+    if (hot.slots[OUTCOME] === FAILED) engine.raise();
+    for (let index = 0; index < batch.length; index++) decisions[from++] = readDecision(index);
+  } while (from < runs.length);
+  if (counts.traits.store !== undefined) readNews();
+  return decisions;
+}

@@ -1,0 +1,219 @@
+// A limiter of the engine, behind `Limiter` and `shared`. Its methods begin a call, whose outcome is then in the slots.
+import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "./border.js";
+import { type Subject, calls, poll, readNews, result, wait } from "./calls.js";
+import { type Clock, ManualClock } from "./clock.js";
+import { type Decision, given } from "./decision.js";
+import { engine, hot, platform } from "./engine.js";
+import { asWritten, checkOptions, integer, mistake } from "./error.js";
+import { type KeyLike, encode, lengthOf, packKey, readKey } from "./key.js";
+import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
+import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
+import { reportEmptyKey } from "./warning.js";
+
+/** So many views of a limiter stay in the engine. An older one is made again when it is used. */
+const MAX_VIEWS = 1024;
+
+/** A limiter or a view in the engine. It refers to nothing of the program, so it does not keep its limiter alive. */
+class Entry {
+  policies: readonly Policy[] | undefined;
+  text: string | undefined;
+  /** The number by which other threads open it. */
+  shared: number | undefined;
+  views: Map<string, Entry> | undefined;
+
+  /** The number is 0 after it was freed. */
+  constructor(public number: number) {}
+
+  free(): void {
+    this.views?.forEach((view) => view.free());
+    this.views = undefined;
+    engine.freeLimiter(this.number);
+    this.number = 0;
+    platform.native?.weigh();
+  }
+}
+
+const collected = new FinalizationRegistry<Entry>((entry) => entry.free());
+const byLimiter = new WeakMap<object, Counts>();
+
+/** Returns the counts of a limiter of this package. */
+export function countsOf(limiter: unknown): Counts | undefined {
+  return byLimiter.get(limiter as object);
+}
+
+/** What a limiter and its views have in common. */
+export interface Traits {
+  readonly clock?: Clock | undefined;
+  /** `"folder"` answers at once. `"counter"` is a function that can only count. */
+  readonly store?: "folder" | "counter" | "other" | undefined;
+  /** The function of a store. It lives as long as the limiter and its calls. */
+  readonly sender?: object | undefined;
+}
+
+export class Counts implements Subject {
+  /** The object that the program has. */
+  limiter: object | undefined;
+  readonly original: Counts;
+  readonly manualClock: ManualClock | undefined;
+  readonly hasClient: boolean;
+  readonly #nowMs: (() => number) | undefined;
+  #entry: Entry;
+  /** The limits of a view, until it is disposed of. */
+  #limits: string | Float64Array | undefined;
+
+  /** Takes a new limiter of the engine, or the original of a view. */
+  constructor(source: number | Counts, readonly traits: Traits) {
+    const { clock, sender } = traits;
+    this.manualClock = clock instanceof ManualClock ? clock : undefined;
+    this.#nowMs = clock instanceof ManualClock ? () => clock.nowMs : clock;
+    this.hasClient = sender !== undefined;
+    this.original = typeof source === "number" ? this : source;
+    this.#entry = new Entry(typeof source === "number" ? source : 0);
+    if (this.original !== this) return;
+    collected.register(this, this.#entry);
+    platform.native?.weigh();
+  }
+
+  belongTo(limiter: object): this {
+    byLimiter.set((this.limiter = limiter), this);
+    return this;
+  }
+
+  /** The engine's number. It is 0 after `dispose`, which the engine refuses. */
+  get number(): number {
+    return this.#entry.number || this.#openView();
+  }
+
+  #openView(): number {
+    const [limits, original] = [this.#limits, this.original.#entry];
+    if (limits === undefined) return 0;
+    const [views, name] = [(original.views ??= new Map()), typeof limits === "string" ? limits : `\0${limits}`];
+    if (!views.has(name)) {
+      const policies = typeof limits === "string" ? numbersOf(limits) : limits;
+      views.set(name, new Entry(engine.withLimits(original.number, policies)));
+    }
+    return (this.#entry = views.get(name)).number;
+  }
+
+  /** Views are freed only here, so a number stays valid while a call is prepared. */
+  withLimits(policies: Policies): Counts {
+    this.checkAlive();
+    const view = new Counts(this.original, this.traits);
+    view.#limits = typeof policies === "string" ? policies : numbersOf(policies);
+    const { views } = this.original.#entry;
+    if (views !== undefined && views.size > MAX_VIEWS) {
+      views.forEach((entry) => entry.free());
+      views.clear();
+    }
+    view.#openView();
+    return view;
+  }
+
+  checkAlive(): void {
+    if (this.number === 0) engine.hasStore(0);
+  }
+
+  dispose(): void {
+    if (this.original === this) this.#entry.free();
+    [this.#entry, this.#limits] = [new Entry(0), undefined];
+    calls.forEach((call) => call.schedule());
+  }
+
+  now(): number {
+    return this.#nowMs === undefined ? NaN : integer("now_ms", this.#nowMs());
+  }
+
+  /** Writes the numbers of a hot call, and returns its key. Code of the program runs before the first slot is written. */
+  begin(key: KeyLike, nowMs: number, cost: number): string | Uint8Array {
+    // Text comes first, because most keys are text.
+    const own = typeof key === "string" ? key : readKey(key);
+    const bytes = typeof own === "string" ? own : encode(own);
+    if ((typeof bytes === "string" ? bytes.length : lengthOf(bytes)) === 0) reportEmptyKey();
+    if (!Number.isSafeInteger(cost)) integer("cost", cost);
+    const { number } = this;
+    const { slots } = hot;
+    slots[LIMITER] = number;
+    slots[COST] = cost;
+    slots[NOW] = nowMs;
+    slots[IS_LIST] = typeof own !== "string" && Array.isArray(own) ? 1 : 0;
+    return bytes;
+  }
+
+  consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
+    try {
+      checkOptions(options, "cost", "timeoutMs", "signal");
+      const { cost = 1, timeoutMs, signal } = options;
+      checkWait(timeoutMs, signal);
+      return wait(this, signal, (elapsedMs) => {
+        const bytes = this.begin(key, this.now(), cost);
+        hot.slots[TIMEOUT] = elapsedMs === 0 ? timeoutMs : Math.max(1, timeoutMs - elapsedMs);
+        hot.consume(bytes);
+      });
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  refund(key: KeyLike, decision: Decision, nowMs: number): void {
+    this.#run(engine.refund, key, nowMs, given(decision));
+  }
+
+  undo(key: KeyLike, decision: Decision): void {
+    this.#run(engine.undo, key, this.now(), given(decision));
+  }
+
+  settle(key: KeyLike, decision: Decision, nowMs: number, cost: number): void {
+    const made = given(decision);
+    asWritten({ cost: ["cost", cost] }, () => this.#run(engine.settle, key, nowMs, made, integer("cost", cost)));
+  }
+
+  charge(key: KeyLike, nowMs: number, cost: number): void {
+    this.#run(engine.charge, key, nowMs, integer("cost", cost));
+  }
+
+  block(key: KeyLike, nowMs: number, options: BlockOptions): void {
+    if (typeof options === "number") mistake("options", `write block(key, { ms: ${options} })`);
+    checkOptions(options, "ms");
+    const { ms } = options;
+    asWritten({ ms: ["ms", ms] }, () => this.#run(engine.block, key, nowMs, integer("ms", ms)));
+  }
+
+  reset(key: KeyLike): void {
+    this.#run(engine.reset, key);
+  }
+
+  #run<Rest extends unknown[]>(
+    begin: (limiter: number, key: Uint8Array, isList: boolean, ...rest: Rest) => number, key: KeyLike, ...rest: Rest
+  ): void {
+    const own = readKey(key);
+    if (own === "") reportEmptyKey();
+    poll(begin(this.number, packKey(own), Array.isArray(own), ...rest));
+    if (hot.slots[OUTCOME] === FAILED) result();
+  }
+
+  close(): void {
+    engine.close(this.number);
+    readNews();
+  }
+
+  stats(): Stats {
+    const [allowed, denied, saturated, exceedsLimit, busy, failed] = engine.stats(this.number);
+    return { allowed, denied, saturated, exceedsLimit, ...(this.traits.store && { busy, failed }) } as Stats;
+  }
+
+  get policies(): readonly Policy[] {
+    this.checkAlive();
+    return (this.#entry.policies ??= Object.freeze(policiesOf(engine.policies(this.number))));
+  }
+
+  get text(): string {
+    this.checkAlive();
+    return (this.#entry.text ??= engine.policiesText(this.number));
+  }
+
+  /** Returns the number by which other threads open it. It is the same each time. */
+  share(make: (limiter: number) => number): number {
+    this.checkAlive();
+    return (this.#entry.shared ??= make(this.number));
+  }
+}

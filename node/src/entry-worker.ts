@@ -1,0 +1,10 @@
+// Workers import WebAssembly as a compiled module. They cannot compile one themselves.
+import module from "../dist/ratelimit.wasm";
+import { useRequestCalls } from "./request-calls.js";
+import { useWasm } from "./wasm.js";
+
+export * from "./index.js";
+export { default } from "./index.js";
+
+useWasm(module);
+useRequestCalls();

@@ -1,0 +1,44 @@
+import type { Addon } from "./native.js";
+
+type Require = ((name: string) => unknown) & { resolve(name: string): string };
+
+declare const process: {
+  readonly platform: string;
+  readonly arch: string;
+  readonly argv: string[];
+  getBuiltinModule(name: "module"): { createRequire(from: string): Require };
+};
+declare const __filename: string;
+/** The version of the package, which the build fills in. */
+declare const VERSION: string;
+
+/** Returns the packages that can have the addon for this platform. */
+export function addonPackages(): string[] {
+  const name = `ratelimit-rs-${process.platform}-${process.arch}`;
+  return process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
+}
+
+/** Returns the ways from a bundle to the addon: a copy beside it, or the package above it. Bundlers do not see them. */
+export function waysFromBundle(): (() => unknown)[] {
+  const from = (file: string) => process.getBuiltinModule("module").createRequire(file);
+  // A bundle that is an ES module has no __filename.
+  return [() => from(__filename), () => from(process.argv[1] as string)].flatMap((beside) => [
+    () => beside()("./ratelimit.node"),
+    ...addonPackages().map((name) => () => from(beside().resolve("ratelimit-rs"))(name)),
+  ]);
+}
+
+/** Returns the addon from the first way that works, or throws the error of the first one. */
+export function findAddon(ways: readonly (() => unknown)[]): Addon {
+  const errors: unknown[] = [];
+  for (const way of ways) {
+    try {
+      const addon = way() as Addon | undefined;
+      if (addon?.VERSION === VERSION) return addon;
+      if (addon?.VERSION !== undefined) errors.unshift(new Error(`the addon has version ${addon.VERSION}, not ${VERSION}`));
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  throw errors[0];
+}

@@ -1,0 +1,94 @@
+// Opens limiters in the engine.
+import { ManualClock } from "./clock.js";
+import { Counts } from "./counts.js";
+import { type Native, engine, platform } from "./engine.js";
+import { asWritten, checkOptions, duration, fail, integer, mistake, wrongType } from "./error.js";
+import { pack } from "./key.js";
+import type { Handle, Options } from "./options.js";
+import { type Policies, numbersOf } from "./policy.js";
+import { report, tellWarnings } from "./warning.js";
+
+/** Returns the addon, or throws an error that says how to get it. */
+export function native(field: string, what: string, instead = ""): Native {
+  const { native, advice = "which is for Node.js and Bun" } = platform;
+  return native ?? fail("unsupported", field, `${what} needs the native addon, ${advice}${instead}`);
+}
+
+/** Opens the limiter of `new Limiter`. */
+export function openLocal(policies: Policies, options: Options): Counts {
+  const ofFolder = options?.path === undefined ? [] : ["name", "deadlineMs", "onStoreError"];
+  checkOptions(options, "maxIdentities", "clock", "path", "maxWaiters", "lockoutMs", ...ofFolder);
+  const { clock, path } = options;
+  checkClock(clock);
+  if (path === undefined) {
+    const open: Open = (numbers, ...more) => engine.inMemory(numbers, ...more, clock !== undefined);
+    return new Counts(withCommonOptions(policies, options, open), { clock });
+  }
+  if (clock !== undefined) mistake("clock", "clock cannot be given with path: processes that share a limit use one clock");
+  for (const [field, text] of Object.entries({ path, onStoreError: options.onStoreError ?? "" })) {
+    if (typeof text !== "string") wrongType(field, text, "a string");
+  }
+  const open: OpenStore = (...common) => native("path", "path").inFolder(...common, path);
+  return adopt(openStore(policies, options, open), { store: "folder" });
+}
+
+/** Opens a limiter that another thread has shared. */
+export function openShared(handle: Handle, options: Pick<Options, "clock">): Counts {
+  const number = handle?.ratelimit;
+  if (!Number.isInteger(number)) wrongType("handle", handle, "what share returned");
+  checkOptions(options, "clock");
+  const { clock } = options;
+  checkClock(clock);
+  const { openShared, listen } = native("", "share");
+  const limiter = openShared(number);
+  listen();
+  const counts = adopt(limiter, { clock, store: engine.hasStore(limiter) ? "folder" : undefined });
+  counts.share(() => number);
+  return counts;
+}
+
+/** Opens a limiter with the numbers of its policies and its packed options. */
+export type OpenStore = (policies: Float64Array, options: Uint8Array) => number;
+
+/** Reads the options that all stores have, and returns the number of the new limiter. */
+export function openStore(policies: Policies, options: Options & { refusalMemoryMs?: unknown }, open: OpenStore): number {
+  const { name, deadlineMs, onStoreError, refusalMemoryMs } = options;
+  if (typeof name !== "string") wrongType("name", name, "a string");
+  const time = (option: string, ms: unknown) => (ms === undefined ? ms : Math.min(duration(option, ms), 2 ** 52 - 1));
+  const own = {
+    name, on_store_error: onStoreError,
+    deadline_ms: time("deadlineMs", deadlineMs), refusal_memory_ms: time("refusalMemoryMs", refusalMemoryMs),
+  };
+  return withCommonOptions(policies, options, (numbers, max_identities, max_waiters, lockout_ms) => {
+    const all = Object.entries({ ...own, max_identities, max_waiters, lockout_ms });
+    return open(numbers, pack(all.filter(([, value]) => value !== undefined).flat().map(String)));
+  });
+}
+
+/** Takes a limiter in a store, and reports the warnings of opening it. */
+export function adopt(limiter: number, traits: Counts["traits"]): Counts {
+  const counts = new Counts(limiter, traits);
+  for (const message of engine.warnings()) report({ code: "store", message });
+  return counts;
+}
+
+type Optional = number | undefined;
+type Open = (policies: Float64Array, ...more: [maxIdentities: Optional, maxWaiters: Optional, lockoutMs: Optional]) => number;
+
+/** Options can be getters. They are read before the engine makes a limiter, which an error would leave behind. */
+function withCommonOptions(policies: Policies, { maxIdentities, maxWaiters, lockoutMs }: Options, open: Open): number {
+  if (maxWaiters !== undefined && !(Number.isInteger(maxWaiters) && maxWaiters >= 0 && maxWaiters < 2 ** 32)) {
+    wrongType("maxWaiters", maxWaiters, "an integer from 0 to 4294967295");
+  }
+  tellWarnings();
+  if (maxIdentities !== undefined) integer("max_identities", maxIdentities);
+  return asWritten({ ms: ["lockoutMs", lockoutMs] }, () => {
+    if (lockoutMs !== undefined) integer("ms", lockoutMs);
+    return open(numbersOf(policies), maxIdentities, maxWaiters, lockoutMs);
+  });
+}
+
+function checkClock(clock: unknown): void {
+  const fits = clock === undefined || clock instanceof ManualClock || typeof clock === "function";
+  if (!fits) wrongType("clock", clock, "a ManualClock or a function");
+}

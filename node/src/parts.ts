@@ -1,0 +1,20 @@
+// The parts of the WebAssembly module. Each is loaded at its first use, and bundlers leave out those that nothing can use.
+// `bindings/wasm/glue/src/reach.rs` lists the methods of each.
+import all from "../dist/all.wasm";
+import http from "../dist/http.wasm";
+import redis from "../dist/redis.wasm";
+import stores from "../dist/stores.wasm";
+import { type Engine, engine, platform } from "./engine.js";
+import { fail } from "./error.js";
+
+function load(part: WebAssembly.Module | Uint8Array<ArrayBuffer> | undefined): Engine {
+  if (part === undefined) fail("unsupported", "store", "this bundle has no stores. Build it without the condition ratelimit-memory");
+  platform.loadPart?.(part);
+  return engine;
+}
+
+// Each returns the engine with that part, and with those before it.
+export const withAll = (): Engine => load(all);
+export const withHttp = (): Engine => (withAll(), load(http));
+export const withStores = (): Engine => (withHttp(), load(stores));
+export const withRedis = (): Engine => (withStores(), load(redis));

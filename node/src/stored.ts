@@ -1,0 +1,87 @@
+import { later, poll } from "./calls.js";
+import type { Counts } from "./counts.js";
+import type { Decision } from "./decision.js";
+import { engine, hot } from "./engine.js";
+import { integer } from "./error.js";
+import type { KeyLike } from "./key.js";
+import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
+import type { Policies, Policy } from "./policy.js";
+import type { SharedLimiter } from "./shared.js";
+
+/** What `shared` returns, for every store. */
+export class StoredLimiter implements SharedLimiter {
+  readonly #counts: Counts;
+
+  constructor(readonly name: string, counts: Counts) {
+    this.#counts = counts.belongTo(this);
+  }
+
+  get policies(): readonly Policy[] {
+    return this.#counts.policies;
+  }
+
+  withLimits(policies: Policies): SharedLimiter {
+    return new StoredLimiter(this.name, this.#counts.withLimits(policies));
+  }
+
+  check(key: KeyLike, cost = 1): Promise<Decision> {
+    return later(this.#counts, () => hot.check(this.#counts.begin(key, NaN, cost)));
+  }
+
+  checkAt(key: KeyLike, nowMs: number, cost = 1): Promise<Decision> {
+    return later(this.#counts, () => hot.check(this.#counts.begin(key, integer("now_ms", nowMs), cost)));
+  }
+
+  consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
+    return this.#counts.consume(key, options);
+  }
+
+  close(): void {
+    this.#counts.close();
+  }
+
+  peek(key: KeyLike, cost = 1): Promise<Decision> {
+    return later(this.#counts, () => hot.peek(this.#counts.begin(key, NaN, cost)));
+  }
+
+  remaining(key: KeyLike): Promise<number> {
+    return later(this.#counts, () => hot.remaining(this.#counts.begin(key, NaN, 1)));
+  }
+
+  refund(key: KeyLike, decision: Decision): Promise<number> {
+    return later(this.#counts, () => this.#counts.refund(key, decision, NaN));
+  }
+
+  charge(key: KeyLike, cost: number): Promise<Decision> {
+    return later(this.#counts, () => this.#counts.charge(key, NaN, cost));
+  }
+
+  settle(key: KeyLike, decision: Decision, cost: number): Promise<number> {
+    return later(this.#counts, () => this.#counts.settle(key, decision, NaN, cost));
+  }
+
+  block(key: KeyLike, options: BlockOptions): Promise<Decision> {
+    return later(this.#counts, () => this.#counts.block(key, NaN, options));
+  }
+
+  async reset(key: KeyLike): Promise<boolean> {
+    return (await later<number>(this.#counts, () => this.#counts.reset(key))) > 0;
+  }
+
+  async clear(): Promise<void> {
+    await later(this.#counts, () => poll(engine.clear(this.#counts.number)));
+  }
+
+  async ready(timeoutMs: number): Promise<void> {
+    checkWait(timeoutMs, undefined);
+    await later(this.#counts, () => poll(engine.ready(this.#counts.number, timeoutMs)));
+  }
+
+  stats(): Stats {
+    return this.#counts.stats();
+  }
+
+  toString(): string {
+    return this.#counts.text;
+  }
+}

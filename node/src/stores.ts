@@ -1,0 +1,96 @@
+// Stores that are reached through a function of the program. The engine has their rules.
+import { integer, show, wrongType } from "./error.js";
+import { bytesOf, isBytes } from "./key.js";
+import { withRedis, withStores } from "./parts.js";
+import { type Sender, register } from "./senders.js";
+
+/**
+ * A store of the user's own: adds 1 to the count of `key` in the window with this number, and returns the new count. The
+ * count can be deleted at `expiresAtMs`, in Unix time. The key is printable ASCII without spaces.
+ */
+export type Increment = (
+  key: string,
+  window: number,
+  expiresAtMs: number,
+) => number | bigint | PromiseLike<number | bigint>;
+
+type Open = (policies: Float64Array, options: Uint8Array, sender: number) => number;
+
+/** A store behind a client of yours, as `redisThrough` returns it. Any number of limiters can use it. */
+export class ClientStore {
+  /** Keeps other objects from having this type. */
+  declare readonly [Symbol.toStringTag]: "ClientStore";
+  /** @internal */
+  readonly open: Open;
+  /** @internal */
+  readonly sender: Sender;
+  /** @internal */
+  readonly number: number;
+
+  /** @internal */
+  constructor(open: Open, sender: Sender) {
+    this.open = open;
+    this.sender = sender;
+    this.number = register(sender);
+  }
+}
+
+export function counterStore(increment: Increment): ClientStore {
+  return new ClientStore(withStores().inCounter, async ([key, window, expiresAtMs]) => {
+    const count = await increment(key as string, Number(window), Number(expiresAtMs));
+    const isCount = typeof count === "bigint" || Number.isSafeInteger(count);
+    if (!isCount || count < 1) throw new Error(`store returned ${show(count)}, must return the new count`);
+    return String(count);
+  });
+}
+
+/**
+ * Makes a store that reaches Redis through your client. It has the same keys and counts as `redis://`, and needs no native
+ * addon. `send` gets the words of a command, and returns the client's answer. The one key of each command is `args[3]`.
+ *
+ * With node-redis write `redisThrough((args) => client.sendCommand(args))`, with ioredis
+ * `redisThrough((args) => client.call(...args))`.
+ */
+export function redisThrough(send: (args: [command: string, ...args: string[]]) => unknown): ClientStore {
+  if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
+  return new ClientStore(withRedis().inRedis, async (args) => {
+    const answer = await send(args as [string]);
+    if (typeof answer === "string") return answer;
+    if (isBytes(answer)) return new TextDecoder().decode(answer as Uint8Array);
+    throw new Error(`the function returned ${show(answer)}, must return the client's answer`);
+  });
+}
+
+/** An operation on the record of a key. */
+export interface RecordRequest {
+  /** Names the counts: the name and the original policies. */
+  readonly limit: string;
+  /** Short printable ASCII; `undefined` to remove all keys. */
+  readonly key: string | undefined;
+  readonly message: string;
+}
+
+/**
+ * Makes a store whose function takes each message to `applyToRecord`, and returns the reply. An error with `overloaded`
+ * means that the store is busy.
+ */
+export function recordStore(description: string, send: (request: RecordRequest) => PromiseLike<string>): ClientStore {
+  return new ClientStore((...all) => withStores().inRecords(...all, description), async ([message = "", limit = "", key]) => {
+    try {
+      return String(await send({ limit, key, message }));
+    } catch (error) {
+      if ((error as { overloaded?: boolean })?.overloaded !== true) throw error;
+      return `busy: ${(error as Error).message}`;
+    }
+  });
+}
+
+/** Applies a message to a record. `undefined` is the record of a key that is not stored. */
+export function applyToRecord(message: string, record: Uint8Array | undefined, nowMs: number) {
+  if (typeof message !== "string") wrongType("message", message, "a string");
+  const before = record ?? new Uint8Array();
+  const [reply = "", endsAtMs, bytes = ""] = withStores().applyToRecord(message, before, integer("now_ms", nowMs));
+  const after: Uint8Array = bytesOf(bytes);
+  const isChanged = after.length !== before.length || after.some((byte, index) => byte !== before[index]);
+  return { reply, record: bytes === "" ? undefined : after, isChanged, endsAtMs: Number(endsAtMs) };
+}

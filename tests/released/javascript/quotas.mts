@@ -1,0 +1,30 @@
+/** Views, true costs, blocks, calls over several limiters, and Redis through a client. Released lines stay as they are. */
+import { Limiter, checkAll, consumeAll, fixedWindow, redisThrough, shared } from "ratelimit-rs";
+import type { BlockOptions, ClientStore, Decision, Decisions, Part, SharedLimiter } from "ratelimit-rs";
+
+const pause: BlockOptions = { ms: 1000 };
+const limiter: Limiter = new Limiter("5/minute", { lockoutMs: 1000 }).withLimits("9/minute");
+const early: Decision = limiter.chargeAt("ada", 0, 2);
+limiter.settleAt("ada", early, 0, 1) satisfies number;
+limiter.blockAt("ada", 0, pause).blocked satisfies true | undefined;
+limiter.settle("bob", limiter.charge("bob", 2), 1) satisfies number;
+limiter.block("bob", pause) satisfies Decision;
+
+const stored: SharedLimiter = shared("5/minute", { name: "a", store: "memory://", lockoutMs: 1000 });
+const view: SharedLimiter = stored.withLimits([fixedWindow({ limit: 9, perSeconds: 60 })]);
+(await view.settle("bob", await view.charge("bob", 2), 1)) satisfies number;
+(await view.block("bob", pause)) satisfies Decision;
+
+const parts: Part[] = [[limiter, "eve"], [stored, ["eve", 7], 2]];
+const answers: Decisions[] = [
+  checkAll([[limiter, "bob"]]),
+  await checkAll(parts),
+  await consumeAll(parts, { timeoutMs: 0, signal: new AbortController().signal }),
+];
+for (const answer of answers) {
+  if (answer.allowed) answer.decisions satisfies readonly Decision[];
+  else [answer.refusal, answer.index] satisfies [Decision, number];
+}
+
+const store: ClientStore = redisThrough(async (args: [string, ...string[]]) => args[0]);
+shared("5/minute", { name: "a", store });
