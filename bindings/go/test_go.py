@@ -111,12 +111,15 @@ class GoModule(unittest.TestCase):
         run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
         self.assertEqual(run("go", "run", ".", cwd=folder), "ok\n")
 
-    def test_the_examples_of_the_page_compile(self) -> None:
-        for program in programs((ROOT / "docs/languages/go.md").read_text()):
-            folder = self.project(program)
+    def test_the_examples_of_the_pages_run(self) -> None:
+        pages = [text for page in ROOT.glob("docs/**/*.md") if FENCE.search(text := page.read_text())]
+        self.assertTrue(pages)
+        for program in (program for page in pages for program in programs(page)):
+            # web/recipes_test.go sends requests to the server, on a free port.
+            folder = self.project(re.sub(r'log.Fatal\(http.ListenAndServe\(".*?", (.*)\)\)', r"_ = \1", program))
             run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
             run("go", "mod", "tidy", cwd=folder)
-            run("go", "vet", ".", cwd=folder)
+            run("go", "run", ".", cwd=folder)
 
 
 if __name__ == "__main__":

@@ -73,13 +73,16 @@ def maven(*arguments: str, cwd: Path = HERE) -> str:
 
 
 def programs(page: str) -> dict[str, str]:
-    """Returns the classes in the Java blocks of a page. Blocks without a class are one method."""
+    """Returns the classes in Java blocks. Blocks without a class are one program, but for those that need a server."""
     blocks = FENCE.findall(page)
     whole = {found[1]: block for block in blocks if (found := re.search(r"^public class (\w+)", block, re.MULTILINE))}
-    body = "\n".join(block for block in blocks if block not in whole.values())
+    parts = [block for block in blocks if block not in whole.values()]
+    body = "\n".join(block for block in parts if "context." not in block)
+    # RateLimitFilterTest runs a copy of these in Tomcat.
+    web = "\n".join(block for block in parts if "context." in block)
     imports = "\n".join(f"import {name};" for name in IMPORTS)
-    method = f"void run(ServletContext context) throws Exception {{\n{body}}}"
-    return {**whole, "Examples": f"{imports}\nclass Examples {{ {method} }}\n"}
+    main = f"class Examples {{ public static void main(String[] arguments) throws Exception {{\n{body}}} }}"
+    return {**whole, "Examples": f"{imports}\n{main}\nclass Web {{ void run(ServletContext context) {{\n{web}}} }}\n"}
 
 
 def members(listing: str) -> set[tuple[str, str]]:
@@ -109,13 +112,15 @@ class JavaLibrary(unittest.TestCase):
         sources = folder / "src/main/java"
         sources.mkdir(parents=True)
         (folder / "pom.xml").write_text(PROJECT)
-        for name, text in programs((ROOT / "docs/languages/java.md").read_text()).items():
+        examples = programs("".join(page.read_text() for page in sorted(ROOT.glob("docs/**/*.md"))))
+        for name, text in examples.items():
             (sources / f"{name}.java").write_text(text)
         maven("compile", cwd=folder)
 
         [jna] = LOCAL.glob("net/java/dev/jna/jna/*/jna-*.jar")
         classes = f"{folder}/target/classes:{jna}"
-        self.assertEqual(run("java", "-cp", f"{classes}:{JAR}", "First", cwd=folder), "ok, 4 left\n")
+        printed = {name: run("java", "-cp", f"{classes}:{JAR}", name, cwd=folder) for name in examples}
+        self.assertEqual(printed["First"], "ok, 4 left\n")
 
         # Without a library in the jar, the installed one is found.
         bare = folder / "bare.jar"

@@ -1,32 +1,29 @@
-// Runs the JavaScript of every page. Each page is one program in a project that has only this package.
+// Runs the JavaScript of the pages without frameworks. Each page is one program in a project that has only this package.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { blocksOf, pagesOf } from "./pages.mjs";
 import { modules, project } from "./project.mjs";
 import { freePort, startRedis } from "./redis.mjs";
 
 const root = join(import.meta.dirname, "../..");
-const git = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"];
-const pages = execFileSync("git", git, { cwd: root, encoding: "utf8" }).split("\0").filter(Boolean);
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
 const ports = { "127.0.0.1:6379": redis.url.replace("redis://", ""), "127.0.0.1:7946": `127.0.0.1:${await freePort()}` };
 
 /** Replaces the addresses of a page by those of servers that this test has started. */
-function readPage(page) {
-  const text = readFileSync(join(root, page), "utf8");
+function withPorts(text) {
   return Object.entries(ports).reduce((text, [shown, used]) => text.replaceAll(shown, used), text);
 }
 
 /** Joins the blocks of a page to a program. Equal imports are joined to one. */
 function program(text) {
-  const blocks = [...text.matchAll(/^```js\n(.*?)^```$/gms)].map(([, block]) => block);
   const imports = new Set();
-  const body = blocks.map((block) => block.replace(/^import .*;\n/gm, (line) => (imports.add(line), "")));
-  return blocks.length === 0 ? undefined : [...imports, ...body].join("\n");
+  const body = blocksOf(text).map((block) => block.replace(/^import .*;\n/gm, (line) => (imports.add(line), "")));
+  return [...imports, ...body].join("\n");
 }
 
 /** Returns the examples in doc comments. Each is a program. */
@@ -38,8 +35,6 @@ function documented(source) {
   return blocks.map((block) => `${before}\n${block}`);
 }
 
-/** This page needs frameworks, so web-recipes.test.mjs runs it. */
-const WEB = "docs/languages/javascript-web.md";
 const folder = join(modules, ".pages");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -48,15 +43,10 @@ const { node } = await project({});
 const run = (text) => node("--input-type=module", "--eval", text);
 
 test("the JavaScript of every page runs", async () => {
-  const ran = [];
-  for (const page of pages) {
-    const text = program(readPage(page));
-    if (text === undefined || page === WEB) continue;
-    await run(text);
-    ran.push(page);
-  }
-  for (const page of ["README.md", "docs/languages/javascript.md", "node/README.md", "node/usage-rules.md"]) {
-    assert.ok(ran.includes(page), `${page} has an example`);
+  const pages = pagesOf("plain");
+  for (const { text } of pages) await run(program(withPorts(text)));
+  for (const page of ["docs/languages/javascript.md", "node/README.md", "node/usage-rules.md"]) {
+    assert.ok(pages.some(({ name }) => name === page), `${page} has an example`);
   }
 });
 

@@ -1,14 +1,15 @@
-// Runs each recipe of docs/languages/javascript-web.md, and sends requests until one is refused.
+// Runs each web recipe of the pages, and sends requests until one is refused.
 import { createAdaptorServer } from "@hono/node-server";
 import { HttpException } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { blocksOf, pagesOf } from "./pages.mjs";
 import { startRedis } from "./redis.mjs";
 import { seen, served, start, statuses } from "./servers.mjs";
 import { expectWarnings } from "./web-warnings.mjs";
@@ -23,13 +24,15 @@ after(() => {
 });
 
 // The periods are made long, so that no window ends and no bucket fills during a test.
-const page = readFileSync(join(import.meta.dirname, "../../docs/languages/javascript-web.md"), "utf8")
+const pages = pagesOf("web").map(({ text }) => text).join("")
+  .replace(/^```python\n.*?^```$/gms, "")
   .replaceAll("redis://127.0.0.1:6379", redis.url)
   .replace(/(?<=\d\/)(minute|hour|day)(?=")/g, "366d")
   .replace(/(?<=\d\/)(10)?s(?=")/g, "day")
   .replace("15 * 60 * 1000", "366 * 86_400_000");
-const sections = new Map(page.split(/^##? /m).map((text) => [text.split("\n")[0], text]));
-const codeOf = (title) => [...sections.get(title).matchAll(/^```[jt]s\n(.*?)^```$/gms)].map(([, block]) => block).join("");
+const titled = pages.split(/^##? /m).map((text) => [text.split("\n")[0], text]);
+const sections = new Map(titled);
+const codeOf = (title) => blocksOf(sections.get(title)).join("");
 
 /** What recipes without a framework of their own continue. The query says who has logged in. */
 const EXPRESS = `import express from "express";
@@ -131,8 +134,6 @@ const RECIPES = {
     await limits(app, "/api", 1000, header("x-api-key", "a"));
     assert.equal(await next(app, "/api", 0), 403);
     for (const user of ["ada", "bob"]) await limits(app, `/account?user=${user}`, 20);
-  }),
-  "Behind a proxy": onApp(async (app) => {
     seen.peer = "10.0.0.1";
     for (const path of ["/shop", "/news"]) {
       await limits(app, path, 100, header("x-forwarded-for", "203.0.113.1"));
@@ -140,7 +141,7 @@ const RECIPES = {
       await passes(app, path, 1, header("x-forwarded-for", "203.0.113.2"));
     }
   }),
-  async Options(context, code) {
+  async "The decision in a handler"(context, code) {
     const app = await serve(context, codeOf("JavaScript web services") + code);
     assert.equal((await app.ask("/quota")).body, '{"remaining":99}');
     await limits(app, "/quota", 99);
@@ -157,7 +158,7 @@ const RECIPES = {
       assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
     }
   },
-  "Limits by plan": onApp(async (app) => {
+  "Plans that count apart": onApp(async (app) => {
     for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 1000 })) {
       await limits(app, `/reports?id=${plan}&plan=${plan}`, count);
     }
@@ -170,10 +171,14 @@ const RECIPES = {
   async "Several processes"(context, code) {
     for (const count of [5, 0]) await limits(await serve(context, code), "/login", count, post({}));
   },
-  async Tests(context, code) {
-    const app = await serve(context, code, "app, clock, enableLimits");
+  async "Test your application"(context, code) {
+    const app = await serve(context, `app.use(rateLimit("sliding 1/day"));\n${code}`, "app, enableLimits");
     await passes(app, "/", 2);
     app.enableLimits();
+    await limits(app, "/", 1);
+  },
+  async "Move the clock"(context, code) {
+    const app = await serve(context, code, "app, clock");
     await limits(app, "/", 1);
     app.clock.advance(366 * 86_400_000);
     await limits(app, "/", 1);
@@ -184,15 +189,11 @@ const RECIPES = {
     seen.peer = "203.0.113.1";
     await limits(app, "/", 100);
   }),
-  "Coming from hono-rate-limiter": onApp((app) => limits(app, "/", 100, header("x-api-key", "a"))),
-  async "Coming from @upstash/ratelimit"(_, code) {
-    const { limiter } = await load(code, "limiter");
-    assert.deepEqual([limiter.allow("ada", 9), limiter.allow("ada")], [true, false]);
-  },
 };
 
 test("each section with code has a test", () => {
-  assert.deepEqual([...sections.keys()].filter((title) => codeOf(title) !== "" && !(title in RECIPES)), []);
+  const withCode = titled.filter(([, text]) => blocksOf(text).length > 0).map(([title]) => title);
+  assert.deepEqual(withCode.filter((title, index) => !(title in RECIPES) || withCode.indexOf(title) !== index), []);
 });
 
 for (const [title, check] of Object.entries(RECIPES)) {

@@ -15,7 +15,7 @@ import ratelimit.metrics
 import ratelimit.testing
 import ratelimit.web
 
-README = Path(__file__).parents[2] / "README.md"
+README = Path(__file__).parents[1] / "README.md"
 
 
 def main() -> None:

@@ -67,8 +67,9 @@ PAGES = {
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_the_python_blocks_of_a_page_are_one_program_that_runs(page: str) -> None:
-    exec(compile(PAGES[page], page, "exec"), {"__name__": "page"})
+def test_the_python_blocks_of_a_page_are_one_program_that_runs(page: str, request: pytest.FixtureRequest) -> None:
+    program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])
+    exec(compile(program, page, "exec"), {"__name__": "page"})
 
 
 def test_the_example_program_does_what_it_says() -> None:

@@ -1,4 +1,4 @@
-"""Installs the library into empty folders, and builds the README's C example with it."""
+"""Installs the library into empty folders, and builds the manual's first C example with it."""
 
 import os
 import pathlib
@@ -52,9 +52,9 @@ def install(**variables):
     return run("make", "--no-print-directory", "-C", ROOT, "install", *(f"{k}={v}" for k, v in variables.items()))
 
 
-def program_of_the_readme():
-    """Returns the C program in the README."""
-    return re.search(r"^```c\n(.*?)^```$", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)[1]
+def program_of_the_manual():
+    """Returns the first C program in the manual."""
+    return re.search(r"^```c\n(.*?)^```$", (ROOT / "docs/languages/c.md").read_text(), re.MULTILINE | re.DOTALL)[1]
 
 
 class Install(unittest.TestCase):
@@ -70,7 +70,7 @@ class Install(unittest.TestCase):
     def project(self, name):
         folder = EMPTY / name
         folder.mkdir()
-        (folder / "program.c").write_text(program_of_the_readme())
+        (folder / "program.c").write_text(program_of_the_manual())
         return folder
 
     def pkg_config(self, *arguments):

@@ -5,11 +5,8 @@
 
 use std::error::Error;
 use std::fmt::Write;
-use std::path::Path;
-use std::{env, fs};
-
-/// Folders whose pages may have Rust examples.
-const FOLDERS: [&str; 5] = [".", "core", "docs", "docs/languages", "docs/reference"];
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
 
 const OK: &str = "# Ok::<(), ratelimit_core::Error>(())\n";
 
@@ -17,24 +14,31 @@ fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../..");
     println!("cargo::rerun-if-changed={}", root.join("docs").display());
     let mut modules = String::new();
-    for folder in FOLDERS {
-        for entry in fs::read_dir(root.join(folder))? {
-            let page = entry?.path();
-            if page.extension().is_none_or(|extension| extension != "md") {
-                continue;
-            }
-            println!("cargo::rerun-if-changed={}", page.display());
-            let text = fs::read_to_string(&page)?;
-            if text.contains("```rust") {
-                let stem = page.file_stem().unwrap_or_default().to_string_lossy();
-                let name = format!("{folder}_{stem}").replace(['.', '/', '-'], "_").to_lowercase();
-                let text = with_results(&text);
-                write!(modules, "#[cfg(doctest)]\n#[doc = {text:?}]\npub mod {name} {{}}\n\n")?;
-            }
+    for page in [pages(&root, false)?, pages(&root.join("core"), false)?, pages(&root.join("docs"), true)?].concat() {
+        println!("cargo::rerun-if-changed={}", page.display());
+        let text = fs::read_to_string(&page)?;
+        if text.contains("```rust") {
+            let name = page.strip_prefix(&root)?.to_string_lossy().replace(['.', '/', '\\', '-'], "_").to_lowercase();
+            let text = with_results(&text);
+            write!(modules, "#[cfg(doctest)]\n#[doc = {text:?}]\npub mod {name} {{}}\n\n")?;
         }
     }
     fs::write(Path::new(&env::var("OUT_DIR")?).join("pages.rs"), modules)?;
     Ok(())
+}
+
+/// Returns the Markdown files of a folder.
+fn pages(folder: &Path, with_subfolders: bool) -> io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if with_subfolders && path.is_dir() {
+            found.extend(pages(&path, true)?);
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            found.push(path);
+        }
+    }
+    Ok(found)
 }
 
 /// Ends each Rust block that uses `?` outside a `main` in the line that gives its result a type.

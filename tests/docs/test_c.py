@@ -71,7 +71,6 @@ class PagesOfC(unittest.TestCase):
                 with self.subTest(page=page):
                     run(self.build(f"{page.replace('/', '-').removesuffix('.md')}-{number}", text))
                 tried.append(page)
-        self.assertIn("README.md", tried)
         self.assertIn("docs/languages/c.md", tried)
         print(f"{len(tried)} C programs of pages were run")
 

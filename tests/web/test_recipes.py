@@ -14,8 +14,7 @@ COPIES = [
         "java",
         "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java",
     ),
-    ("docs/reference/http.md", "## Example", "rust", "bindings/tower/tests/server/recipes.rs"),
-    ("docs/reference/http.md", "### Function", "rust", "bindings/tower/tests/server/recipes.rs"),
+    ("docs/languages/rust.md", "## Web servers", "rust", "bindings/tower/tests/server/recipes.rs"),
 ]
 # A test has its own imports, and listens on a free port.
 IGNORED = re.compile(r"(^|\s)///? .*|^use .*|^.*ListenAndServe.*", re.MULTILINE)

@@ -1,4 +1,4 @@
-"""The recipes of docs/languages/python-web.md refuse the requests that they should. The code is read from the page."""
+"""The web recipes of the manual refuse the requests that they should. The code is read from the pages."""
 
 import functools
 import re
@@ -24,12 +24,16 @@ from starlette.routing import Route
 import ratelimit
 from ratelimit.web import RateLimit, _limiters, by_header
 
-TEXT = (Path(__file__).parents[3] / "docs/languages/python-web.md").read_text(encoding="utf-8")
-PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```$", TEXT, re.MULTILINE | re.DOTALL))
+ROOT = Path(__file__).parents[3]
+FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+PAGES = [
+    text for page in sorted(ROOT.glob("docs/**/*.md")) if "from ratelimit.web" in (text := page.read_text("utf-8"))
+]
+TEXT = "\n".join(PAGES)
 
 
 class Page(dict[str, Any]):
-    """The names that the page's program defines."""
+    """The names that the programs of the pages define."""
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
@@ -41,8 +45,8 @@ class Page(dict[str, Any]):
 
 
 @pytest.fixture
-def run_page(redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """Runs the page with the stores of the test, and a time in memory that stands still."""
+def page(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """Runs the pages with the stores of the test, and a time in memory that stands still."""
     make = _limiters.Limiters.make
 
     def make_still(self: Any, policies: Any, suffix: str = "") -> Any:
@@ -50,18 +54,13 @@ def run_page(redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> A
             return make(self, "sliding " + policies.removeprefix("sliding "), suffix)
         return ratelimit.Limiter(policies, **{"clock": ratelimit.ManualClock(), **self.options})
 
-    def run() -> Page:
-        names = Page(__name__="page")
-        exec(PROGRAM.replace("redis://localhost:6379", redis.url).replace("/dev/shm/app", str(tmp_path)), names)
-        return names
-
     monkeypatch.setattr(_limiters.Limiters, "make", make_still)
-    return run
-
-
-@pytest.fixture
-def page(run_page: Any) -> Any:
-    return run_page()
+    names = Page()
+    for text in PAGES:
+        defined: dict[str, Any] = {"__name__": "page"}
+        exec("\n".join(FENCE.findall(text)).replace("redis://localhost:6379", redis.url), defined)
+        names.update(defined)
+    return names
 
 
 @pytest.mark.parametrize(("app", "method", "url", "allowed"), [
@@ -133,9 +132,19 @@ def test_proxies(page: Page, name: str) -> None:
     assert [ask(lines=[("x-forwarded-for", chain)]) for chain in chains] == [100, 0, 100]
 
 
-@pytest.mark.parametrize(("name", "allowed"), [("on_this_machine", 5), ("everywhere", 100)])
-def test_two_workers_share_a_store(run_page: Any, name: str, allowed: int) -> None:
-    assert [passed(run_page()[name].asgi(Response()), times=allowed + 1) for _ in range(2)] == [allowed, 0]
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_the_service_of_the_readme(redis: Redis, monkeypatch: pytest.MonkeyPatch, is_shared: bool) -> None:
+    monkeypatch.setenv("LIMITS", redis.url if is_shared else "memory://")
+    names: dict[str, Any] = {}
+    exec(*FENCE.findall((ROOT / "README.md").read_text("utf-8")), names)
+    assert passed(names["app"], "/openapi.json", times=101, peer="192.0.2.77") == 100
+    other_worker = ratelimit.shared("sliding 100/minute", name="api", store=redis.url)
+    assert other_worker.remaining("192.0.2.77") == (0 if is_shared else 100)
+
+
+def test_a_changed_plan_keeps_the_counts(page: Page) -> None:
+    apps = [logged_in(page["by_customer"], user="ada", limits=f"sliding {limit}/day") for limit in (3, 2, 5)]
+    assert [passed(app) for app in apps] == [3, 0, 2]
 
 
 def test_own_answers(page: Page) -> None:
@@ -167,7 +176,7 @@ def test_only_failed_logins_count(page: Page, interface: str, option: str, right
 
 
 def test_a_login_that_always_redirects(page: Page) -> None:
-    client, passwords = page["web"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
+    client, passwords = page["site"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
     assert [client.post("/login", data={"password": word}).status_code for word in passwords] == [302] * 11 + [429]
 
 
@@ -188,6 +197,15 @@ def test_the_login_view_of_django(page: Page, ada: Any) -> None:
         forms = [{"username": "ada", "password": word} for word in ["right"] * 6 + ["wrong"] * 6]
         assert [Client().post("/login/", form).status_code for form in forms] == [302] * 6 + [200] * 5 + [429]
         assert call(app, "/login/").status == 200
+
+
+def test_a_lockout(page: Page, ada: Any) -> None:
+    from django.contrib.auth.views import LoginView
+
+    with django_site("wsgi", [path("", page["locking"].django(LoginView.as_view()))]):
+        answers = [Client().post("/", {"username": "ada", "password": word}) for word in ["right", *"abcde", "right"]]
+    assert [answer.status_code for answer in answers] == [302, *[200] * 5, 429]
+    assert answers[-1].headers["retry-after"] == "900"
 
 
 def hello(_: Any) -> HttpResponse:

@@ -1,4 +1,4 @@
-//! The recipes of docs/reference/http.md. `tests/web/test_recipes.py` checks that they are the same here.
+//! The recipes of docs/languages/rust.md. `tests/web/test_recipes.py` checks that they are the same here.
 
 use crate::world;
 use axum::Router;

@@ -1,0 +1,24 @@
+// Finds the pages that have JavaScript. Their imports say which test can run them.
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const root = join(import.meta.dirname, "../..");
+const git = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"];
+
+/** Returns the blocks of JavaScript and TypeScript in a text. */
+export const blocksOf = (text) => [...text.matchAll(/^```[jt]s\n(.*?)^```$/gms)].map(([, block]) => block);
+
+function kindOf(code) {
+  if (code.includes('"cloudflare:workers"')) return "worker";
+  return /"ratelimit-rs\/(?!wasm)/.test(code) ? "web" : "plain";
+}
+
+/** Returns name and text of the pages of a kind: `plain` needs only this package, `web` a framework, `worker` workerd. */
+export function pagesOf(kind) {
+  return execFileSync("git", git, { cwd: root, encoding: "utf8" })
+    .split("\0")
+    .filter((name) => name !== "" && existsSync(join(root, name)))
+    .map((name) => ({ name, text: readFileSync(join(root, name), "utf8") }))
+    .filter(({ text }) => blocksOf(text).length > 0 && kindOf(blocksOf(text).join("")) === kind);
+}
