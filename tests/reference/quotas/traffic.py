@@ -94,7 +94,13 @@ class Traffic:
         self.held.append((caller.charge(self.now, self.true_cost(caller), key=key), key))
 
     def block(self, caller: Caller, key: str) -> None:
-        caller.block(self.now, self.span(caller), key=key)
+        ms = self.span(caller)
+        if min(self.now + ms, MAX_NOW_MS) <= max(self.now, caller.model.sweep_time):
+            # A block that is already over can leave an idle row, which an unfinished sweep may or may not remove.
+            # These two calls start the sweep that is due, and finish it.
+            caller.remaining(self.now, key=key)
+            caller.len()
+        caller.block(self.now, ms, key=key)
 
     def take_held(self) -> tuple[Caller, int, str]:
         """Picks an earlier decision. A portable world uses each one once."""
