@@ -79,6 +79,10 @@ fn is_public(visibility: &syn::Visibility) -> bool {
     matches!(visibility, syn::Visibility::Public(_))
 }
 
+fn is_hidden(attribute: &syn::Attribute) -> bool {
+    attribute.meta.require_list().is_ok_and(|list| list.path.is_ident("doc") && list.tokens.to_string() == "hidden")
+}
+
 /// The public functions in the blocks of `impl Limiter` anywhere in core.
 fn verbs(tree: &Tree) -> BTreeSet<String> {
     let files = tree.under("core/src").filter_map(|file| syn::parse_file(&file.text).ok());
@@ -106,10 +110,12 @@ fn exports(tree: &Tree) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for item in items("core/src/lib.rs").flat_map(|file| file.items) {
         match item {
-            syn::Item::Mod(module) if is_public(&module.vis) => {
+            syn::Item::Mod(module) if is_public(&module.vis) && !module.attrs.iter().any(is_hidden) => {
                 let mut inside = BTreeSet::new();
                 for item in items(&format!("core/src/{}/mod.rs", module.ident)).flat_map(|file| file.items) {
-                    if let syn::Item::Use(item) = item {
+                    if let syn::Item::Use(item) = item
+                        && is_public(&item.vis)
+                    {
                         leaves(&item.tree, &mut inside);
                     }
                 }
