@@ -2,7 +2,8 @@
 
 import logging
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Literal, NamedTuple, NoReturn, ParamSpec, TypeAlias, TypeVar
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, ParamSpec, TypeAlias, TypeVar
 
 from . import _ratelimit
 from ._guard import decorate
@@ -40,7 +41,10 @@ class Missing:
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, limiter: object, owner: type) -> NoReturn:
+    def __get__(self, limiter: Any, owner: type) -> Any:
+        # A subclass can have the method from another base.
+        with suppress(AttributeError):
+            return getattr(super(Limiter, limiter or owner), self._name)
         advice = "write check(key) or allow(key), and to wait consume(key, timeout=seconds)"
         message = f"{owner.__name__!r} object has no attribute {self._name!r}; {advice}"
         raise AttributeError(message, name=self._name, obj=limiter)

@@ -418,3 +418,12 @@ def test_bytes_that_cannot_be_restored_change_nothing() -> None:
     wrong: Any = "text"
     with pytest.raises(TypeError, match="data is str, must be bytes"):
         limiter.restore(wrong)
+
+
+def test_a_subclass_can_inherit_a_method_that_a_limiter_lacks() -> None:
+    class Hits:
+        def hit(self: Any, key: str) -> Any:
+            return self.allow(key)
+
+    assert type("Own", (Limiter, Hits), {})("1/day").hit("ada")
+    assert not hasattr(Limiter, "hit")
