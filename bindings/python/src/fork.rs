@@ -37,10 +37,15 @@ impl Warner {
     /// Warns before a call, if there is a reason.
     #[inline]
     pub(crate) fn look(&self, py: Python<'_>) {
-        let forks = forks();
-        if self.forks.load(Ordering::Relaxed) != forks {
-            self.tell(py, forks);
+        if self.has_news() {
+            self.tell(py, forks());
         }
+    }
+
+    /// Returns whether the process has forked since the last look.
+    #[inline]
+    pub(crate) fn has_news(&self) -> bool {
+        self.forks.load(Ordering::Relaxed) != forks()
     }
 
     #[cold]

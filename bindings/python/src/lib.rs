@@ -21,6 +21,7 @@ mod limiter;
 mod number;
 mod options;
 mod policy;
+mod shortcut;
 mod through;
 mod wake;
 mod warning;
@@ -78,4 +79,9 @@ mod _ratelimit {
     #[pymodule_export]
     #[allow(non_upper_case_globals, reason = "Python spells it so")]
     const __version__: &str = env!("CARGO_PKG_VERSION");
+
+    #[pymodule_init]
+    fn init(module: &super::Bound<'_, super::PyModule>) -> super::PyResult<()> {
+        super::shortcut::install(module.py())
+    }
 }

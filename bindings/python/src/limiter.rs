@@ -275,6 +275,12 @@ impl Limiter {
 }
 
 impl Limiter {
+    /// Returns the limiter if it is in memory, and has no fork to warn of.
+    #[inline(always)]
+    pub(crate) fn plain(&self) -> Option<&ratelimit_core::Limiter> {
+        self.limiter.memory().filter(|_| !self.warner.has_news())
+    }
+
     /// A function of its own, so that `allow` in memory does not copy its result.
     #[cold]
     #[inline(never)]
