@@ -18,7 +18,7 @@ case ${1:-} in
     what=(--package ratelimit-wasm --config 'profile.wasm.package.ratelimit-core.opt-level="z"' -- -C link-arg=--emit-relocs)
     # These flags make the module smaller. SHA-256, which only long keys need, is a loop: 3 kB less. Less code is inlined,
     # except where the source asks for it: 1 kB less. Loops have no extra pointers.
-    flags='--cfg sha2_backend_soft="compact" -C llvm-args=-inline-threshold=20 -C llvm-args=-disable-lsr'
+    flags='--cfg sha2_backend_soft="compact" -C llvm-args=-disable-lsr'
     flags="$flags -C target-feature=-reference-types"
     passes=(--flatten --rereloop -Oz -Oz)
     ;;

@@ -199,7 +199,9 @@ impl<const N: usize> StoredKey<N> {
     /// Reads a key of at most `8 * N` bytes.
     #[inline(always)]
     pub(crate) fn new(key: RowKey<'_>) -> StoredKey<N> {
-        StoredKey { words: read_words(key.bytes), tag: key.bytes.len() as u64 | key.flags }
+        let mut stored = StoredKey { words: [0; N], tag: key.bytes.len() as u64 | key.flags };
+        read_words(key.bytes, &mut stored.words);
+        stored
     }
 
     /// Returns enough words for every byte. Of the largest size these can be a part, because without `std` all keys have
@@ -213,8 +215,7 @@ impl<const N: usize> StoredKey<N> {
 
 /// Reads at most `8 * N` bytes as words. The last words overlap if the length is not a multiple of 8.
 #[inline(always)]
-fn read_words<const N: usize>(bytes: &[u8]) -> [u64; N] {
-    let mut words = [0; N];
+fn read_words<const N: usize>(bytes: &[u8], words: &mut [u64; N]) {
     if let Some(last) = bytes.len().checked_sub(8) {
         for (index, word) in words.iter_mut().enumerate() {
             let start = last.min(8 * index);
@@ -223,7 +224,6 @@ fn read_words<const N: usize>(bytes: &[u8]) -> [u64; N] {
     } else {
         words[0] = bytes.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
     }
-    words
 }
 
 /// A stored key as bytes again.

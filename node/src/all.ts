@@ -3,12 +3,11 @@ import { type Subject, later, poll, result, wait } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { checkOptions, integer, mistake, wrongType } from "./error.js";
-import { type KeyLike, pack, packKey, readKey } from "./key.js";
+import { type KeyLike, ownKey, pack, packKey } from "./key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
 import { withAll } from "./parts.js";
 import type { SharedLimiter } from "./shared.js";
-import { reportEmptyKey } from "./warning.js";
 
 /** A limiter, a key and a cost, which is 1 by default. */
 export type Part<L = Limiter | SharedLimiter> = readonly [limiter: L, key: KeyLike, cost?: number | undefined];
@@ -67,8 +66,7 @@ function readPart(part: Part, index: number) {
   if (!Array.isArray(part)) wrongType(`parts[${index}]`, part, "[limiter, key] or [limiter, key, cost]");
   const [limiter, given, cost = 1] = part;
   const counts = countsOf(limiter) ?? wrongType(`parts[${index}][0]`, limiter, "a Limiter, or what shared(…) returns");
-  const key = readKey(given);
-  if (key === "") reportEmptyKey();
+  const key = ownKey(given);
   return { counts, cost: integer("cost", cost), isList: Array.isArray(key), packed: packKey(key).slice() };
 }
 

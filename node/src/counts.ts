@@ -5,10 +5,9 @@ import { type Clock, ManualClock } from "./clock.js";
 import { type Decision, given } from "./decision.js";
 import { engine, hot, platform } from "./engine.js";
 import { asWritten, checkOptions, integer, mistake } from "./error.js";
-import { type KeyLike, encode, lengthOf, packKey, readKey } from "./key.js";
+import { type KeyLike, encode, ownKey, packKey } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
-import { reportEmptyKey } from "./warning.js";
 
 /** So many views of a limiter stay in the engine. An older one is made again when it is used. */
 const MAX_VIEWS = 1024;
@@ -125,10 +124,8 @@ export class Counts implements Subject {
 
   /** Writes the numbers of a hot call, and returns its key. Code of the program runs before the first slot is written. */
   begin(key: KeyLike, nowMs: number, cost: number): string | Uint8Array {
-    // Text comes first, because most keys are text.
-    const own = typeof key === "string" ? key : readKey(key);
+    const own = typeof key === "string" && key !== "" ? key : ownKey(key);
     const bytes = typeof own === "string" ? own : encode(own);
-    if ((typeof bytes === "string" ? bytes.length : lengthOf(bytes)) === 0) reportEmptyKey();
     if (!Number.isSafeInteger(cost)) integer("cost", cost);
     const { number } = this;
     const { slots } = hot;
@@ -185,8 +182,7 @@ export class Counts implements Subject {
   #run<Rest extends unknown[]>(
     begin: (limiter: number, key: Uint8Array, isList: boolean, ...rest: Rest) => number, key: KeyLike, ...rest: Rest
   ): void {
-    const own = readKey(key);
-    if (own === "") reportEmptyKey();
+    const own = ownKey(key);
     poll(begin(this.number, packKey(own), Array.isArray(own), ...rest));
     if (hot.slots[OUTCOME] === FAILED) result();
   }

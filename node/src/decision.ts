@@ -69,18 +69,25 @@ export function read(index: number): Decision {
     const resetAfterMs = integers[from + 6] as number;
     return { kind: "allowed", allowed: true, limit, remaining, retryAfterMs: 0, resetAfterMs, policy, cost, atMs };
   }
+  return readAny(at);
+}
+
+/** It is a function of its own, so that the usual case is short enough to be inlined. */
+function readAny(at: number): Decision {
+  const { slots, integers } = hot;
+  const from = 2 * at;
   const kind = integers[from] as number;
   const retryAfterMs = slots[at + 5] as number;
   const decision: Decision = {
     kind: KINDS[kind] as Kind,
     allowed: kind === 0,
-    limit: limit >>> 0,
-    remaining: remaining >>> 0,
+    limit: (integers[from + 2] as number) >>> 0,
+    remaining: (integers[from + 3] as number) >>> 0,
     retryAfterMs: retryAfterMs < 0 ? null : small(retryAfterMs),
     resetAfterMs: small(slots[at + 4] as number),
-    policy,
-    cost: cost >>> 0,
-    atMs,
+    policy: integers[from + 1] as number,
+    cost: (integers[from + 4] as number) >>> 0,
+    atMs: slots[at + 6] as number,
   };
   const flags = integers[from + 5] as number;
   if (flags === 0) return decision;

@@ -45,7 +45,7 @@ export const platform: {
   /** How to get the addon, on a platform that can have it. */
   advice?: string;
   /** Loads a part of the WebAssembly module, unless that is done. */
-  loadPart?(part: WebAssembly.Module | Uint8Array<ArrayBuffer>): void;
+  loadPart?(part: WebAssembly.Module | string): void;
 } = {};
 
 export function camelCased(name: string): string {

@@ -1,5 +1,5 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
-import bytes from "../dist/ratelimit.wasm";
+import module from "../dist/ratelimit.wasm";
 import { platform } from "./engine.js";
 import { addonPackages, findAddon, waysFromBundle } from "./find-addon.js";
 import { useAddon } from "./native.js";
@@ -31,5 +31,5 @@ try {
     `which was not found (${why}). Install ratelimit-rs with its optional dependencies, and keep it out of bundles: ` +
     '--external:ratelimit-rs in esbuild, externals in webpack, serverExternalPackages: ["ratelimit-rs"] in Next. ' +
     "Or bundle it, with esbuild by --loader:.node=copy --conditions=ratelimit-addon, or copy ratelimit.node beside the bundle";
-  useWasm(new WebAssembly.Module(bytes));
+  useWasm(module);
 }

@@ -1,9 +1,9 @@
 // Browsers, Deno and other runtimes that can compile WebAssembly. The module is part of the file, so nothing is
 // fetched.
-import bytes from "../dist/ratelimit.wasm";
+import module from "../dist/ratelimit.wasm";
 import { useWasm } from "./wasm.js";
 
 export * from "./index.js";
 export { default } from "./index.js";
 
-useWasm(new WebAssembly.Module(bytes));
+useWasm(module);

@@ -1,4 +1,5 @@
 import { wrongType } from "./error.js";
+import { reportEmptyKey } from "./warning.js";
 
 /**
  * What is limited: text, bytes, or a list of these.
@@ -28,6 +29,12 @@ export function readKey(key: KeyLike): Key {
   if (!Array.isArray(key)) return withDigits(key) as Key;
   const parts: unknown[] = [...key];
   return (areText(parts) ? parts : parts.map(withDigits)) as Key;
+}
+
+/** Does the same for the key of a call, and reports an empty one. */
+export function ownKey(key: KeyLike): Key {
+  if (key === "" || (isBytes(key) && lengthOf(key) === 0)) reportEmptyKey();
+  return readKey(key);
 }
 
 /** A number above 2^53 is no key: it may have been rounded to the number of another client. */
@@ -84,9 +91,11 @@ const encoder = new TextEncoder();
 const KEPT = 1 << 16;
 let kept = new Uint8Array(8192);
 
-/** Returns the bytes of a text from the engine in which each character stands for one. */
-export function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+/** Returns the bytes of a text in which each character stands for one. */
+export function bytesOf(text: string): Uint8Array<ArrayBuffer> {
+  const all = new Uint8Array(text.length);
+  for (let at = 0; at < all.length; at++) all[at] = text.charCodeAt(at);
+  return all;
 }
 
 /** Packs a list, or a plain key as a list of one. */

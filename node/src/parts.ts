@@ -7,7 +7,7 @@ import stores from "../dist/stores.wasm";
 import { type Engine, engine, platform } from "./engine.js";
 import { fail } from "./error.js";
 
-function load(part: WebAssembly.Module | Uint8Array<ArrayBuffer> | undefined): Engine {
+function load(part: WebAssembly.Module | string | undefined): Engine {
   if (part === undefined) fail("unsupported", "store", "this bundle has no stores. Build it without the condition ratelimit-memory");
   platform.loadPart?.(part);
   return engine;

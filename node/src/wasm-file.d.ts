@@ -1,5 +1,5 @@
-/** The WebAssembly module: its bytes, or in a worker the compiled module. */
+/** The WebAssembly module: its bytes in Base64, or in a worker the compiled module. */
 declare module "*.wasm" {
-  const module: Uint8Array<ArrayBuffer> & WebAssembly.Module;
+  const module: string | WebAssembly.Module;
   export default module;
 }

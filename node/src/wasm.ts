@@ -3,7 +3,7 @@ import { SLOTS } from "./border.js";
 import { type Hot, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
 import { Engine, connect, initSync } from "./generated/bindings.js";
-import { lengthOf, pack } from "./key.js";
+import { bytesOf, lengthOf, pack } from "./key.js";
 
 /** The size of the buffer between calls. A text has at most three bytes for each character. */
 const ROOM = 4096;
@@ -14,8 +14,8 @@ const KEPT = 1 << 16;
 const SEEDED = /^(refund|undo|settle|charge|block|reset|restore|ready|check_all)$/;
 
 /** Loads the module. This needs no time and no random numbers, which a worker does not have while it loads. */
-export function useWasm(module: WebAssembly.Module): void {
-  const exports = initSync({ module });
+export function useWasm(module: WebAssembly.Module | string): void {
+  const exports = initSync({ module: compiled(module) });
   const { memory, check } = exports;
   const [engine, encoder] = [new Engine(), new TextEncoder()];
   const at = connect(engine);
@@ -94,10 +94,10 @@ export function useWasm(module: WebAssembly.Module): void {
     };
   }
 
-  const parts = new Set<object>();
+  const parts = new Set<unknown>();
   platform.loadPart = (part) => {
     if (parts.has(part)) return;
-    new WebAssembly.Instance(part instanceof Uint8Array ? new WebAssembly.Module(part) : part, { main: exports as never });
+    new WebAssembly.Instance(compiled(part), { main: exports as never });
     parts.add(part);
   };
   reserve(ROOM);
@@ -127,6 +127,10 @@ export function useWasm(module: WebAssembly.Module): void {
     poll: guard(exports.poll),
     news: guard(exports.news),
   } satisfies Partial<Hot>);
+}
+
+function compiled(module: WebAssembly.Module | string): WebAssembly.Module {
+  return typeof module === "string" ? new WebAssembly.Module(bytesOf(atob(module))) : module;
 }
 
 /** Returns the error after an aborted call, which can have left the memory inconsistent. */

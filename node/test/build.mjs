@@ -28,7 +28,7 @@ const bundle = (entry, file, format, ...plugins) =>
     platform: "neutral",
     charset: "utf8",
     logLevel: "warning",
-    loader: { ".wasm": "binary" },
+    loader: { ".wasm": "base64" },
     external: ["#addon"],
     define,
     plugins,

@@ -14,7 +14,7 @@ const names = ["engine", "wasm", "native", "http", "limiter", "policy"];
 await build({
   stdin: { contents: names.map((name) => `export * from "./${name}.js";`).join("\n"), resolveDir: source },
   outfile: bundled, bundle: true, format: "esm", target: "es2022", platform: "neutral", logLevel: "warning",
-  loader: { ".wasm": "binary" },
+  loader: { ".wasm": "base64" },
 });
 after(() => rmSync(bundled));
 const rust = await import(bundled);

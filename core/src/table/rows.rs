@@ -87,7 +87,12 @@ impl<S, const N: usize> Row<S, N> {
     #[inline(always)]
     fn has(&self, key: &StoredKey<N>) -> bool {
         // Word by word: the key was just written so, and a wider read would have to wait for that.
-        self.tag() == key.tag && self.key.iter().zip(&key.words).all(|(a, b)| a == b)
+        // No iterator, whose steps are calls in a build for least size.
+        let mut equal = 0;
+        while equal < N && self.key[equal] == key.words[equal] {
+            equal += 1;
+        }
+        equal == N && self.tag() == key.tag
     }
 
     /// Returns the call as the row sees it: at `now`, or at the row's clock if that is later. Nothing after a block.

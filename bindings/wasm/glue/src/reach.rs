@@ -20,7 +20,7 @@ pub const PARTS: [(&str, &str); 5] = [
 const STORES: usize = 3;
 
 /// Functions with these words in their mangled names run only after a store was opened, whoever calls them.
-const NEED_A_STORE: [&str; 2] = ["Supervisor", "4bare"];
+const NEED_A_STORE: [&str; 4] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange"];
 /// The compiler may have merged a shorter function with an equal one of another name.
 const DISTINCT_BYTES: usize = 80;
 
