@@ -35,8 +35,16 @@ export class ClientStore {
   }
 }
 
+/** The same function is the same store, also if a program opens its limit in each request. */
+const stores = new WeakMap<object, ClientStore>();
+
+function storeOf(given: object, open: Open, sender: Sender): ClientStore {
+  if (stores.get(given)?.open !== open) stores.set(given, new ClientStore(open, sender));
+  return stores.get(given) as ClientStore;
+}
+
 export function counterStore(increment: Increment): ClientStore {
-  return new ClientStore(withStores().inCounter, async ([key, window, expiresAtMs]) => {
+  return storeOf(increment, withStores().inCounter, async ([key, window, expiresAtMs]) => {
     const count = await increment(key as string, Number(window), Number(expiresAtMs));
     const isCount = typeof count === "bigint" || Number.isSafeInteger(count);
     if (!isCount || count < 1) throw new Error(`store returned ${show(count)}, must return the new count`);
@@ -53,7 +61,7 @@ export function counterStore(increment: Increment): ClientStore {
  */
 export function redisThrough(send: (args: [command: string, ...args: string[]]) => unknown): ClientStore {
   if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
-  return new ClientStore(withRedis().inRedis, async (args) => {
+  return storeOf(send, withRedis().inRedis, async (args) => {
     const answer = await send(args as [string]);
     if (typeof answer === "string") return answer;
     if (isBytes(answer)) return new TextDecoder().decode(answer as Uint8Array);

@@ -81,7 +81,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     };
     const answers = {};
     for (const onStoreError of ["allow", "deny", "local"]) {
-      const limiter = shared("3/366d", options(failing, { onStoreError }));
+      const limiter = shared("3/366d", options(() => failing(), { onStoreError }));
       answers[onStoreError] = 0;
       for (let call = 0; call < 50; call++) {
         const { allowed, degraded } = await limiter.check("ada");

@@ -61,6 +61,15 @@ for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, share
     assert.deepEqual([requests, await limiter.remaining("ada")], [2, 1]);
   });
 
+  test(`${build}: a limit that is opened for each request holds while its store has failed`, async () => {
+    onWarning(() => {});
+    const [send, other, count] = [1, 2, 3].map(() => () => Promise.reject(new Error("gone")));
+    for (const store of [() => redisThrough(send), () => redisThrough(other), () => count]) {
+      const check = () => shared("1/366d", { name: "each", store: store(), onStoreError: "local" }).check("ada");
+      assert.deepEqual([(await check()).allowed, (await check()).allowed], [true, false]);
+    }
+  });
+
   test(`${build}: a wrong answer is a failure, and an overloaded store is busy`, async () => {
     const warnings = [];
     onWarning(({ message }) => warnings.push(message));

@@ -1,7 +1,7 @@
 //! A handle in WebAssembly without an operating system. It has `memory://`, and the stores that its binding brings.
 
 use crate::options::Options;
-use crate::source::{Request, Source};
+use crate::source::{OpenBackend, Request, Source};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -9,17 +9,37 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 use core::fmt;
 use core::str::FromStr;
-use ratelimit_core::driver::{CallError, Limit, OnFailure, Settings, Supervisor};
+use ratelimit_core::driver::{Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity};
 use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock, Policy, Records};
 
-/// Has what a process would have: the clock, and the limits in `memory://`.
+/// Has what a process would have: the clock, and the open limits, sorted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Host {
     clock: Option<Clock>,
     limits: Rc<RefCell<Vec<Entry>>>,
 }
 
-type Entry = (String, Arc<Limiter>, Arc<Limit>);
+struct Entry {
+    /// Of the store, the name and the policies.
+    identity: [u8; 32],
+    limit: Arc<Limit>,
+    backend: Arc<dyn Backend>,
+    /// The same as the backend, for `memory://`.
+    memory: Option<Arc<Limiter>>,
+}
+
+impl Entry {
+    fn is_needed(&self) -> bool {
+        let has_keys = |counts: &Arc<Limiter>| counts.len() > counts.sweep();
+        Arc::strong_count(&self.limit) > 1 || self.memory.as_ref().is_some_and(has_keys) || self.limit.holds_counts()
+    }
+}
+
+impl fmt::Debug for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.limit.fmt(f)
+    }
+}
 
 impl Host {
     pub(crate) fn clock(&self) -> Clock {
@@ -28,34 +48,40 @@ impl Host {
 }
 
 impl Options {
-    /// Sets the system's clock; without it time stands still. Clones of these options share the limits in `memory://`.
+    /// Sets the system's clock; without it time stands still. Clones of these options share their open limits.
     pub fn host(mut self, clock: Clock) -> Options {
         self.host.clock = Some(clock);
         self
     }
 }
 
-pub(crate) fn open_address(address: &str, request: &Request<'_>) -> Result<Supervisor, OpenError> {
-    if !address.eq_ignore_ascii_case("memory://") {
+/// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
+pub(crate) fn open_address(
+    text: &str,
+    own: Option<&dyn OpenBackend>,
+    request: &Request<'_>,
+) -> Result<Supervisor, OpenError> {
+    if own.is_none() && !text.eq_ignore_ascii_case("memory://") {
         return Err(OpenError::Unsupported("the only address in WebAssembly is memory://".into()));
     }
     let mut limits = request.host.limits.borrow_mut();
-    let known = limits.iter().find(|(name, counts, _)| name == request.name && counts.policies() == request.policies);
-    let (_, counts, limit) = match known {
-        Some(entry) => entry.clone(),
-        None => {
-            limits.retain(is_needed);
-            let counts = Arc::new(Limiter::from_config(request.config())?);
-            let entry = (request.name.into(), Arc::clone(&counts), request.limit(&*counts)?);
-            limits.push(entry.clone());
-            entry
-        }
-    };
-    Ok(Supervisor::new(limit, counts, request.settings.clone()))
-}
-
-fn is_needed((_, counts, limit): &Entry) -> bool {
-    Arc::strong_count(limit) > 1 || counts.len() > counts.sweep()
+    if limits.len() == limits.capacity() {
+        limits.retain(Entry::is_needed);
+        let room = limits.len();
+        limits.reserve(room);
+    }
+    let identity = identity(&(String::from(text) + "\n" + request.name), request.policies);
+    let place = limits.partition_point(|entry| entry.identity < identity);
+    if limits.get(place).is_none_or(|entry| entry.identity != identity) {
+        let mut memory = None;
+        let backend = match own {
+            Some(open) => open(request.name, request.policies)?,
+            None => memory.insert(Arc::new(Limiter::from_config(request.config())?)).clone(),
+        };
+        limits.insert(place, Entry { identity, limit: request.limit(&*backend)?, backend, memory });
+    }
+    let Entry { limit, backend, .. } = &limits[place];
+    Ok(Supervisor::new(Arc::clone(limit), Arc::clone(backend), request.settings.clone()))
 }
 
 /// Nothing forks here, so a supervisor is never replaced.

@@ -106,7 +106,19 @@ impl Options {
         self,
         open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
-        self.source(Source::Backend(Arc::new(open)))
+        self.source(Source::Backend(Arc::new(open), None))
+    }
+
+    /// Does the same for a store whose identity no other one in this process has. As with an address, its handles of equal
+    /// name and policies share their queue, and the counts that are made without the store.
+    #[doc(hidden)]
+    pub fn known_backend(
+        self,
+        identity: &str,
+        open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
+    ) -> Options {
+        // No address begins with a space.
+        self.source(Source::Backend(Arc::new(open), Some(String::from(" ") + identity)))
     }
 
     /// Lets a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks in the block do not extend it.

@@ -3,7 +3,7 @@
 
 use crate::address::Address;
 use crate::options::warn_of_misplaced;
-use crate::source::Request;
+use crate::source::{OpenBackend, Request};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
 use ratelimit_core::{Limiter, Policy};
@@ -49,23 +49,16 @@ fn with<T>(run: impl FnOnce(&mut Registry) -> T) -> T {
     run(&mut REGISTRY.get(Mutex::default).lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Returns a new handle of a limit.
-pub(crate) fn open(text: &str, request: &Request<'_>) -> Result<Supervisor, OpenError> {
+/// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
+pub(crate) fn open(text: &str, own: Option<&dyn OpenBackend>, request: &Request<'_>) -> Result<Supervisor, OpenError> {
     let key = (text.to_owned(), request.name.to_owned(), request.policies.to_vec());
     if let Some(supervisor) = with(|registry| registry.limits.get_mut(&key)?.handle(request)) {
         return Ok(supervisor);
     }
     // Without the lock, because opening can take long and can run the user's code for a warning.
-    let counts = match Address::parse(text)? {
-        Address::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
-        Address::Folder(path) => Counts::Outside { backend: request.in_folder(&path)?, _store: None },
-        address => {
-            if let Address::Redis = address {
-                warn_of_misplaced(text, request);
-            }
-            let store = store(&address, text)?;
-            Counts::Outside { backend: request.in_store(&*store)?, _store: Some(store) }
-        }
+    let counts = match own {
+        Some(open) => Counts::Outside { backend: open(request.name, request.policies)?, _store: None },
+        None => counts_at(text, request)?,
     };
     let limit = request.limit(&*counts.backend())?;
     Ok(with(|registry| {
@@ -76,6 +69,20 @@ pub(crate) fn open(text: &str, request: &Request<'_>) -> Result<Supervisor, Open
         entry.unused_since_ms = None;
         entry.counts.get_or_insert(counts).handle(&entry.limit, request)
     }))
+}
+
+fn counts_at(text: &str, request: &Request<'_>) -> Result<Counts, OpenError> {
+    Ok(match Address::parse(text)? {
+        Address::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
+        Address::Folder(path) => Counts::Outside { backend: request.in_folder(&path)?, _store: None },
+        address => {
+            if let Address::Redis = address {
+                warn_of_misplaced(text, request);
+            }
+            let store = store(&address, text)?;
+            Counts::Outside { backend: request.in_store(&*store)?, _store: Some(store) }
+        }
+    })
 }
 
 /// Returns the one server or cluster of an address.

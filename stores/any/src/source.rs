@@ -24,8 +24,8 @@ pub(crate) enum Source {
     /// A function that the caller runs.
     #[cfg(not(target_os = "unknown"))]
     Function,
-    /// A store of a binding, such as Redis through the user's client.
-    Backend(Arc<dyn OpenBackend>),
+    /// A store of a binding, such as Redis through the user's client, and what stands for its address.
+    Backend(Arc<dyn OpenBackend>, Option<String>),
 }
 
 /// Returns the counts of a name and its policies.
@@ -48,12 +48,13 @@ impl Source {
     pub(crate) fn open(&self, request: &Request<'_>) -> Result<Supervisor, OpenError> {
         let Request { name, policies, settings, .. } = *request;
         let backend = match self {
-            Source::Address(address) => return open_address(address, request),
+            Source::Address(address) => return open_address(address, None, request),
             #[cfg(not(target_os = "unknown"))]
             Source::Folder(path) => request.in_folder(path)?,
             #[cfg(not(target_os = "unknown"))]
             Source::Store(store) => request.in_store(&**store)?,
-            Source::Backend(open) => open(name, policies)?,
+            Source::Backend(open, Some(identity)) => return open_address(identity, Some(&**open), request),
+            Source::Backend(open, None) => open(name, policies)?,
             #[cfg(not(target_os = "unknown"))]
             Source::Function => Arc::new(Function(Arc::new(Increments::new(name, policies)?), request.host.clock())),
         };

@@ -7,13 +7,14 @@ mod records;
 
 use crate::engine::Engine;
 use crate::failure::Result;
-use crate::number::saturated;
+use crate::number::{decimal, saturated};
 use crate::pack::{text, unpack};
 use crate::policy;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use channel::{Channel, Exchange};
+use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 #[cfg(not(target_os = "unknown"))]
 use napi_derive::napi;
 use ratelimit_any::{OpenError, Options};
@@ -25,6 +26,8 @@ use wasm_bindgen::prelude::wasm_bindgen;
 /// What the stores of an engine share.
 #[derive(Clone)]
 pub(crate) struct Stores {
+    /// Tells the senders of this engine from those of others in the process.
+    number: u64,
     defaults: Options,
     exchange: Arc<Exchange>,
 }
@@ -34,6 +37,8 @@ impl Stores {
         self.exchange.has_work()
     }
 }
+
+static ENGINES: AtomicU64 = AtomicU64::new(0);
 
 type Opened = core::result::Result<Arc<dyn Backend>, OpenError>;
 
@@ -122,11 +127,11 @@ impl Engine {
         sender: f64,
         open: impl Fn(Channel, &str, &[Policy]) -> Opened + Send + Sync + 'static,
     ) -> Result<u32> {
-        let channel = Channel::new(&self.stores().exchange, saturated(sender));
-        self.open(
-            policies,
-            &self.options(options)?.backend(move |name, policies| open(channel.clone(), name, policies)),
-        )
+        let (stores, sender) = (self.stores(), saturated(sender));
+        let (channel, identity) =
+            (Channel::new(&stores.exchange, sender), decimal(stores.number) + "/" + &*decimal(sender));
+        let open = move |name: &str, policies: &[Policy]| open(channel.clone(), name, policies);
+        self.open(policies, &self.options(options)?.known_backend(&identity, open))
     }
 
     fn stores(&self) -> Stores {
@@ -135,7 +140,7 @@ impl Engine {
             let defaults = Options::new().on_warning(move |text| mailbox.warn(text));
             #[cfg(target_os = "unknown")]
             let defaults = defaults.host(crate::clock::system());
-            Stores { defaults, exchange: Arc::default() }
+            Stores { number: ENGINES.fetch_add(1, Relaxed), defaults, exchange: Arc::default() }
         };
         self.state().stores.get_or_insert_with(new).clone()
     }
