@@ -16,8 +16,8 @@ case ${1:-} in
     triple=wasm32-unknown-unknown built=ratelimit_wasm.wasm profile=wasm
     # At "z" a check in the module is as quick as at "s". The command line keeps "s".
     what=(--package ratelimit-wasm --config 'profile.wasm.package.ratelimit-core.opt-level="z"' -- -C link-arg=--emit-relocs)
-    # These flags make the module smaller. SHA-256, which only long keys need, is a loop: 3 kB less. Less code is inlined,
-    # except where the source asks for it: 1 kB less. Loops have no extra pointers.
+    # These flags make the module smaller. SHA-256, which only long keys need, is a loop: 3 kB less. Loops have no extra
+    # pointers. The glue needs a module with one table, and its relocations.
     flags='--cfg sha2_backend_soft="compact" -C llvm-args=-disable-lsr'
     flags="$flags -C target-feature=-reference-types"
     passes=(--flatten --rereloop -Oz -Oz)

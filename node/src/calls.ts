@@ -28,7 +28,7 @@ export type Start = (elapsedMs: number) => void;
 export const hooks: { sendRequest?(): void; Call?: typeof Call } = {};
 
 /** The calls without an answer, by the engine's number. */
-export const calls = new Map<number, Call>();
+export const calls: (Call | undefined)[] = [undefined];
 
 /** Moves a call on. Its outcome is then in the slots. */
 export function poll(call: number, nowMs = NaN): void {
@@ -65,7 +65,7 @@ export function readNews(): void {
     hot.news();
     const { slots } = hot;
     const end = LIST + (slots[LENGTH] as number);
-    for (let at = LIST; at < end; at++) calls.get(slots[at] as number)?.schedule();
+    for (let at = LIST; at < end; at++) calls[slots[at] as number]?.schedule();
     if (slots[NUMBER] === 1) serveStores();
     else if (slots[OUTCOME] !== CONTINUED) return;
   }
@@ -91,7 +91,7 @@ function promise<T>(subject: Subject, start: Start, waits: boolean, signal: Abor
   return new Promise((resolve, reject) => {
     start(0);
     if (hot.slots[OUTCOME] !== SLEEPS) resolve(result());
-    else new (hooks.Call ?? Call)(subject, start, waits, resolve, reject, signal).begin();
+    else new (hooks.Call ?? Call)(subject, resolve, reject, signal).begin(start, waits);
   });
 }
 
@@ -122,8 +122,6 @@ export class Call implements Sleeper {
 
   constructor(
     protected readonly subject: Subject,
-    protected readonly start: Start,
-    protected readonly waits: boolean,
     private readonly resolve: (value: never) => void,
     private readonly reject: (error: unknown) => void,
     signal: AbortSignal | undefined,
@@ -131,9 +129,9 @@ export class Call implements Sleeper {
     this.forget = signal && onAbort(signal, () => this.fail(signal.reason));
   }
 
-  /** Takes the call in the slots. */
-  begin(): void {
-    if (hot.slots[OUTCOME] === SLEEPS) calls.set((this.number = hot.slots[CALL] as number), this);
+  /** Takes the call in the slots. Only a worker needs to keep how it began. */
+  begin(_start: Start, _waits: boolean): void {
+    if (hot.slots[OUTCOME] === SLEEPS) calls[(this.number = (hot.slots[CALL] as number) | 0)] = this;
     this.#follow();
   }
 
@@ -197,7 +195,7 @@ export class Call implements Sleeper {
   }
 
   #leave(): void {
-    calls.delete(this.number);
+    calls[this.number] = undefined;
     this.number = 0;
     const clock = this.subject.manualClock;
     if (clock === undefined) clearAlarm(this);

@@ -115,7 +115,7 @@ export class Counts implements Subject {
   dispose(): void {
     if (this.original === this) this.#entry.free();
     [this.#entry, this.#limits] = [new Entry(0), undefined];
-    calls.forEach((call) => call.schedule());
+    calls.forEach((call) => call?.schedule());
   }
 
   now(): number {

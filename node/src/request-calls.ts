@@ -2,7 +2,7 @@
 //
 // So each call has its own timer, and is polled only in its own request. A call whose timer stays silent is taken out of its
 // queue by the others. If it was only late, it joins again.
-import { Call, calls, hooks } from "./calls.js";
+import { Call, type Start, calls, hooks } from "./calls.js";
 
 /** How often a call shows that its request lives. */
 const BEAT_MS = 100;
@@ -18,6 +18,13 @@ class RequestCall extends Call {
   #seenMs = this.#beganMs;
   #resume: (() => void) | undefined;
   #isDropped = false;
+  #start!: Start;
+  #waits = false;
+
+  override begin(start: Start, waits: boolean): void {
+    [this.#start, this.#waits] = [start, waits];
+    super.begin(start, waits);
+  }
 
   override schedule(): void {
     this.isDue = true;
@@ -56,8 +63,8 @@ class RequestCall extends Call {
   #beginAgain(): void {
     this.#isDropped = this.isDue = false;
     try {
-      this.start(performance.now() - this.#beganMs);
-      this.begin();
+      this.#start(performance.now() - this.#beganMs);
+      super.begin(this.#start, this.#waits);
     } catch (error) {
       this.fail(error);
     }
@@ -66,8 +73,8 @@ class RequestCall extends Call {
   static #dropSilent(nowMs: number): void {
     if (nowMs < searchAtMs) return;
     searchAtMs = nowMs + BEAT_MS;
-    for (const call of calls.values() as Iterable<RequestCall>) {
-      const isGone = nowMs > call.#seenMs + (call.waits ? WAITER_GONE_MS : GONE_MS);
+    for (const call of calls.filter(Boolean) as RequestCall[]) {
+      const isGone = nowMs > call.#seenMs + (call.#waits ? WAITER_GONE_MS : GONE_MS);
       if (!isGone || call.subject.manualClock !== undefined) continue;
       call.#isDropped = true;
       call.cancel();

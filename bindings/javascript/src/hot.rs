@@ -35,14 +35,12 @@ pub fn check(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> 
         Some(limiter) if slots[IS_LIST] == 0.0 => {
             let (key, at_ms, cost) = (KeyRef::plain(bytes), time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
             let made = match at_ms {
-                Some(at_ms) => limiter.check_at(key, at_ms, cost),
+                // The usual call has no `Result`. Copying a decision that was just written would let the processor wait.
+                None if cost == 1 => return Ok(decision::write_inline(&limiter.check(key), 0, slots)),
                 None => limiter.check_cost(key, cost),
+                Some(at_ms) => limiter.check_at(key, at_ms, cost),
             };
-            // By reference: a copy of memory that was just written in smaller pieces would let the processor wait.
-            match &made {
-                Ok(made) => Ok(decision::write_inline(made, 0, slots)),
-                Err(error) => Err(error.clone().into()),
-            }
+            Ok(decision::write(&made?, 0, slots))
         }
         _ => decide(state, bytes, slots, true),
     }

@@ -37,7 +37,12 @@ macro_rules! callback {
             let (data, [key], count) = unsafe { arguments(env, info) };
             data.run(|state, slots| match count {
                 0 => $call(state, &[], slots),
-                _ => bytes::with(env, key, |bytes| $call(state, bytes.ok_or_else(no_key)?, slots)),
+                _ => bytes::with(
+                    env,
+                    key,
+                    #[inline(always)]
+                    |bytes| $call(state, bytes.ok_or_else(no_key)?, slots),
+                ),
             })
         }
         callback
