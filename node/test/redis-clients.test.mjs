@@ -1,0 +1,85 @@
+// Redis through the program's own client, with each client and both builds.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Redis as Upstash } from "@upstash/redis";
+import { Redis } from "ioredis";
+import * as native from "ratelimit-rs";
+import { rateLimit } from "ratelimit-rs/fetch";
+import * as wasm from "ratelimit-rs/wasm";
+import { createClient } from "redis";
+import { startFront } from "./redis-front.mjs";
+import { startRedis } from "./redis.mjs";
+import { LIMITS, answersOf } from "./store-calls.mjs";
+
+const { url, server } = await startRedis();
+const front = await startFront(url);
+const ioredis = new Redis(url);
+const nodeRedis = await createClient({ url }).connect();
+const upstash = new Upstash(front.options);
+after(() => {
+  front.close();
+  ioredis.disconnect();
+  nodeRedis.destroy();
+  server.kill();
+});
+
+const CLIENTS = {
+  "ioredis": (args) => ioredis.call(...args),
+  "node-redis": (args) => nodeRedis.sendCommand(args),
+  "@upstash/redis": (args) => upstash.exec(args),
+};
+
+for (const [build, api] of Object.entries({ native, wasm })) {
+  for (const [client, send] of Object.entries(CLIENTS)) {
+    const name = `${build} with ${client}`;
+    const store = api.redisThrough(send);
+
+    test(`${name} answers every operation as memory does`, async () => {
+      for (const limit of LIMITS) {
+        const expected = await answersOf(native, limit, { name, store: "memory://" });
+        assert.deepEqual(await answersOf(api, limit, { name, store }), expected);
+      }
+    });
+
+    test(`${name} shares its counts with redis://, also after Redis has lost its scripts`, async () => {
+      const both = [api.shared("sliding 15/day", { name, store }), native.shared("sliding 15/day", { name, store: url })];
+      for (const key of ["ada", ["ü", Uint8Array.of(255, 0)]]) {
+        const decisions = await Promise.all(Array.from({ length: 24 }, (_, index) => both[index % 2].check(key)));
+        assert.equal(decisions.filter(({ allowed }) => allowed).length, 15);
+        await ioredis.script("FLUSH");
+      }
+    });
+
+    test(`${name} waits for permits`, async () => {
+      const limiter = api.shared("sliding 1/50ms", { name, store });
+      const decisions = await Promise.all([1, 2, 3].map(() => limiter.consume("ada", { timeoutMs: 30_000 })));
+      assert.ok(decisions.every(({ allowed, degraded }) => allowed && !degraded), JSON.stringify(decisions));
+      assert.ok(decisions[2].atMs - decisions[0].atMs >= 100);
+    });
+  }
+
+  for (const [fault, send, cause] of [
+    ["is not connected", (args) => createClient({ url }).sendCommand(args), /client is closed/],
+    ["throws at once", (args) => nodeRedis.call(...args), /not a function/],
+    ["returns nothing", () => {}, /undefined/],
+    ["never answers", () => new Promise(() => {}), /1000 ms/],
+  ]) {
+    test(`${build}: a client that ${fault} is a failed store, and a warning says why`, async () => {
+      const warnings = [];
+      api.onWarning(({ message }) => warnings.push(message));
+      const limiter = api.shared("sliding 5/day", { name: fault, store: api.redisThrough(send), onStoreError: "deny" });
+      const { allowed, degraded } = await limiter.check("ada");
+      assert.deepEqual({ allowed, degraded }, { allowed: false, degraded: true });
+      assert.match(warnings.join("\n"), cause);
+    });
+  }
+}
+
+test("a middleware takes it as store, with costs and refunds", async () => {
+  const store = native.redisThrough(CLIENTS.ioredis);
+  const limited = rateLimit("sliding 4/day", { name: "login", store, key: () => "ada", cost: 2, refundIf: [[200, 399]] });
+  const handler = limited((_, status) => new Response(null, { status }));
+  const statuses = [];
+  for (const status of [200, 200, 401, 401, 200]) statuses.push((await handler(new Request("http://site/"), status)).status);
+  assert.deepEqual(statuses, [200, 200, 401, 401, 429]);
+});

@@ -1,0 +1,37 @@
+// Workers for tests: bundled with the settings of Wrangler, and run in workerd.
+import { build } from "esbuild";
+import { basename, join } from "node:path";
+import { Miniflare } from "miniflare";
+
+/** Returns the modules of a worker, the main one first. */
+export async function bundleWorker(contents, { conditions = [], minify = false } = {}) {
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: import.meta.dirname }, outfile: join(import.meta.dirname, "worker.mjs"), write: false,
+    bundle: true, format: "esm", conditions: ["workerd", "worker", "browser", ...conditions], loader: { ".wasm": "copy" },
+    external: ["cloudflare:*"], logLevel: "warning", minify,
+  });
+  const typed = (ending, type) => outputFiles
+    .filter(({ path }) => path.endsWith(ending))
+    .map(({ path, contents }) => ({ type, path: basename(path), contents }));
+  return [...typed(".mjs", "ESModule"), ...typed(".wasm", "CompiledWasm")];
+}
+
+/** Starts a worker, which ends with the test. `settings` are those of Miniflare. */
+export async function startWorker(context, program, { conditions, ...settings } = {}) {
+  const modules = await bundleWorker(program, { conditions });
+  const all = { modules, compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false, ...settings };
+  const miniflare = new Miniflare(all);
+  context.after(() => miniflare.dispose());
+  await miniflare.ready;
+  const fetch = (path, options) => miniflare.dispatchFetch(`http://worker${path}`, options);
+  return {
+    fetch,
+    async json(path, options) {
+      const response = await fetch(path, options);
+      if (!response.ok) throw new Error(await response.text());
+      return response.json();
+    },
+    /** Ends the process of workerd, and starts a new one. */
+    restart: () => miniflare.setOptions(all),
+  };
+}
