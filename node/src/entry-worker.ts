@@ -6,5 +6,6 @@ import { useWasm } from "./wasm.js";
 export * from "./index.js";
 export { default } from "./index.js";
 
-useWasm(module);
+// Next compiles the module in another realm, and wasm-bindgen would take it for bytes.
+useWasm(Object.setPrototypeOf(module, WebAssembly.Module.prototype));
 useRequestCalls();

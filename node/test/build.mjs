@@ -84,10 +84,12 @@ async function command() {
  * under the condition `ratelimit-addon`. Node.js and file tracers get them as expressions, which esbuild leaves alone.
  */
 function addonFiles() {
-  const traced = ["-gnu", "-musl", ""].map((libc) => `\`ratelimit-rs-\${process.platform}-\${process.arch}${libc}\``);
+  // The tracer of Next and Vercel can evaluate `os.platform()`, but not `process.platform`.
+  const traced = ["-gnu", "-musl", ""].map((libc) => `\`ratelimit-rs-\${os.platform()}-\${os.arch()}${libc}\``);
   const files = { traced, bundled: PLATFORMS.map((platform) => `"${platformName(platform)}"`) };
   for (const [file, names] of Object.entries(files)) {
-    const lines = ["let addon;", ...names.map((name) => `try { addon ??= require(${name}); } catch {}`)];
+    const head = names === traced ? ['const os = require("os");'] : [];
+    const lines = [...head, "let addon;", ...names.map((name) => `try { addon ??= require(${name}); } catch {}`)];
     writeFileSync(join(dist, `addon-${file}.cjs`), [...lines, "module.exports = addon;", ""].join("\n"));
   }
 }
