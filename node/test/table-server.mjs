@@ -1,5 +1,6 @@
 // A server for the table of tests/web: node table-server.mjs NAME, with the routes in the file that ROUTES names.
 import { readFileSync } from "node:fs";
+import { Limiter } from "ratelimit-rs";
 import { frameworks } from "./servers.mjs";
 
 const NAMES = {
@@ -44,7 +45,15 @@ const WORDS = {
   on_denied: { body: answering(), status: answering(418) },
 };
 
-function limitOf({ limit, ...members }) {
+/** Makes the limit a function that returns a view of one limiter. */
+function byPlan({ limit, lockout_ms: lockoutMs, ...members }) {
+  const limiter = new Limiter(limit, { lockoutMs });
+  const viewOf = (plan) => (plan === undefined ? limiter : limiter.withLimits(plan));
+  return { limit: (request) => viewOf(header(request, "x-plan")), ...members };
+}
+
+function limitOf({ plan, ...given }) {
+  const { limit, ...members } = plan === undefined ? given : byPlan(given);
   const camelCased = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
   const options = Object.entries(members).map(([name, value]) => [camelCased(name), WORDS[name]?.[value] ?? value]);
   return [limit, Object.fromEntries(options)];

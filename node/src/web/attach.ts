@@ -2,7 +2,7 @@
 import { asWritten, attached, show, wrongType } from "../internal.js";
 import { type CompatibleLimit, type CompatibleOptions, isCompatible, separated, translated } from "./compatible.js";
 import { type Denial, FixedLimit } from "./limit.js";
-import { Plans, type Policies, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
+import { Plans, type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
@@ -102,7 +102,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   #decide(request: R, context: C): MaybePromise<Denial<O> | null> {
     if (this.#fixed !== null) return this.#fixed.ask(request, context);
     return then((this.source as Choose<R, C>)(request, context), (plan) => {
-      if (plan) return this.#limitOf(plan).ask(request, context);
+      if (plan) return this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan).ask(request, context);
       if (plan === null) return null;
       const instead = 'Write plans[name] ?? "10/minute", or return null for no limit';
       this.warn("missing_limit", `the function for the limit returned ${show(plan)}, so the request is not limited. ${instead}`);
@@ -119,6 +119,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     if (isLimiter(plan)) return this.#add(plan, plan, {});
     if (isCompatible(plan)) {
       const { limit, ...own } = separated(plan);
+      if (isLimiter(limit)) checkLimiter(limit, own as O, this.warn);
       return this.#add(plan, limit, optionsOf(this.#platform, own as O, this.warn));
     }
     const limiter = this.#plans.limiterOf(plan as Policies, this.options);

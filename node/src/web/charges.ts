@@ -2,7 +2,7 @@
 import type { Decision } from "../decision.js";
 import type { Field } from "../http.js";
 import type { Key } from "../key.js";
-import { refunds } from "../internal.js";
+import { refunds, undo } from "../internal.js";
 import type { RefundIf, RequestLimiter } from "./options.js";
 import { isPromise, then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
@@ -34,6 +34,8 @@ export interface Taken<R = unknown, C = unknown> {
   isOpen: boolean;
 }
 
+const refund = (limiter: RequestLimiter, key: Key, decision: Decision) => limiter.refund(key, decision);
+
 /** Holds what the limits of a request took, the outermost first. */
 export class Charges {
   readonly all: Charge[] = [];
@@ -63,9 +65,9 @@ export class Charges {
     this.fields = fields;
   }
 
-  /** Gives everything back, for a request that is refused. */
+  /** Gives everything back, for a request that is refused. A refund would leave out what a bucket has refilled since. */
   refund(): void {
-    for (const { limit, taken } of this.all) if (taken?.isOpen) this.#refundIf(limit, taken, () => true);
+    for (const { limit, taken } of this.all) if (taken?.isOpen) this.#refundIf(limit, taken, () => true, undo);
   }
 
   /**
@@ -83,7 +85,7 @@ export class Charges {
   }
 
   /** Gives permits back if `ask` says so. An error is a warning, because the response is decided already. */
-  #refundIf({ limiter, warn }: Charged, taken: Taken, ask: () => unknown): void {
+  #refundIf({ limiter, warn }: Charged, taken: Taken, ask: () => unknown, giveBack = refund): void {
     taken.isOpen = false;
     const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
     try {
@@ -91,7 +93,7 @@ export class Charges {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && limiter.refund(taken.key, taken.decision);
+        return isRefunded && giveBack(limiter, taken.key, taken.decision);
       });
       if (isPromise(done)) this.pending = Promise.all([this.pending, Promise.resolve(done).catch(fail)]);
     } catch (error) {

@@ -2,7 +2,7 @@ import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
-import { missingKey, report, respond, template, termsOf } from "../internal.js";
+import { missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
 import { type Charges, chargesOf } from "./charges.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
@@ -44,7 +44,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus });
     this.#onlyCounts = onlyCounts(limiter, options, warn);
     this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
-    this.#usage = usageOf(limiter);
+    this.#usage = usageOf(originalOf(limiter));
     if (platform.isWorker && options.enabled !== false && (isInMemory(limiter) || options.store === "memory://")) {
       const effect = "each worker process counts for itself, so a client can use a limit in each";
       warnProcess("split_over_workers", `${effect}. Write store: "redis://…", or give the limiter a path`);
@@ -53,9 +53,10 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
 
   /** Checks options at start, although a plan function chooses the limiter later. */
   static checkOptions<R, C>(platform: Platform<R, C>, options: Options<R, C>, warn: Warn): void {
-    const { fields, saturatedStatus, store, name } = options;
+    const { fields, saturatedStatus, store, name, lockoutMs } = options;
     // Under another name, because a folder warns about other policies with the same name.
-    const limiter = makeLimiter("1/second", store === undefined ? {} : { ...options, name: name && "ratelimit-start" });
+    const tried = store === undefined ? { lockoutMs } : { ...options, name: name && "ratelimit-start" };
+    const limiter = makeLimiter("1/second", tried);
     keyReader(options, platform, warn);
     termsOf(limiter, limiter.policies, { names: namesOf(limiter, { name }), fields, saturatedStatus });
     onlyCounts(limiter, options, warn);

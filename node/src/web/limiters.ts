@@ -1,6 +1,6 @@
 // Makes the limiters of middlewares, and notices those that cannot limit.
 import type { Policy } from "../policy.js";
-import { Limiter, countsOnly, isShared, mistake, shared, wrongType } from "../internal.js";
+import { Limiter, countsOnly, isShared, mistake, originalOf, shared, wrongType } from "../internal.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { register } from "./testing.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
@@ -19,11 +19,11 @@ export function makeLimiter(policies: Policies, options: Options): RequestLimite
   if (typeof policies !== "string" && (typeof policies !== "object" || policies === null)) {
     wrongType("limit", policies, 'text such as "100/minute", a policy or a Limiter');
   }
-  const { store, name, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
-  if (store === undefined || options.enabled === false) return new Limiter(policies, { maxIdentities, clock });
+  const { store, name, lockoutMs, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
+  if (store === undefined || options.enabled === false) return new Limiter(policies, { lockoutMs, maxIdentities, clock });
   if (name === undefined) mistake("name", 'name is missing: it separates limits in a store. Write name: "api"');
   if (clock !== undefined) mistake("clock", "clock cannot be given with store: processes that share a limit use one clock");
-  return shared(policies, { name, store, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
+  return shared(policies, { name, store, lockoutMs, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
 }
 
 /** Checks a limiter that the program has made, and reports the options that are too late for it. */
@@ -31,7 +31,7 @@ export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Wa
   if (typeof limiter.check !== "function" || !Array.isArray(limiter.policies)) {
     wrongType("limit", limiter, "a Limiter, or an object with policies, check and refund");
   }
-  for (const name of ["store", "maxIdentities", "clock"] as const) {
+  for (const name of ["store", "lockoutMs", "maxIdentities", "clock"] as const) {
     if (options[name] === undefined) continue;
     ignored(warn, name, "the limiter exists already. Write the limit as text, or give the option to the limiter");
   }
@@ -51,6 +51,19 @@ export function isInMemory(limiter: RequestLimiter): boolean {
   return limiter instanceof Limiter && !isShared(limiter);
 }
 
+/** For each limiter its views, by their policies. An entry ends when `withLimits` drops these from its bounded cache. */
+const views = new WeakMap<RequestLimiter, WeakMap<readonly Policy[], RequestLimiter>>();
+
+/** Returns one object for equal views, so that their fields are prepared once and not for each request. */
+export function canonicalView(limiter: RequestLimiter): RequestLimiter {
+  const original = originalOf(limiter);
+  if (original === limiter) return limiter;
+  let known = views.get(original);
+  if (known === undefined) views.set(original, (known = new WeakMap()));
+  if (!known.has(limiter.policies)) known.set(limiter.policies, limiter);
+  return known.get(limiter.policies) as RequestLimiter;
+}
+
 /** More plans than this are probably made from a value that changes. */
 const MANY_PLANS = 1000;
 
@@ -68,9 +81,9 @@ export class Plans {
     return [...new Set(this.#limiters.values())];
   }
 
-  /** Returns the same limiter for equal names and policies, however these are written. */
+  /** Returns the same limiter for equal names, lockouts and policies, however these are written. */
   limiterOf(policies: Policies, options: Options): RequestLimiter {
-    const prefix = `${options.name ?? ""}\n`;
+    const prefix = `${options.name ?? ""}\n${options.lockoutMs}\n`;
     const written = prefix + (typeof policies === "string" ? policies : JSON.stringify(policies));
     const known = this.#limiters.get(written);
     if (known !== undefined) return known;

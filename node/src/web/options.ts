@@ -8,6 +8,7 @@ import { checkOptions, isStore, mistake, refunds, wrongType } from "../internal.
 import type { KeySource } from "./key.js";
 import type { Policies } from "./limiters.js";
 import type { MaybePromise, Platform } from "./platform.js";
+import { runtime } from "./runtime.js";
 import { type Warn, ignored } from "./warnings.js";
 
 /** What a middleware needs of a limiter. A `Limiter` has it. */
@@ -23,7 +24,8 @@ export interface RequestLimiter {
 
 /**
  * A limit: text such as `"100/minute"`, a policy or a list of them, a limiter, or a function that returns the limit of a
- * request. A request for which the function returns `null` is not limited.
+ * request. A request for which the function returns `null` is not limited. It can return `limiter.withLimits(…)`, so that a
+ * client keeps its counts when its plan changes.
  */
 export type Limit<R, C> = Policies | RequestLimiter | ((request: R, context: C) => MaybePromise<Plan<R, C>>);
 
@@ -68,6 +70,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
   readonly onMissingKey?: "allow" | "deny" | undefined;
   /** Whether to count the requests by which browsers ask for permission (CORS preflight). */
   readonly countPreflight?: boolean | undefined;
+  /** Refuses a key for so long once it goes over the limit. For a limiter that is made here. */
+  readonly lockoutMs?: number | undefined;
   /** How many keys a limiter that is made here can hold. */
   readonly maxIdentities?: number | undefined;
   /** The clock of a limiter that is made here. */
@@ -83,7 +87,7 @@ export interface Options<R, C> extends LimitOptions<R, C> {
 const OF_A_STORE = ["deadlineMs", "onStoreError", "refusalMemoryMs"] as const;
 const NAMES = [
   "key", "cost", "skip", "refundIf", "dryRun", "onDenied", "onMissingKey", "countPreflight", "name", "names",
-  "fields", "saturatedStatus", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
+  "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];
 
 /** Throws if an option is wrong. */
@@ -104,7 +108,11 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
     ignored(warn, "name", "names replaces it. Leave one of them out");
   }
   if (typeof store === "object" && !isStore(store)) {
-    wrongType("store", store, 'what shared(…) takes: an address such as "redis://127.0.0.1:6379", a Cluster or a function');
+    const others = "redisThrough(…), Durable Objects, a Cluster or a function";
+    wrongType("store", store, `what shared(…) takes: an address such as "redis://127.0.0.1:6379", ${others}`);
+  }
+  if (runtime === "workerd" && "store" in options && store === undefined) {
+    warn("split_over_workers", "store is undefined, so each isolate counts for itself. Add its binding to Wrangler's file");
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
   for (const option of "store" in options ? [] : OF_A_STORE) {
