@@ -1,3 +1,4 @@
+import { type DurableNamespace, isNamespace, storeOf } from "./cloudflare-store.js";
 import { type Cluster, memberships, network } from "./cluster.js";
 import type { Counts } from "./counts.js";
 import type { Decision } from "./decision.js";
@@ -17,9 +18,10 @@ export interface SharedOptions {
   readonly name: string;
   /**
    * Where the counts are: an address (`redis://`, `file://`, `cluster://` or `memory://`), a cluster, what
-   * `redisThrough` returns, or a function of yours. Clusters and all addresses but `memory://` need the native addon.
+   * `redisThrough` returns, a binding of Durable Objects, or a function of yours. Clusters and all addresses but
+   * `memory://` need the native addon.
    */
-  readonly store: string | Cluster | ClientStore | Increment;
+  readonly store: string | Cluster | ClientStore | DurableNamespace | Increment;
   /** How long a call can wait for the store; 1000 by default. */
   readonly deadlineMs?: number | undefined;
   /** What a call answers if the store has failed; `"allow"` by default. */
@@ -105,10 +107,12 @@ export function shared(policies: string | Policy | readonly Policy[], options: S
 
 /** Returns whether `shared` takes this as its store. */
 export function isStore(store: unknown): boolean {
-  return typeof store === "string" || typeof store === "function" || store instanceof ClientStore || memberships.has(store);
+  if (typeof store === "string" || typeof store === "function") return true;
+  return store instanceof ClientStore || isNamespace(store) || memberships.has(store);
 }
 
 function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
+  if (isNamespace(store)) return readStore(storeOf(store));
   if (typeof store === "function") {
     const [open, traits] = readStore(counterStore(store as Increment));
     return [open, { ...traits, store: "counter" }];
@@ -121,7 +125,7 @@ function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
     if (platform.native !== undefined || !/^\s*memory:/i.test(store)) network();
     return [(...common) => withStores().atAddress(...common, store)];
   }
-  const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), a Cluster or a function';
+  const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), Durable Objects, a Cluster or a function';
   const membership = memberships.get(store) ?? wrongType("store", store, wanted);
   return [(...common) => network().inCluster(...common, membership)];
 }

@@ -1,14 +1,12 @@
 // Each example runs, and limits as it says.
 import assert from "node:assert/strict";
-import { build } from "esbuild";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
-import { Miniflare } from "miniflare";
-import { wasmModules } from "./wasm-parts.mjs";
+import { startWorker } from "./workerd.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Where the packages of the examples are installed.
@@ -48,45 +46,19 @@ test("the example that calls an API from four tasks is never refused", { timeout
   assert.deepEqual(orders.toSorted((a, b) => a - b), Array.from({ length: 30 }, (_, index) => index + 1));
 });
 
-/** Starts an example for Cloudflare. */
-async function startWorker(name, more = {}) {
-  const { outputFiles } = await build({
-    entryPoints: [join(folder, name, "worker.js")], bundle: true, write: false, format: "esm", platform: "neutral",
-    conditions: ["workerd", "import"], external: ["*.wasm", "cloudflare:workers"], logLevel: "warning",
-  });
-  return new Miniflare({
-    modules: [
-      { type: "ESModule", path: "worker.mjs", contents: outputFiles[0].text },
-      ...wasmModules,
-    ],
-    compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false, ...more,
-  });
-}
+const read = (file) => readFileSync(join(folder, file), "utf8");
 
-test("the example for a worker counts failed logins only", { timeout: 30_000 }, async () => {
-  const miniflare = await startWorker("worker");
-  try {
-    await expectLimits((path, options) => miniflare.dispatchFetch(`http://worker${path}`, options));
-  } finally {
-    await miniflare.dispose();
-  }
+test("the example for a worker counts failed logins only", { timeout: 30_000 }, async (context) => {
+  await expectLimits((await startWorker(context, read("worker/worker.js"))).fetch);
 });
 
-test("the example for Durable Objects goes on counting after a restart", { timeout: 30_000 }, async () => {
-  const settings = {
-    durableObjects: { CLIENTS: { className: "Client", useSQLite: true } }, durableObjectsPersist: join(folder, "objects"),
-  };
-  const statuses = [];
-  for (const client of ["192.0.2.1", "192.0.2.1", "192.0.2.2"]) {
-    const miniflare = await startWorker("durable-object", settings);
-    try {
-      for (let call = 0; call < 3; call++) {
-        const headers = { "cf-connecting-ip": client };
-        statuses.push((await miniflare.dispatchFetch("http://worker/", { headers })).status);
-      }
-    } finally {
-      await miniflare.dispose();
-    }
-  }
-  assert.deepEqual(statuses, [200, 200, 200, 200, 200, 429, 200, 200, 200]);
+test("the example for Durable Objects goes on counting after a restart", { timeout: 30_000 }, async (context) => {
+  const [, binding, className] = /name = "(.*)"\s+class_name = "(.*)"/.exec(read("durable-object/wrangler.toml"));
+  const worker = await startWorker(context, read("durable-object/worker.js"), {
+    durableObjects: { [binding]: { className, useSQLite: true } }, durableObjectsPersist: join(folder, "objects"),
+  });
+  const ask = async (client = "192.0.2.1") => (await worker.fetch("/", { headers: { "cf-connecting-ip": client } })).status;
+  assert.deepEqual([await ask(), await ask(), await ask()], [200, 200, 200]);
+  await worker.restart();
+  assert.deepEqual([await ask(), await ask(), await ask(), await ask("192.0.2.2")], [200, 200, 429, 200]);
 });

@@ -13,7 +13,9 @@ const node = (...args) => execFileSync(process.execPath, args, { cwd: folder, st
 const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "--target", "es2022", "--module", "nodenext",
   "--lib", "es2022,esnext.disposable,dom"];
 
-for (const [name, ...flags] of [["program", "--types", ""], ["quotas", "--types", ""], ["web", "--types", "node", "--skipLibCheck"]]) {
+for (const [name, ...flags] of [
+  ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
+]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);
     node(`${name}.mjs`);

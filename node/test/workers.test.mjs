@@ -1,0 +1,90 @@
+// What is special about workers: their size counts, and their timers and connections end with each request.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
+import { bundleWorker, startWorker } from "./workerd.mjs";
+
+const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
+  export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
+
+for (const [name, mostBytes, program, conditions] of [
+  ["one limit", 80_000, `import { Limiter } from "ratelimit-rs";
+    const limiter = new Limiter("5/minute");
+    export default { fetch: () => Response.json(limiter.check("ada")) };`],
+  ["a middleware and no stores", 110_000, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware in Durable Objects", 165_000, `import { env } from "cloudflare:workers";
+    export { RateLimitStore } from "ratelimit-rs/cloudflare";
+    ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
+]) {
+  test(`a worker with ${name} has at most ${mostBytes} bytes, minified and gzipped`, async (context) => {
+    const modules = await bundleWorker(program, { conditions, minify: true });
+    const bytes = modules.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0);
+    context.diagnostic(`${bytes} bytes`);
+    assert.ok(bytes <= mostBytes, `${bytes} bytes`);
+  });
+}
+
+test("under the condition ratelimit-memory a middleware limits, and one with a store does not start", async (context) => {
+  const conditions = ["ratelimit-memory"];
+  const worker = await startWorker(context, `${withMiddleware("{ cost: 5 }")}
+    let message;
+    try { rateLimit("1/day", { name: "own", store: () => 1 }); } catch (error) { message = error.message; }
+    if (!/without the condition/.test(message)) throw new Error("the store gave " + message);`, { conditions });
+  assert.deepEqual([(await worker.fetch("/")).status, (await worker.fetch("/")).status], [200, 429]);
+});
+
+const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
+
+const WAITING = `
+  import { env } from "cloudflare:workers";
+  import { Limiter, shared } from "ratelimit-rs";
+  export { RateLimitStore } from "ratelimit-rs/cloudflare";
+  const limiters = {
+    "Limiter": new Limiter("sliding 1/200ms"),
+    "memory": shared("sliding 1/200ms", { name: "calls", store: "memory://" }),
+    "objects": shared("sliding 1/200ms", { name: "calls", store: env.LIMITS }),
+  };
+  export default {
+    async fetch(request) {
+      const [, name, key, leavesAfterMs] = new URL(request.url).pathname.split("/");
+      const wait = () => limiters[name].consume(key, { timeoutMs: 20_000 });
+      if (leavesAfterMs === undefined) return Response.json(await wait());
+      await limiters[name].check(key);
+      void wait();
+      if (leavesAfterMs > 0) await scheduler.wait(Number(leavesAfterMs));
+      return Response.json("left");
+    },
+  };
+`;
+
+test("a request that ends while it waits does not hold up other requests", { concurrency: true }, async (context) => {
+  const worker = await startWorker(context, WAITING, { durableObjects });
+  const cases = ["Limiter", "memory", "objects"].flatMap((name) => [[name, 0], [name, 50]]);
+  await Promise.all(cases.map(([name, afterMs]) => context.test(`${name}, after ${afterMs} ms`, async () => {
+    const path = `/${name}/key-${afterMs}`;
+    await worker.json(`${path}/${afterMs}`);
+    const decisions = await Promise.all([1, 2, 3].map(() => worker.json(path)));
+    assert.ok(decisions.every(({ allowed, degraded }) => allowed && !degraded), JSON.stringify(decisions));
+    const times = decisions.map(({ atMs }) => atMs);
+    assert.ok(Math.max(...times) - Math.min(...times) >= 400);
+  })));
+});
+
+test("requests that end before their answers do not make a healthy store count as failed", async (context) => {
+  const worker = await startWorker(context, `
+    import { env } from "cloudflare:workers";
+    import { shared } from "ratelimit-rs";
+    export { RateLimitStore } from "ratelimit-rs/cloudflare";
+    const limiter = shared("sliding 2/day", { name: "api", store: env.LIMITS });
+    export default {
+      async fetch({ url }) {
+        const decided = limiter.check(url);
+        return Response.json(url.endsWith("/leave") || (await decided));
+      },
+    };`, { durableObjects });
+  for (let request = 0; request < 6; request++) await worker.json("/leave");
+  await sleep(1100); // Longer than the deadline.
+  const decisions = await Promise.all([1, 2, 3, 4].map(() => worker.json("/stay")));
+  assert.deepEqual(decisions.map(({ allowed, degraded }) => degraded ?? allowed).toSorted(), [false, false, true, true]);
+});
