@@ -158,6 +158,9 @@ const RECIPES = {
       assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
     }
   },
+  "A limit for each customer": onApp(async (app) => {
+    for (const [limit, count] of [[3, 3], [2, 0], [5, 2]]) await limits(app, `/?id=ada&limits=sliding+${limit}/366d`, count);
+  }),
   "Plans that count apart": onApp(async (app) => {
     for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 1000 })) {
       await limits(app, `/reports?id=${plan}&plan=${plan}`, count);

@@ -2,6 +2,7 @@
 
 import functools
 import re
+from collections import ChainMap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -21,8 +22,8 @@ from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.routing import Route
 
-import ratelimit
-from ratelimit.web import RateLimit, _limiters, by_header
+import ratelimit.web
+from ratelimit.web import RateLimit, _limiters
 
 ROOT = Path(__file__).parents[3]
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -33,12 +34,24 @@ TEXT = "\n".join(PAGES)
 
 
 class Page(dict[str, Any]):
-    """The names that the programs of the pages define."""
+    """The names that the pages define. A page runs when one of its names is first used."""
+
+    def __init__(self, redis_url: str) -> None:
+        self.programs = ["\n".join(FENCE.findall(text)).replace("redis://localhost:6379", redis_url) for text in PAGES]
+
+    def __missing__(self, name: str) -> Any:
+        for program in self.programs:
+            if re.search(rf"^({name} =|(def|class) {name}\()", program, re.MULTILINE):
+                defined: dict[str, Any] = {"__name__": "page"}
+                exec(program, defined)
+                self.update(defined)
+                return self[name]
+        raise KeyError(name)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
         [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", TEXT))
-        return eval(around.format(code.replace("…", '"/", view')), {**self, "by_header": by_header, **names})
+        return eval(around.format(code.replace("…", '"/", view')), vars(ratelimit.web) | names, ChainMap(names, self))
 
     def with_option(self, start: str) -> Any:
         return self.inline(start, 'RateLimit("2/hour", {})')
@@ -55,12 +68,7 @@ def page(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Any:
         return ratelimit.Limiter(policies, **{"clock": ratelimit.ManualClock(), **self.options})
 
     monkeypatch.setattr(_limiters.Limiters, "make", make_still)
-    names = Page()
-    for text in PAGES:
-        defined: dict[str, Any] = {"__name__": "page"}
-        exec("\n".join(FENCE.findall(text)).replace("redis://localhost:6379", redis.url), defined)
-        names.update(defined)
-    return names
+    return Page(redis.url)
 
 
 @pytest.mark.parametrize(("app", "method", "url", "allowed"), [
