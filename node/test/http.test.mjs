@@ -5,6 +5,7 @@ import { readFileSync, readdirSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { assertParts } from "./instances.mjs";
 import { here, platformName } from "./stage.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
@@ -127,3 +128,5 @@ for (const [name, make] of Object.entries(engines)) {
     assert.deepEqual(Object.keys(counts).sort(), ["address", "answer", "client", "header", "missing_key", "refund"]);
   });
 }
+
+test("wasm has needed no code of stores for this", () => assertParts(3));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
+import { assertParts } from "./instances.mjs";
 import { builds } from "./builds.mjs";
 
 const [[, native], [, wasm]] = builds;
@@ -532,3 +533,5 @@ each("a limiter is saved and restored at the time of its own clock", ({ Limiter,
   assert.throws(() => limiter.restore("bytes"), { name: "TypeError", field: "bytes" });
   assert.throws(() => limiter.restore(new Uint8Array(9)), { name: "RangeError", code: "damaged", number: 9 });
 });
+
+test("wasm has needed only its first part for this", () => assertParts(1));

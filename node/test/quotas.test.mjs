@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { assertParts } from "./instances.mjs";
 import { builds, quotaCases } from "./builds.mjs";
 import { replayQuotas } from "./replay.mjs";
 
@@ -9,9 +10,13 @@ for (const [name, api] of builds) {
   const { Limiter, ManualClock, checkAll, consumeAll, internal, shared, slidingWindow } = api;
 
   test(`${name}: every result equals the vectors of quotas`, () => {
-    const { failures, steps } = replayQuotas(api, quotaCases);
-    assert.equal(failures.length, 0, failures.slice(0, 10).join("\n"));
-    assert.ok(steps > 1000, `${steps} steps`);
+    for (const [hasParts, loaded] of [[false, 1], [true, 2]]) {
+      const cases = quotaCases.filter(({ steps }) => steps.some(({ op }) => op === "check_all") === hasParts);
+      const { failures, steps } = replayQuotas(api, cases);
+      assert.equal(failures.length, 0, failures.slice(0, 10).join("\n"));
+      assert.ok(steps > 100, `${steps} steps`);
+      if (name === "wasm") assertParts(loaded);
+    }
   });
 
   test(`${name}: a view works after thousands of others, and ends with its limiter`, () => {
@@ -25,18 +30,6 @@ for (const [name, api] of builds) {
     limiter[Symbol.dispose]();
     new Limiter("1/day");
     for (const view of [first, other]) assert.throws(() => view.check("ada"), { code: "disposed" });
-  });
-
-  test(`${name}: checkAll takes any number of parts, and answers later only with a shared limiter`, async () => {
-    const limiter = new Limiter("sliding 1000/day");
-    for (const length of [0, 64, 130]) {
-      const { decisions } = checkAll(Array.from({ length }, (_, part) => [limiter, [length, part], part + 1]));
-      assert.deepEqual(decisions.map(({ cost }) => cost), Array.from({ length }, (_, part) => part + 1));
-    }
-    const stored = shared("sliding 1/day", { name: "parts", store: "memory://" });
-    const [first, second] = [1, 2].map(() => checkAll([[limiter, "ada"], [stored, "ada"]]));
-    assert.ok(first instanceof Promise);
-    assert.deepEqual([(await first).allowed, (await second).index, limiter.remaining("ada")], [true, 1, 999]);
   });
 
   test(`${name}: consumeAll waits for the slowest part, holds nothing meanwhile, and can be aborted`, async () => {
@@ -56,7 +49,20 @@ for (const [name, api] of builds) {
     assert.deepEqual((await waited).decisions.map(({ remaining, atMs }) => [remaining, atMs]), [[8, 20_000], [0, 20_000]]);
     const woken = consumeAll(parts, { timeoutMs: Infinity });
     tokens.settle("ada", held.decisions[1], 0);
-    assert.equal((await woken).allowed, true);
+    assert.equal(internal.undo(tokens, "ada", (await woken).decisions[1]), 60);
+    if (name === "wasm") assertParts(2);
+  });
+
+  test(`${name}: checkAll takes any number of parts, and answers later only with a shared limiter`, async () => {
+    const limiter = new Limiter("sliding 1000/day");
+    for (const length of [0, 64, 130]) {
+      const { decisions } = checkAll(Array.from({ length }, (_, part) => [limiter, [length, part], part + 1]));
+      assert.deepEqual(decisions.map(({ cost }) => cost), Array.from({ length }, (_, part) => part + 1));
+    }
+    const stored = shared("sliding 1/day", { name: "parts", store: "memory://" });
+    const [first, second] = [1, 2].map(() => checkAll([[limiter, "ada"], [stored, "ada"]]));
+    assert.ok(first instanceof Promise);
+    assert.deepEqual([(await first).allowed, (await second).index, limiter.remaining("ada")], [true, 1, 999]);
   });
 
   test(`${name}: wrong arguments name the value`, () => {

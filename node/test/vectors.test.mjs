@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { assertParts } from "./instances.mjs";
 import { LEAST_STEPS, builds, vectors } from "./builds.mjs";
 import { replay } from "./replay.mjs";
 
@@ -18,3 +19,5 @@ test("a wrong expectation is noticed", () => {
   changed[0].cases[0].steps[0].expect.remaining += 1;
   assert.equal(replay(api, changed).failures.length, 6, "once in each way, and for a peek");
 });
+
+test("wasm has needed only its first part for this", () => assertParts(1));

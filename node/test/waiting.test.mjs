@@ -5,6 +5,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
+import { assertParts } from "./instances.mjs";
 import { builds } from "./builds.mjs";
 
 const forEver = { timeoutMs: Infinity };
@@ -269,3 +270,5 @@ test("a refund in another thread wakes a waiter", async () => {
   new Worker(source, { eval: true, workerData: { handle: limiter.share(), decision } });
   assert.equal((await wait).allowed, true);
 });
+
+test("wasm has needed only its first part for this", () => assertParts(1));
