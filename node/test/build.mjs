@@ -94,13 +94,16 @@ function addonFiles() {
   }
 }
 
-/** esbuild fills the namespace `internal` by a statement, for which a user's bundler would keep all that it names. */
-function makeNamespacePure(file) {
+/**
+ * esbuild fills the namespace `internal` by a statement, for which a user's bundler would keep all that it names. It also
+ * keeps the comments of methods, which Wrangler would upload.
+ */
+function slimForBundlers(file) {
   const statements = /^var internal_exports = {};\n__export\(internal_exports, ({[^}]*})\);/m;
   const expression = "var internal_exports = /* @__PURE__ */ ((all) => (__export(all, $1), all))({});";
   const text = readFileSync(join(dist, file), "utf8");
   if (!statements.test(text)) throw new Error(`${file} has its namespace in another form`);
-  writeFileSync(join(dist, file), text.replace(statements, expression));
+  writeFileSync(join(dist, file), text.replace(statements, expression).replace(/^ *\/\*\*[^]*?\*\/\n/gm, ""));
 }
 
 async function code() {
@@ -111,7 +114,7 @@ async function code() {
   await bundle("entry-worker.ts", "workerd.mjs", "esm", imported("workerd", ""));
   // Vercel's edge runtime compiles a module if its path ends so.
   await bundle("entry-worker.ts", "edge.mjs", "esm", imported("edge", "?module"));
-  ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(makeNamespacePure);
+  ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(slimForBundlers);
   const names = Object.keys((await import(`${join(dist, "wasm.mjs")}?${Date.now()}`)));
   const named = names.filter((name) => name !== "default").join(", ");
   // Both import and require use the same file, so that there is only one class Limiter.
