@@ -1,0 +1,5 @@
+//! Sets the flags of the linker. They keep the library loaded when the worker thread that has loaded it ends.
+
+fn main() {
+    napi_build::setup();
+}
