@@ -49,7 +49,9 @@ class RequestCall extends Call {
       const nowMs = (this.#seenMs = performance.now());
       let timer;
       await new Promise<void>((resolve) => {
-        this.#resume = resolve;
+        // Others get a promise of their own. Once they have resolved it, the timer could no longer continue it, and the
+        // runtime can end a request that has nothing else to wait for.
+        void new Promise<void>((resume) => (this.#resume = resume)).then(resolve);
         timer = setTimeout(resolve, Math.min(BEAT_MS, Math.ceil(untilMs - nowMs)));
         RequestCall.#dropSilent(nowMs);
       });
