@@ -30,7 +30,6 @@ const PROGRAM = `
     }
   }
 
-  const limiters = {};
   const warnings = [];
   api.onWarning(({ message }) => warnings.push(message));
   const overloaded = { idFromName() {}, get() { throw Object.assign(new Error("overloaded"), { overloaded: true }); } };
@@ -44,8 +43,7 @@ const PROGRAM = `
       const [{ limit, store = "RateLimitStore", ...others }, ...args] = await request.json();
       const options = { name: "api", store: { ...env, overloaded }[store], ...others };
       if (pathname === "/all") return Response.json(await answersOf(api, limit, options));
-      const limiter = (limiters[JSON.stringify([limit, store, others])] ??= api.shared(limit, options));
-      return Response.json(await limiter[pathname.slice(1)](...args));
+      return Response.json(await api.shared(limit, options)[pathname.slice(1)](...args));
     },
   };
 `;
