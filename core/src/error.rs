@@ -368,13 +368,13 @@ fn write_range(f: &mut impl fmt::Write, sentence: &str, field: Field, value: &st
 
 /// Writes a text in quotes, on one line.
 #[cfg(feature = "std")]
-fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
+pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
     write!(f, "{text:?}")
 }
 
 /// Writes a text in quotes, on one line, without the tables of printable characters.
 #[cfg(not(feature = "std"))]
-fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
+pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
     f.write_str("\"")?;
     for sign in text.chars() {
         match sign {

@@ -8,6 +8,7 @@ use super::refusals::Id;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision, Kind};
+use crate::error::write_quoted;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
 use crate::sync::{AtomicU64, Lock, Ordering};
@@ -114,7 +115,9 @@ impl Supervisor {
 
     /// Returns a sentence about the store of this limit.
     pub(super) fn message(&self, state: &str) -> String {
-        format!("the store of the limit {:?} ({}) {state}", self.limit.name, self.backend.describe())
+        let mut name = String::new();
+        let _ = write_quoted(&mut name, &self.limit.name);
+        format!("the store of the limit {name} ({}) {state}", self.backend.describe())
     }
 
     /// Answers an operation that has a decision, by what this process knows.
