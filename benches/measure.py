@@ -41,7 +41,6 @@ BUILDS = {
         needs="cargo cc",
     ),
     "build-venv": steps.build(steps.venv("bench", "benches/requirements.txt"), needs="venv"),
-    "build-ioredis": steps.build('npm install --no-audit --no-fund --prefix "$BENCH" ioredis@6.2.0', needs="node"),
     "build-languages": steps.build("benches/languages/build.sh", "build-c", "go pkg-config javac"),
     "build-log": steps.build('"$PYTHON" tests/data/generate_log.py --lines 1000000 --output "$BENCH/million.log"'),
 }
@@ -69,7 +68,7 @@ PARTS = {
     "python-web": Part("python benches/python/web.py", "build-wheel", "Python fastapi slowapi flask flask-limiter"),
     "node": Part(
         'cd node/test; node bench.mjs; node bench-tasks.mjs "$REDIS_URL"; node bench-size.mjs',
-        "build-npm build-ioredis",
+        "build-npm",
         "Node.js Redis hono-rate-limiter rate-limiter-flexible ioredis limiter",
     ),
     "node-web": Part(

@@ -7,7 +7,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from tools import ROOT, TARGET
+from tools import ROOT
 
 PROGRAMS = {
     "Rust": "rustc --version",
@@ -32,9 +32,8 @@ def version(name: str) -> str:
     for file, between in PINS.items():
         if found := re.search(rf'[\s"]{re.escape(name + between)}([\d.]+)', (ROOT / file).read_text()):
             return found[1]
-    for folder in (TARGET / "bench", ROOT / "node/test"):
-        if (manifest := folder / "node_modules" / name / "package.json").exists():
-            return str(json.loads(manifest.read_text())["version"])
+    if (manifest := ROOT / "node/test/node_modules" / name / "package.json").exists():
+        return str(json.loads(manifest.read_text())["version"])
     raise ValueError(f"the version of {name} is not known")
 
 

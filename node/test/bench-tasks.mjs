@@ -1,7 +1,7 @@
 // Many calls at a time: those that wait for permits, and checks in Redis. `node bench-tasks.mjs REDIS_URL`
+import Redis from "ioredis";
 import { TokenBucket } from "limiter";
 import assert from "node:assert";
-import { createRequire } from "node:module";
 import flexible from "rate-limiter-flexible";
 import { Limiter, shared } from "ratelimit-rs";
 import { compare, processorSeconds } from "./bench-rounds.mjs";
@@ -30,7 +30,6 @@ async function inRedis(store) {
     }));
     return (performance.now() - began) / 1000 / calls;
   };
-  const Redis = createRequire(`${process.env.BENCH}/`)("ioredis");
   const storeClient = new Redis(store, { enableAutoPipelining: true });
   const theirs = new flexible.RateLimiterRedis({ storeClient, points: 4e9, duration: 3600 });
   const ours = shared("4000000000/hour", { name: "bench", store });

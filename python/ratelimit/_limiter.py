@@ -41,7 +41,7 @@ class Missing:
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, limiter: Any, owner: type) -> Any:
+    def __get__(self, limiter: Any, owner: Any) -> Any:
         # A subclass can have the method from another base.
         with suppress(AttributeError):
             return getattr(super(Limiter, limiter or owner), self._name)
