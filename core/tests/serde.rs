@@ -91,7 +91,7 @@ fn decisions_of_every_kind_read_back() {
     let denied = json!({
         "kind": "denied", "policy": 0, "limit": 1, "remaining": 0, "cost": 1,
         "reset_after_ms": 59_000, "retry_after_ms": 59_000, "at_ms": 1000, "degraded": false, "timed_out": false,
-        "decided_by": "store",
+        "decided_by": "store", "blocked": false,
     });
     assert_eq!(to_value(decisions[1]).unwrap(), denied);
     assert_eq!(to_value(decisions[3]).unwrap()["retry_after_ms"], json!(null));
