@@ -19,7 +19,7 @@ NEEDS_AWAIT = (
 
 
 class RedisThrough:
-    """A store for `shared` and web limits. `redis_through` makes it. Any number of limiters can use the same one."""
+    """A store for `shared` and web limits. `redis_through` makes it. Make it once, for any number of limiters."""
 
     def __init__(self, send: Callable[..., Any], max_concurrency: int) -> None:
         if not callable(send):

@@ -219,3 +219,11 @@ def test_a_plain_view_of_django_undoes_a_limit_with_an_async_client(redis: Redis
         clear_limits()
     """
     assert said(program).startswith("429 1 5\nnot_cleared")
+
+
+def test_limiters_that_are_made_for_each_request_count_together_while_the_store_has_failed() -> None:
+    def refuse(*words: str) -> str:
+        raise ConnectionError("refused")
+
+    store = redis_through(refuse)
+    assert sum(shared(LIMIT, name="api", store=store, on_store_error="local").allow("ada") for _ in range(9)) == 5

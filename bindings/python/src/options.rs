@@ -63,7 +63,9 @@ fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyRe
     // `read` reports a wrong one.
     let deadline_ms = given.get_item("deadline_ms")?.and_then(|ms| ms.extract().ok()).unwrap_or(DEFAULT_DEADLINE_MS);
     let client = Arc::new(Client { outbox: outbox.clone(), deadline: Duration::from_millis(deadline_ms) });
-    Ok(options.backend(move |name, policies| Ok(ratelimit_redis_script::through(client.clone(), name, policies)?)))
+    let identity = format!("{}/{deadline_ms}", outbox.number);
+    Ok(options
+        .backend(&identity, move |name, policies| Ok(ratelimit_redis_script::through(client.clone(), name, policies)?)))
 }
 
 /// Returns the options of a `Limiter` that are not `None`. Raises a `TypeError` if they do not go together.

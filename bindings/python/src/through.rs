@@ -10,6 +10,7 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::mem;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::thread::{self, ThreadId};
@@ -32,6 +33,8 @@ type Answer = Result<String, String>;
 pub(crate) struct Outbox {
     state: Arc<Mutex<State>>,
     max_concurrency: u16,
+    /// No other one in this process has it.
+    pub(crate) number: u64,
 }
 
 struct State {
@@ -52,7 +55,9 @@ enum Errand {
 impl Outbox {
     #[new]
     fn new(max_concurrency: u16) -> Outbox {
-        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency }
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, number }
     }
 
     /// Returns the next errand of this thread: a command to send, or a call to finish that has no caller.

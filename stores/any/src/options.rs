@@ -101,24 +101,17 @@ impl Options {
     }
 
     /// Sets a store of a binding. `open` gets the name and the policies, again in the child of a fork.
+    ///
+    /// No other store in this process has its identity. As with an address, its handles of equal name and policies share
+    /// their queue, and the counts that are made without the store.
     #[doc(hidden)]
     pub fn backend(
-        self,
-        open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
-    ) -> Options {
-        self.source(Source::Backend(Arc::new(open), None))
-    }
-
-    /// Does the same for a store whose identity no other one in this process has. As with an address, its handles of equal
-    /// name and policies share their queue, and the counts that are made without the store.
-    #[doc(hidden)]
-    pub fn known_backend(
         self,
         identity: &str,
         open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
         // No address begins with a space.
-        self.source(Source::Backend(Arc::new(open), Some(String::from(" ") + identity)))
+        self.source(Source::Backend(Arc::new(open), String::from(" ") + identity))
     }
 
     /// Lets a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks in the block do not extend it.

@@ -25,7 +25,7 @@ pub(crate) enum Source {
     #[cfg(not(target_os = "unknown"))]
     Function,
     /// A store of a binding, such as Redis through the user's client, and what stands for its address.
-    Backend(Arc<dyn OpenBackend>, Option<String>),
+    Backend(Arc<dyn OpenBackend>, String),
 }
 
 /// Returns the counts of a name and its policies.
@@ -46,19 +46,19 @@ pub(crate) struct Request<'a> {
 
 impl Source {
     pub(crate) fn open(&self, request: &Request<'_>) -> Result<Supervisor, OpenError> {
-        let Request { name, policies, settings, .. } = *request;
-        let backend = match self {
-            Source::Address(address) => return open_address(address, None, request),
+        match self {
+            Source::Address(address) => open_address(address, None, request),
+            Source::Backend(open, identity) => open_address(identity, Some(&**open), request),
             #[cfg(not(target_os = "unknown"))]
-            Source::Folder(path) => request.in_folder(path)?,
+            Source::Folder(path) => request.only_handle(request.in_folder(path)?),
             #[cfg(not(target_os = "unknown"))]
-            Source::Store(store) => request.in_store(&**store)?,
-            Source::Backend(open, Some(identity)) => return open_address(identity, Some(&**open), request),
-            Source::Backend(open, None) => open(name, policies)?,
+            Source::Store(store) => request.only_handle(request.in_store(&**store)?),
             #[cfg(not(target_os = "unknown"))]
-            Source::Function => Arc::new(Function(Arc::new(Increments::new(name, policies)?), request.host.clock())),
-        };
-        Ok(Supervisor::new(request.limit(&*backend)?, backend, settings.clone()))
+            Source::Function => {
+                let increments = Arc::new(Increments::new(request.name, request.policies)?);
+                request.only_handle(Arc::new(Function(increments, request.host.clock())))
+            }
+        }
     }
 }
 
@@ -85,6 +85,10 @@ impl Request<'_> {
 
 #[cfg(not(target_os = "unknown"))]
 impl Request<'_> {
+    fn only_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
+        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
+    }
+
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn in_folder(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {

@@ -131,7 +131,7 @@ impl Engine {
         let (channel, identity) =
             (Channel::new(&stores.exchange, sender), decimal(stores.number) + "/" + &*decimal(sender));
         let open = move |name: &str, policies: &[Policy]| open(channel.clone(), name, policies);
-        self.open(policies, &self.options(options)?.known_backend(&identity, open))
+        self.open(policies, &self.options(options)?.backend(&identity, open))
     }
 
     fn stores(&self) -> Stores {
