@@ -228,6 +228,9 @@ class _Handle:
     @property
     def _lockout_ms(self) -> int | None: ...
     @property
+    def _fails_open(self) -> bool:
+        """Whether checks pass without being counted while the store has failed."""
+    @property
     def _is_shared(self) -> bool:
         """Whether other processes can share the counts."""
     @property

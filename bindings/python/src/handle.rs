@@ -27,6 +27,9 @@ pub(crate) struct Handle {
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
     #[pyo3(get, name = "_lockout_ms")]
     lockout_ms: Option<u64>,
+    /// Whether checks pass without being counted while the store has failed.
+    #[pyo3(get, name = "_fails_open")]
+    fails_open: bool,
 }
 
 pub(crate) type Begun = PyResult<Py<PyAny>>;
@@ -43,7 +46,9 @@ impl Handle {
         let handle = options::read(options)?.open(&policies).map_err(|error| options::failed(options.py(), &error))?;
         let portable = handle.why_not_portable().map_or_else(|| Ok(options.clone().unbind()), Err);
         let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
-        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable, lockout_ms })
+        let fails_open =
+            handle.is_shared() && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
+        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable, lockout_ms, fails_open })
     }
 
     fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
@@ -173,7 +178,7 @@ impl Handle {
     /// Returns the same limiter with another handle of its counts.
     fn around(&self, py: Python<'_>, handle: ratelimit_any::Handle) -> Handle {
         let portable = self.portable.as_ref().map(|options| options.clone_ref(py)).map_err(|why| *why);
-        Handle { handle, warner: Arc::clone(&self.warner), portable, lockout_ms: self.lockout_ms }
+        Handle { handle, warner: Arc::clone(&self.warner), portable, ..*self }
     }
 
     fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> Begun) -> Begun {

@@ -31,7 +31,7 @@ export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Wa
   if (typeof limiter.check !== "function" || !Array.isArray(limiter.policies)) {
     wrongType("limit", limiter, "a Limiter, or an object with policies, check and refund");
   }
-  for (const name of ["store", "lockoutMs", "maxIdentities", "clock"] as const) {
+  for (const name of ["onStoreError", "store", "lockoutMs", "maxIdentities", "clock"] as const) {
     if (options[name] === undefined) continue;
     ignored(warn, name, "the limiter exists already. Write the limit as text, or give the option to the limiter");
   }

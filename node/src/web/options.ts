@@ -116,7 +116,8 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
   for (const option of "store" in options ? [] : OF_A_STORE) {
-    if (options[option] !== undefined) mistake(option, `${option} needs store. Write store: "redis://127.0.0.1:6379"`);
+    const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://"';
+    if (options[option] !== undefined) mistake(option, `${option} needs store. ${advice}`);
   }
 }
 

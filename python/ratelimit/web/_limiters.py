@@ -33,7 +33,7 @@ class Limiters:
         self._by_policies: dict[tuple[Policy, ...], AnyLimiter] = {}
         if "store" not in self.options:
             if given := [name for name in STORE_OPTIONS if name in self.options]:
-                advice = 'Add one, such as store="memory://". For a limiter from shared(...), give the option there'
+                advice = 'For a limiter or its views give the option to shared(...). For a text add store="memory://"'
                 raise TypeError(f"{given[0]} is given without a store. {advice}")
         elif not self._name:
             raise TypeError('store is given without a name, which tells limits in a store apart. Add name="api"')

@@ -168,6 +168,7 @@ class Rule:
             if isinstance(original, Limiter):
                 self._check_store_of(original)
             self._check_lockout(original._lockout_ms)
+            self._check_failures_of(original)
             self._by_limiter[original] = self._attach(original)[1]
         return chosen, self._by_limiter[chosen] if chosen is original else self._terms_of(chosen)
 
@@ -183,6 +184,8 @@ class Rule:
             self._check_store_of(chosen.limit)
         limit = chosen.limit
         self._check_lockout(chosen.options.get("lockout_ms") if isinstance(limit, Function) else limit._lockout_ms)
+        if not isinstance(limit, Function):
+            self._check_failures_of(limit)
         inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
         if not isinstance(chosen.limit, Function) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
             report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
@@ -193,6 +196,13 @@ class Rule:
             report_once(
                 f"ignored_option: lockout_ms is for texts, but {self.limit} returned a limit that locks nobody out. "
                 "Give lockout_ms to that limit or its limiter"
+            )
+
+    def _check_failures_of(self, chosen: AnyLimiter) -> None:
+        if chosen._fails_open and self.limiters.options.get("on_store_error", "allow") != "allow":
+            report_once(
+                f"ignored_option: on_store_error is for texts, but {self.limit} returned a limit that allows all "
+                "requests while its store is down. Give on_store_error to that limit, or to shared(...)"
             )
 
     def _check_store_of(self, chosen: AnyLimiter | Function) -> None:

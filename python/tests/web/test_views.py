@@ -61,3 +61,11 @@ def test_a_lockout_is_never_ignored_in_silence(caplog: pytest.LogCaptureFixture)
     assert ([client.get().headers.get("retry-after") for _ in range(2)], caplog.text) == ([None, "900"], "")
     client_of(RateLimit(lambda _: api.with_limits("2/day"), key=ada, lockout_ms=1)).get()
     assert "ignored_option: lockout_ms" in caplog.text
+
+
+@pytest.mark.parametrize("own", ["local", "allow"])
+def test_on_store_error_is_never_ignored_in_silence(own: Any, caplog: pytest.LogCaptureFixture) -> None:
+    api = shared("1/day", name="api", store=lambda *_: 1, on_store_error=own)
+    options: Any = {"name": "api", "store": "memory://", "on_store_error": "deny"}
+    client_of(RateLimit(lambda _: api.with_limits("2/day"), key=ada, **options)).get()
+    assert ("ignored_option: on_store_error" in caplog.text) == (own == "allow")
