@@ -21,9 +21,15 @@ pub(crate) fn validate_view(view: &[Policy], original: &[Policy]) -> Result<(), 
     validate(view)?;
     let pairs = || view.iter().map(Policy::data).zip(original.iter().map(Policy::data));
     let rule = if pairs().any(|(a, b)| a.refill.is_some() && b.refill.is_some() && a != b) {
-        "with the limiter's own bucket, because only the limits of windows can change; use a limiter for each bucket"
+        "written with the limiter's own bucket, because only windows can change; use a limiter for each bucket"
+    } else if view
+        .iter()
+        .zip(original)
+        .any(|pair| matches!(pair, (Policy::FixedWindow { .. }, Policy::SlidingWindow { .. })))
+    {
+        "a sliding window where the limiter has one; write sliding before the number"
     } else if view.len() != original.len() || pairs().any(|(a, b)| (a.number, a.window_ms) != (b.number, b.window_ms)) {
-        "with the limiter's own algorithms and windows, in the same order; only the limits can change"
+        "the limiter's own text with other numbers of permits: the same algorithms and windows, in the same order"
     } else {
         return Ok(());
     };

@@ -4,7 +4,7 @@ import { type Subject, calls, poll, readNews, result, wait } from "./calls.js";
 import { type Clock, ManualClock } from "./clock.js";
 import { type Decision, given } from "./decision.js";
 import { engine, hot, platform } from "./engine.js";
-import { asWritten, checkOptions, integer, mistake } from "./error.js";
+import { BLOCK_RANGE, asWritten, checkOptions, integer, mistake } from "./error.js";
 import { type KeyLike, encode, ownKey, packKey } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
@@ -161,7 +161,8 @@ export class Counts implements Subject {
 
   settle(key: KeyLike, decision: Decision, nowMs: number, cost: number): void {
     const made = given(decision);
-    asWritten({ cost: ["cost", cost] }, () => this.#run(engine.settle, key, nowMs, made, integer("cost", cost)));
+    const written = { cost: ["cost", cost, "from 0 to 4294967295"] } as const;
+    asWritten(written, () => this.#run(engine.settle, key, nowMs, made, integer("cost", cost)));
   }
 
   charge(key: KeyLike, nowMs: number, cost: number): void {
@@ -172,7 +173,7 @@ export class Counts implements Subject {
     if (typeof options === "number") mistake("options", `write block(key, { ms: ${options} })`);
     checkOptions(options, "ms");
     const { ms } = options;
-    asWritten({ ms: ["ms", ms] }, () => this.#run(engine.block, key, nowMs, integer("ms", ms)));
+    asWritten({ ms: ["ms", ms, BLOCK_RANGE] }, () => this.#run(engine.block, key, nowMs, integer("ms", ms)));
   }
 
   reset(key: KeyLike): void {

@@ -119,6 +119,7 @@ function kindOf({ kind, degraded, decidedBy = "store" }: Decision): number {
 /** Returns the numbers that are needed to give permits back, or throws if this is no decision. */
 export function given(decision: Decision): Float64Array {
   if (typeof decision !== "object" || decision === null) wrongType("decision", decision, "what check returned");
+  if ("then" in decision) wrongType("decision", decision, "awaited: write await limiter.check(key)");
   if (!KINDS.includes(decision.kind)) wrongType("decision.kind", decision.kind, "what check returned");
   return new Float64Array([kindOf(decision), 0, 0, 0, integer("cost", decision.cost), 0, 0, integer("now_ms", decision.atMs)]);
 }

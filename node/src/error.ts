@@ -28,8 +28,10 @@ export function errorOf(thrown: unknown): Error | undefined {
   return Object.assign(new (details.number === 0 ? Error : RangeError)(text), details satisfies Details);
 }
 
-/** Options as a program wrote them, by the field that the engine has for each. */
-type Written = Readonly<Record<string, readonly [option: string, value: unknown]>>;
+/** Options as a program wrote them, by the field that the engine has for each. Some have another range than the field. */
+type Written = Readonly<Record<string, readonly [option: string, value: unknown, range?: string]>>;
+
+export const BLOCK_RANGE = "from 1 to 31622400000";
 
 /** Runs `action`. If it throws about one of these fields, the message has the program's own option and value. */
 export function asWritten<T>(written: Written, action: () => T): T {
@@ -37,9 +39,10 @@ export function asWritten<T>(written: Written, action: () => T): T {
     return action();
   } catch (thrown) {
     const error = thrown as Error & Details;
-    const [option, value] = written[error.field] ?? [];
+    const [option, value, range] = written[error.field] ?? [];
     if (option === undefined) throw error;
-    const message = error.message.replace(/^\w+ is .*, must /s, () => `${option} is ${show(value)}, must `);
+    const ranged = error.message.replace(/from \d+ to \d+$/, (own) => range ?? own);
+    const message = ranged.replace(/^\w+ is .*, must /s, () => `${option} is ${show(value)}, must `);
     throw Object.assign(new (error.constructor as Constructor)(message), error);
   }
 }

@@ -2,7 +2,7 @@
 import { ManualClock } from "./clock.js";
 import { Counts } from "./counts.js";
 import { type Native, engine, platform } from "./engine.js";
-import { asWritten, checkOptions, duration, fail, integer, mistake, wrongType } from "./error.js";
+import { BLOCK_RANGE, asWritten, checkOptions, duration, fail, integer, mistake, wrongType } from "./error.js";
 import { pack } from "./key.js";
 import type { Handle, Options } from "./options.js";
 import { type Policies, numbersOf } from "./policy.js";
@@ -82,7 +82,7 @@ function withCommonOptions(policies: Policies, { maxIdentities, maxWaiters, lock
   }
   tellWarnings();
   if (maxIdentities !== undefined) integer("max_identities", maxIdentities);
-  return asWritten({ ms: ["lockoutMs", lockoutMs] }, () => {
+  return asWritten({ ms: ["lockoutMs", lockoutMs, BLOCK_RANGE] }, () => {
     if (lockoutMs !== undefined) integer("ms", lockoutMs);
     return open(numbersOf(policies), maxIdentities, maxWaiters, lockoutMs);
   });

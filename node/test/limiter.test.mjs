@@ -455,6 +455,7 @@ each("an error shows the wrong value, but not the source of a function", ({ Limi
   const wanted = "must be what check returned";
   assert.throws(() => limiter.refund("ada"), { message: `decision is undefined, ${wanted}` });
   assert.throws(() => limiter.refundAt("ada", null, 0), { message: `decision is null, ${wanted}` });
+  assert.throws(() => limiter.settle("ada", Promise.resolve(), 1), /write await/);
   const throws = Object.assign(() => 1, { toString() { throw new Error("asked"); } });
   assert.throws(() => limiter.check(throws), { message: /^key is a function, must be/ });
   assert.throws(() => limiter.check("ada", throws), { message: /^cost is a function, must be/ });

@@ -71,9 +71,9 @@ for (const [name, api] of builds) {
     for (const [call, code, message] of [
       [() => limiter.block("ada", 5), "wrong_type", /^write block\(key, { ms: 5 }\)/],
       [() => limiter.block("ada", { ms: -1 }), "malformed", /^ms is -1, must/],
-      [() => limiter.block("ada", { ms: NaN }), "not_an_integer", /^ms is NaN/],
+      [() => limiter.block("ada", { ms: NaN }), "not_an_integer", /^ms is NaN.* from 1 /],
       [() => limiter.settle("ada", decision, -1), "malformed", /^cost is -1, must be from 0/],
-      [() => limiter.settle("ada", decision), "not_an_integer", /^cost is undefined/],
+      [() => limiter.settle("ada", decision), "not_an_integer", /^cost is undefined.* from 0 /],
       [() => limiter.withLimits(undefined), "wrong_type", /^policies is undefined/],
       [() => new Limiter("5/day", { lockoutMs: -5 }), "malformed", /^lockoutMs is -5, must/],
       [() => shared("5/day", { name: "a", store: "memory://", lockoutMs: 0 }), "malformed", /^lockoutMs is 0, must/],

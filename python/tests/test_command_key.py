@@ -32,7 +32,7 @@ def test_a_key_is_shown_blocked_and_reset(kind, request, tmp_path):
     assert key("show", "ada", **where) == f"ada in {where['name']}: 3 of 5 left\n"
     assert "0 of 5 left, the next call passes in 59 min" in key("show", "ada", "/login", **where)
     assert "48 of 50 left" in key("show", "ada", "--with-limits", "sliding 50/hour", **where)
-    assert "--name" in key("show", "bob", **where)
+    assert "write 2001:db8:1:2::/64" in key("block", "2001:db8:1:2::9", **where)
     blocked = json.loads(key("block", "ada", "--for", "15m", "--json", **where))
     assert (blocked["blocked"], blocked["remaining"], blocked["retry_after_ms"]) == (True, 0, 900_000)
     assert service.check("ada").blocked

@@ -184,6 +184,7 @@ def test_a_decorator_takes_a_view_or_a_lockout() -> None:
         ("api.charge_at('ada', None, 1)", TypeError, "now_ms is None"),
         ("api.settle('ada', True, 1)", TypeError, "must be a Decision"),
         ("api.settle('ada', api.peek('ada'), -1)", ValueError, "cost is .*-1.* 0 to"),
+        ("api.block('ada', ms=0.5)", TypeError, "ms is 0.5, must be an integer from 1 "),
         ("api.block('ada')", TypeError, "give seconds or ms"),
         ("api.block('ada', seconds=1, ms=1)", TypeError, "not both"),
         ("api.block('ada', seconds='30')", TypeError, "seconds is '30'"),

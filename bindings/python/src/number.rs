@@ -41,7 +41,8 @@ pub(crate) fn integer(given: &Bound<'_, PyAny>, field: Field) -> PyResult<u64> {
 pub(crate) fn integer_by_rule(given: &Bound<'_, PyAny>, field: Field, rule: &'static str) -> PyResult<u64> {
     read(given).map_err(|problem| match problem {
         Problem::Range => raise(given.py(), &Error::malformed(field, text(given), rule)),
-        _ => problem.raise(given, field),
+        Problem::Type => PyTypeError::new_err(format!("{field} is {}, must be an integer {rule}", text(given))),
+        Problem::Raised(error) => error,
     })
 }
 

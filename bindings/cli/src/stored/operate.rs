@@ -1,6 +1,7 @@
 //! Asks the store, and says what it answered. Nothing answers in the place of a store that fails.
 
 use super::{KeyArgs, KeyCommand};
+use crate::address::write_key;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
 use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, OpenError, Options};
@@ -12,9 +13,6 @@ use std::time::Duration;
 
 /// An operator can be far from the store.
 const DEADLINE: Duration = Duration::from_secs(5);
-/// A mistake in them is no error for Redis: it names other counts.
-const UNUSED: &str =
-    "The key had its full limit. If you expected counts, compare it, --name and --limit with the service.\n";
 
 pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
     let (KeyCommand::Show(args) | KeyCommand::Reset(args) | KeyCommand::Block { key: args, .. }) = command;
@@ -25,7 +23,7 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
         return Ok(match ask(&handle, Operation::Reset(key))?.count() > 0 {
             was_stored if args.json => format!("{}\n", json!({ "was_stored": was_stored })),
             true => format!("{title}: reset\n"),
-            false => format!("{title}: not stored\n{UNUSED}"),
+            false => format!("{title}: not stored\n{}", hint(args)),
         });
     }
     let mut decision = ask(&handle, Operation::Decide { key, cost: 1, take: false })?.decision();
@@ -37,7 +35,7 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
         }
     }
     if !args.json {
-        return Ok(format!("{title}: {}\n{}", state(&decision), if is_unused { UNUSED } else { "" }));
+        return Ok(format!("{title}: {}\n{}", state(&decision), if is_unused { hint(args) } else { String::new() }));
     }
     let Decision { kind, blocked, policy, limit, retry_after_ms, .. } = decision;
     let (kind, remaining) = (kind.as_str(), Reply::Decision(decision).count());
@@ -70,6 +68,22 @@ fn open(args: &KeyArgs) -> Result<Handle, Failure> {
 
 fn ask(handle: &Handle, operation: Operation<KeyRef<'_>>) -> Result<Reply, Failure> {
     handle.start_strict(operation).wait().map_err(|error| Failure::Store(error.to_string()))
+}
+
+/// Says what to compare for a key without counts. For a store a mistake is no error: it names other counts.
+fn hint(args: &KeyArgs) -> String {
+    let mut text =
+        "The key had no counts, so it may not be the one that the service uses. Give all its parts, and as\n\
+                    --limit the text that the service opens, not that of a plan.\n"
+            .to_owned();
+    for part in &args.parts {
+        let mut key = Vec::new();
+        write_key(part.as_bytes(), 64, &mut key);
+        if key != part.as_bytes() {
+            text += &format!("For a web limit by address write {}.\n", printable(&key));
+        }
+    }
+    text
 }
 
 /// Describes the decision of a peek.
