@@ -52,7 +52,7 @@ fn in_a_handle() -> Result<(), CallError> {
     let held: Pending<Result<Decision, CallError>> = view.charge("ada", 7_u64);
     let change: Pending<Result<i64, CallError>> = view.settle("ada", &held.wait()?, 2_u64);
     assert_eq!(change.wait(), Ok(-5));
-    let _: Pending<Result<Decision, CallError>> = view.block("ada", 1_000_u64);
+    let _block: Pending<Result<Decision, CallError>> = view.block("ada", 1_000_u64);
     let parts: &[(&Handle, KeyRef<'_>, u64)] = &[(&handle, "bob".as_key(), 1)];
     let _: [Pending<Result<ratelimit_any::Decisions, CallError>>; 2] =
         [ratelimit_any::check_all(parts), ratelimit_any::consume_all(parts, Some(Duration::ZERO))];
