@@ -1,31 +1,41 @@
 /** A call that waits until a time, or until it is woken. */
 export interface Sleeper {
   atMs: number;
-  /** Its place in the heap; -1 while it is not there. */
+  /** Its place in the heap; -1 while it does not sleep, and `UNTIMED` while it has no time. */
   index: number;
   wake(): void;
 }
 
+const UNTIMED = -2;
+
 /** Sleepers, the earliest first: a binary heap. Those that leave early are removed at once. */
 export class Sleepers {
   readonly #heap: Sleeper[] = [];
+  /** Those without a time are only counted. In a queue without timeouts these are all but the first. */
+  #untimed = 0;
 
   /** The earliest time; `undefined` if nobody sleeps. */
   get firstMs(): number | undefined {
-    return this.#heap[0]?.atMs;
+    return this.#heap[0]?.atMs ?? (this.#untimed > 0 ? Infinity : undefined);
   }
 
   /** Adds one, or moves it to its new time. */
   add(sleeper: Sleeper): void {
     this.delete(sleeper);
+    if (sleeper.atMs === Infinity) {
+      sleeper.index = UNTIMED;
+      this.#untimed++;
+      return;
+    }
     this.#place(sleeper, this.#heap.length);
     this.#rise(sleeper);
   }
 
   delete(sleeper: Sleeper): void {
     const { index } = sleeper;
-    if (index < 0) return;
     sleeper.index = -1;
+    if (index === UNTIMED) this.#untimed--;
+    if (index < 0) return;
     const last = this.#heap.pop() as Sleeper;
     if (last === sleeper) return;
     this.#place(last, index);
