@@ -55,7 +55,7 @@ optimize() {
     # Without hints about alignment it compresses better. --low-memory-unused is right, because the stack is at the start of
     # the memory.
     wasm-opt --enable-bulk-memory --enable-nontrapping-float-to-int --enable-sign-ext --enable-mutable-globals \
-      --enable-reference-types --enable-multivalue --low-memory-unused "${passes[@]}" --dealign --reorder-functions \
+      --enable-reference-types --enable-multivalue --low-memory-unused "${passes[@]}" --dealign \
       --strip-debug --strip-producers --strip-target-features "$1" --output "$2"
   else
     cp "$1" "$2"
