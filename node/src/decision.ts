@@ -72,6 +72,13 @@ export function read(index: number): Decision {
   return readAny(at);
 }
 
+// V8 gives all objects with these properties one class, and replaces it when an integer property first gets another number.
+// Code that was compiled around that time can stay at half its speed. With this object each property can hold any value.
+read.shape = {
+  kind: null, allowed: null, limit: null, remaining: null, retryAfterMs: null, resetAfterMs: null, policy: null, cost: null,
+  atMs: null,
+};
+
 /** It is a function of its own, so that the usual case is short enough to be inlined. */
 function readAny(at: number): Decision {
   const { slots, integers } = hot;
