@@ -1,7 +1,6 @@
 //! The native addon: the class `Engine` of `bindings/javascript`, its hot calls, and what needs an operating system.
 
 #![allow(unreachable_pub, reason = "reached from JavaScript")]
-#![cfg_attr(test, allow(dead_code, reason = "napi registers nothing in a build for tests"))]
 #![cfg_attr(test, allow(dead_code, reason = "napi exports nothing in a test"))]
 
 mod bytes;
