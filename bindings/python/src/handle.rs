@@ -46,9 +46,9 @@ impl Handle {
         let handle = options::read(options)?.open(&policies).map_err(|error| options::failed(options.py(), &error))?;
         let portable = handle.why_not_portable().map_or_else(|| Ok(options.clone().unbind()), Err);
         let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
-        let fails_open =
-            handle.is_shared() && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
-        Ok(Handle { warner: Arc::new(Warner::new(handle.is_shared())), handle, portable, lockout_ms, fails_open })
+        let is_shared = handle.is_shared();
+        let fails_open = is_shared && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
+        Ok(Handle { warner: Arc::new(Warner::new(is_shared)), handle, portable, lockout_ms, fails_open })
     }
 
     fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
