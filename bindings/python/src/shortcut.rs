@@ -1,4 +1,4 @@
-//! Lets `allow("text")` and `check("text")` in memory go around pyo3's reading of arguments, which is a sixth of their
+//! Lets `allow("text")` and `check("text")` in memory skip pyo3's reading of arguments, which is a sixth of their
 //! time. Every other call goes on to the method that pyo3 has made.
 
 #![allow(unsafe_code, reason = "CPython calls these functions directly")]

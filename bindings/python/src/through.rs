@@ -33,7 +33,7 @@ type Answer = Result<String, String>;
 pub(crate) struct Outbox {
     state: Arc<Mutex<State>>,
     max_concurrency: u16,
-    /// No other one in this process has it.
+    /// It is unique in this process.
     pub(crate) number: u64,
 }
 

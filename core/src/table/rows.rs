@@ -87,7 +87,7 @@ impl<S, const N: usize> Row<S, N> {
     #[inline(always)]
     fn has(&self, key: &StoredKey<N>) -> bool {
         // Word by word: the key was just written so, and a wider read would have to wait for that.
-        // No iterator, whose steps are calls in a build for least size.
+        // An iterator is slower here: a build for small size does not inline its steps.
         let mut equal = 0;
         while equal < N && self.key[equal] == key.words[equal] {
             equal += 1;

@@ -102,7 +102,7 @@ impl Options {
 
     /// Sets a store of a binding. `open` gets the name and the policies, again in the child of a fork.
     ///
-    /// No other store in this process has its identity. As with an address, its handles of equal name and policies share
+    /// `identity` must be unique in this process. As with an address, its handles of equal name and policies share
     /// their queue, and the counts that are made without the store.
     #[doc(hidden)]
     pub fn backend(

@@ -70,12 +70,10 @@ fn ask(handle: &Handle, operation: Operation<KeyRef<'_>>) -> Result<Reply, Failu
     handle.start_strict(operation).wait().map_err(|error| Failure::Store(error.to_string()))
 }
 
-/// Says what to compare for a key without counts. For a store a mistake is no error: it names other counts.
+/// Says what to compare for a key without counts. A store cannot detect a wrong key.
 fn hint(args: &KeyArgs) -> String {
-    let mut text =
-        "The key had no counts, so it may not be the one that the service uses. Give all its parts, and as\n\
-                    --limit the text that the service opens, not that of a plan.\n"
-            .to_owned();
+    let mut text = String::from("The key had no counts. The service may use another key or limit.\n");
+    text += "Give all parts of the key. --limit must be the text that the service opens, not a plan.\n";
     for part in &args.parts {
         let mut key = Vec::new();
         write_key(part.as_bytes(), 64, &mut key);
