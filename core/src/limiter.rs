@@ -308,8 +308,8 @@ impl Limiter {
 
     /// Returns the most bytes that one key can need. Use it to choose [`max_identities`](Limiter::max_identities).
     ///
-    /// A key needs so much if it is long, its table has just grown and its sliding windows are full. Most keys need
-    /// half of it or less.
+    /// A key needs so much if it is long, its table has just grown and charges have filled its sliding windows to 65
+    /// entries above their limit. Most keys need half of it or less.
     ///
     /// ```
     /// use ratelimit_core::Limiter;

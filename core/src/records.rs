@@ -2,7 +2,7 @@
 
 mod unpacked;
 
-pub use crate::algorithm::{Action, Back, Grant, GrantList, Log};
+pub use crate::algorithm::{Action, Back, Grant, GrantList, Log, grant_to_merge};
 pub use unpacked::{Unpacked, latest_time};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};

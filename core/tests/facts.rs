@@ -33,7 +33,7 @@ fn a_sweep_falls_due_once_the_longest_period_is_over_and_at_least_once_a_minute(
 }
 
 /// A row of the longest key in a table that has just grown, with 128 buckets for 49 rows and one byte more for each
-/// bucket. For a sliding window also twice as many grants of 12 bytes as it can have.
+/// bucket. For a sliding window also twice as many grants of 12 bytes as it can have: 65 above its limit.
 #[test]
 fn the_most_that_a_key_takes_is_its_row_and_its_longest_logs() {
     let row = |state: u64| ((8 + state + 64 + 1) * 128).div_ceil(49);
@@ -48,8 +48,9 @@ fn the_most_that_a_key_takes_is_its_row_and_its_longest_logs() {
         (vec![Policy::token_bucket(5, 1, SECOND)], row(counter)),
         (vec![fixed(), Policy::token_bucket(5, 1, SECOND)], row(two_counters)),
         (vec![sliding(1_000, 7)], row(sliding_state) + log(7)),
-        (vec![fixed(), sliding(5, 1_000)], row(two) + log(5)),
-        (vec![sliding(5, 1_000), sliding(9, 60_000)], row(two) + log(5) + log(9)),
+        (vec![fixed(), sliding(5, 1_000)], row(two) + log(70)),
+        (vec![sliding(0, 1_000)], row(sliding_state)),
+        (vec![sliding(5, 1_000), sliding(9, 60_000)], row(two) + log(70) + log(74)),
         (vec![fixed(), fixed(), fixed()], row(192)),
     ] {
         assert_eq!(limiter(&policies).max_bytes_per_identity(), bytes, "{policies:?}");

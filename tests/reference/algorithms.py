@@ -134,8 +134,15 @@ class SlidingWindow:
             return log
         if log and log[-1][0] == now:
             return log[:-1] + ((now, log[-1][1] + cost),)
-        kept = log[1:] if len(log) >= self.limit else log
-        return kept + ((now, cost),)
+        log += ((now, cost),)
+        return self.merged(log) if len(log) >= self.limit + 66 else log
+
+    def merged(self, log):
+        """Merges the oldest two entries that share a 64th of the window, at the later of their times."""
+        slices = [time // ceil_div(self.window, 64) for time, _ in log]
+        first = next(index for index, number in enumerate(slices) if slices.count(number) > 1)
+        pair = log[first : first + 2]
+        return log[:first] + ((pair[1][0], total(pair)),) + log[first + 2 :]
 
     def retry_wait(self, log, now, cost):
         free = self.limit - total(log)

@@ -36,6 +36,9 @@ pub trait GrantList: Default {
     /// Removes a grant that has no permits left.
     fn remove(&mut self, index: usize);
 
+    /// Moves the permits of the grant at `index` to the next one, which must exist, and removes it.
+    fn merge_into_next(&mut self, index: usize);
+
     /// Returns which grants belong into the key's record. The list itself stores those before them.
     fn in_record(&self) -> Range<usize> {
         0..self.partition_point(|_| true)
@@ -131,6 +134,14 @@ impl GrantList for Grants {
             Grants::Two([first, second]) => *self = Grants::One([if index == 0 { *second } else { *first }]),
             Grants::Many(grants) => drop(grants.remove(index)),
             _ => *self = Grants::None,
+        }
+    }
+
+    fn merge_into_next(&mut self, index: usize) {
+        let before = self.get(index).unwrap_or_default().before;
+        self.remove(index);
+        if let Some(next) = with_grants!(self, grants => grants.get_mut(index)) {
+            next.before = before;
         }
     }
 }

@@ -20,8 +20,8 @@ pub(crate) use decide::{Entry, KeyClock, allowed, exceeds_limit};
 pub(crate) use fixed_window::FixedWindow;
 pub(crate) use grants::Grants;
 pub use grants::{Grant, GrantList};
-pub use sliding_window::Log;
 pub(crate) use sliding_window::SlidingWindow;
+pub use sliding_window::{Log, grant_to_merge};
 #[cfg(feature = "std")]
 pub(crate) use stack::Counter;
 pub(crate) use stack::{Any, Stack, Upto4, validate};

@@ -5,6 +5,22 @@ use super::{Algorithm, Back, Call, Denial, Left, Saved, narrow};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
+/// Grants merge only within one of this many slices of the window. Across slices a permit could move on for ever.
+const SLICES: u8 = 64;
+/// How many grants charges can add beyond the limit: one for each slice that a window can touch.
+const EXTRA_GRANTS: u8 = SLICES + 1;
+
+/// Returns the index of the grant that merges into its successor before a charge appends one, or `None` if the log has room.
+///
+/// `time_ms` returns the time of the unexpired grant at an index. At least `limit` grants end up newer than the merged one,
+/// so only a view with a higher limit sees its permits expire later.
+pub fn grant_to_merge(limit: u64, window_ms: u64, time_ms: impl Fn(usize) -> Option<u64>) -> Option<usize> {
+    let max_grants = usize::try_from(limit.saturating_add(EXTRA_GRANTS.into())).ok()?;
+    time_ms(max_grants - 1)?;
+    let slice = |index| time_ms(index)?.checked_div(window_ms.div_ceil(SLICES.into()));
+    (0..EXTRA_GRANTS.into()).find(|index| slice(*index) == slice(index + 1))
+}
+
 pub(crate) struct SlidingWindow<G = Grants> {
     limit: u32,
     window_ms: u64,
@@ -117,10 +133,11 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         if cost == 0 {
             return;
         }
-        // The log stays bounded: as many newer grants as the limit deny each call until the oldest one is out anyway.
-        let is_full = log.grants.get(self.limit.saturating_sub(1) as usize).is_some();
-        if is_full && log.grants.newest().is_some_and(|newest| newest.time != call.now) {
-            log.grants.remove_oldest(1);
+        if log.grants.newest().is_some_and(|newest| newest.time != call.now) {
+            let time_ms = |index| log.grants.get(index).map(|grant| grant.time);
+            if let Some(index) = grant_to_merge(self.limit.into(), self.window_ms, time_ms) {
+                log.grants.merge_into_next(index);
+            }
         }
         log.add(call.now, cost);
     }
@@ -158,7 +175,8 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
     }
 
     fn max_heap_bytes(&self) -> u64 {
-        Grants::max_heap_bytes(self.window_ms.min(self.limit.into()))
+        let grants = if self.limit == 0 { 0 } else { u64::from(self.limit) + u64::from(EXTRA_GRANTS) };
+        Grants::max_heap_bytes(self.window_ms.min(grants))
     }
 
     fn save(&self, log: &Log<G>, to: &mut Vec<Saved>) {

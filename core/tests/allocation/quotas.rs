@@ -47,8 +47,11 @@ fn a_row_keeps_its_size_with_debt_and_a_block() {
 fn charges_do_not_let_a_log_grow() {
     let limiter = parsed("sliding 5/hour");
     let charge = |now_ms| assert!(limiter.charge_at("ada", now_ms, 1).unwrap().is_allowed());
-    (0..20).for_each(charge);
-    assert_eq!(allocations(|| (20..5000).for_each(charge)), 0);
+    charge(0);
+    let before = live_bytes();
+    (1..70).for_each(charge);
+    assert_eq!(allocations(|| (70..5000).for_each(charge)), 0);
+    assert!(live_bytes() - before <= limiter.max_bytes_per_identity().try_into().unwrap());
 }
 
 #[test]

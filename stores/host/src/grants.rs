@@ -2,6 +2,9 @@
 //!
 //! A check changes only the copy and the range of the tree. A refund of an older grant writes to the tree at once. If
 //! the process dies in it, the permits have moved to a later grant, and count until that one is out.
+//!
+//! A merge also writes to the tree at once. Each write leaves a valid log with all permits, because the charge may never be
+//! stored: the process can die, or start again after the file has grown.
 
 use crate::table::Table;
 use crate::tree::{LEAF, Tree};
@@ -161,6 +164,28 @@ impl GrantList for Grants<'_> {
             self.set_older(later - 1, grant);
         }
         self.kept.end -= 1;
+    }
+
+    fn merge_into_next(&mut self, index: usize) {
+        let (Some(mut emptied), Some(next)) = (self.get(index), self.get(index + 1)) else { return };
+        let merged = Grant { time: next.time, before: emptied.before };
+        if index + 1 >= self.older() {
+            match index.checked_sub(self.older()) {
+                Some(index) => self.newest[index] = merged,
+                None => self.set_older(index, merged),
+            }
+            return self.remove(index + 1);
+        }
+        self.set_older(index + 1, merged);
+        // The empty grant moves to the front, which is near however long the log is. It takes its predecessor's time
+        // before its permits, so that these never count longer.
+        for earlier in (0..index).rev() {
+            let Some(grant) = self.get_older(earlier) else { return };
+            self.set_older(earlier + 1, Grant { time: grant.time, ..emptied });
+            self.set_older(earlier + 1, grant);
+            emptied = grant;
+        }
+        self.remove_oldest(1);
     }
 
     fn in_record(&self) -> Range<usize> {

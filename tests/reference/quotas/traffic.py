@@ -76,6 +76,19 @@ class Traffic:
         for number in range(300):
             self.dice.one_of((Caller.charge, Caller.block))(self.limiters[0], self.now, 1, key=f"key {number}")
 
+    def overfill(self) -> None:
+        """Charges a log for about two windows, often enough that its entries merge, and watches from a higher view."""
+        dice, window = self.dice, self.dice.spread(300, 100_000)
+        low = self.world.limiter(f"sliding {dice.spread(1, 40)}/{window}ms")
+        high = low.view(f"sliding 1000/{window}ms")
+        self.limiters.append(low)
+        for _ in range(400):
+            self.now += dice.between(0, window // 100)
+            self.held.append((low.charge(self.now, dice.between(1, 3)), "a"))
+            high.peek(self.now, 1)
+            if dice.chance(10):
+                self.refund()
+
     def step(self) -> None:
         dice = self.dice
         caller = self.view(dice.one_of(self.limiters))
@@ -150,6 +163,8 @@ def random_quotas(seed: int, index: int) -> World:
     dice = Dice(seed, index)
     world = World(f"random-{seed}-{index}", f"Random world {index} of seed {seed}.")
     traffic = Traffic(dice, world, portable=index % 2 == 0, composed=index % 6 > 0)
+    if index % 30 == 28:
+        traffic.overfill()
     if index % 30 == 29:
         traffic.crowd()
     for _ in range(dice.between(20, 80)):

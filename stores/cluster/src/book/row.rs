@@ -114,7 +114,7 @@ impl Row {
             (Action::Take { .. } | Action::Charge { .. }, Reply::Decision(decision)) if decision.is_allowed() => {
                 let change = taken.insert(self.change(policies, &decision));
                 if let Some(before) = &before {
-                    fit_charge(change, &policies.rules, before, &self.sum(policies));
+                    fit_charge(change, records.policies(), before, &self.sum(policies));
                 }
                 self.share(owner, policies).add(&policies.rules, change);
             }
@@ -164,15 +164,13 @@ impl Row {
 }
 
 /// Makes a charge do to the windows of a share what it did to the record: counts have a maximum, and logs a length.
-fn fit_charge(change: &mut Change, rules: &[Rule], before: &Sum, after: &Sum) {
+fn fit_charge(change: &mut Change, view: &[Policy], before: &Sum, after: &Sum) {
     let at_ms = change.at_ms;
-    for ((part, rule), (old, new)) in change.parts.iter_mut().zip(rules).zip(before.states.iter().zip(&after.states)) {
+    for ((part, policy), (old, new)) in change.parts.iter_mut().zip(view).zip(before.states.iter().zip(&after.states)) {
         let amount = new.at(at_ms).saturating_sub(old.at(at_ms));
-        match (rule, new) {
-            (Rule::Window { window_ms }, _) if before.clock_ms / window_ms == at_ms / window_ms => part.amount = amount,
-            (_, Summed::Log(grants)) => {
-                *part = Part { amount, full_at_ms: grants.first().map_or(0, |(time, _)| *time), replaces_older: true };
-            }
+        match Rule::new(policy.data()) {
+            Rule::Window { window_ms } if before.clock_ms / window_ms == at_ms / window_ms => part.amount = amount,
+            Rule::Log { .. } => *part = Part { amount, full_at_ms: policy.data().limit, replaces_older: false },
             _ => {}
         }
     }

@@ -2,6 +2,7 @@
 
 use super::backup::Backup;
 use super::rule::Rule;
+use ratelimit_core::records::grant_to_merge;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -39,7 +40,10 @@ pub(crate) struct Change {
 pub(crate) struct Part {
     /// Permits of a window, or units of a token bucket.
     pub(crate) amount: u64,
-    /// The last time at which the bucket was full. After a charge, the oldest time in a log; otherwise 0 for a window.
+    /// The last time at which the bucket was full; 0 for a window, except after a charge to a log.
+    ///
+    /// There it is the limit of the charge's view, which bounds the share's length. Older releases ignore that. As leaders
+    /// they send the oldest time of the log instead, with `replaces_older`.
     pub(crate) full_at_ms: u64,
     /// Whether all permits from before that time were counted then, so that they can be forgotten.
     pub(crate) replaces_older: bool,
@@ -115,7 +119,7 @@ impl Share {
     /// Adds what a decision took.
     pub(crate) fn add(&mut self, rules: &[Rule], change: &Change) {
         self.advance(rules, change.at_ms);
-        for (state, part) in self.states.iter_mut().zip(&change.parts) {
+        for ((state, rule), part) in self.states.iter_mut().zip(rules).zip(&change.parts) {
             let is_replaced = |time: u64| part.replaces_older && time < part.full_at_ms;
             match state {
                 State::Window(count) => *count += part.amount,
@@ -131,7 +135,10 @@ impl Share {
                     let permits = u32::try_from(part.amount).unwrap_or(u32::MAX);
                     match grants.last_mut() {
                         Some((time, sum)) if *time == self.clock_ms => *sum = sum.saturating_add(permits),
-                        _ => grants.push((self.clock_ms, permits)),
+                        _ => {
+                            make_room(grants, *rule, part);
+                            grants.push((self.clock_ms, permits));
+                        }
                     }
                 }
                 State::Log(_) | State::Backup(_) => {}
@@ -165,5 +172,17 @@ impl Share {
                 _ => {}
             }
         }
+    }
+}
+
+/// Merges two grants if a charge finds the log of a share full.
+///
+/// A share cannot copy the merges of the sum: those can move permits of a process that the charge's reply does not reach.
+fn make_room(grants: &mut Vec<(u64, u32)>, rule: Rule, part: &Part) {
+    if let (Rule::Log { window_ms }, Part { full_at_ms: limit @ 1.., replaces_older: false, .. }) = (rule, *part)
+        && let Some(index) = grant_to_merge(limit, window_ms, |index| grants.get(index).map(|(time, _)| *time))
+    {
+        let (_, permits) = grants.remove(index);
+        grants[index].1 = grants[index].1.saturating_add(permits);
     }
 }

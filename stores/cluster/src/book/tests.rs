@@ -1,7 +1,7 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
 use super::{Books, Done, Room};
-use crate::call::{Call, Limit, Operation, StoredKey};
+use crate::call::{Action, Call, Limit, Operation, StoredKey};
 use crate::node::{Answer, NodeId, WireDecision};
 use crate::random::Random;
 use ratelimit_core::{AsKey, Decision, Policy, Records};
@@ -130,4 +130,25 @@ fn permits_of_both_sides_of_a_split_count_although_the_clocks_differ() {
     assert_eq!(processes.decide(1, day + 2_000, 1).remaining, 2);
     processes.change_decider();
     assert_eq!(processes.decide(2, day + 3_000, 1).remaining, 1);
+}
+
+#[test]
+fn charged_shares_stay_short_and_keep_every_permit_for_the_next_leader() {
+    for callers in [1, 3] {
+        let (mut processes, mut random) = (Processes::new(&Policy::parse_stack("sliding 5/640ms").unwrap()), Random(1));
+        let key = processes.key.clone();
+        for now_ms in 1..2_000 {
+            let caller = usize::try_from(random.below(callers)).unwrap();
+            processes.call(caller, now_ms, Operation::new(key.clone(), &[2], Action::Charge { cost: 1 }));
+            let book = processes.own[caller].of(id(caller), &mut Room { bytes: 1 << 20, left_out: 0 });
+            assert!(book[0].1[0].1.grants(0).len() <= 2 + 65);
+            if random.one_in(50) {
+                processes.change_decider();
+            }
+            let answer = processes.call(0, now_ms, Operation::new(key.clone(), &[1_001], Action::Peek { cost: 1 }));
+            let Answer::Decision(WireDecision(peek)) = answer else { panic!("{answer:?}") };
+            let used = 1_000 - u64::from(peek.remaining);
+            assert!((now_ms.min(640)..=now_ms.min(649)).contains(&used), "{used} at {now_ms}, {callers} callers");
+        }
+    }
 }

@@ -164,10 +164,15 @@ struct Long {
 impl Long {
     /// She has taken 2 permits in each millisecond before `now_ms`.
     fn at(now_ms: u64) -> Long {
-        let policies = Policy::parse_stack(&format!("sliding 1000/{WINDOW_MS}ms")).expect("it is a limit");
+        Long::new(WINDOW_MS, 0..now_ms)
+    }
+
+    /// She has taken 2 permits at each of these times.
+    fn new(window_ms: u64, mut times: impl Iterator<Item = u64>) -> Long {
+        let policies = Policy::parse_stack(&format!("sliding 1000/{window_ms}ms")).expect("it is a limit");
         let records = Records::new(&policies).expect("it is in range");
         let mut long = Long { records, state: new_state(), slots: vec![EMPTY; 40] };
-        (0..now_ms).try_for_each(|time| long.take(time)).expect("the table is whole");
+        times.try_for_each(|time| long.take(time)).expect("the table is whole");
         long
     }
 
@@ -181,8 +186,18 @@ impl Long {
     }
 
     fn take(&mut self, now_ms: u64) -> Option<()> {
+        self.act(Action::Take(2), now_ms)
+    }
+
+    fn set_limit(&mut self, limit: u32) {
+        let policies =
+            Policy::parse_stack(&format!("sliding {limit}/{}ms", self.records.period_ms())).expect("it is a limit");
+        self.records = self.records.with_policies(&policies).expect("it is a view");
+    }
+
+    fn act(&mut self, action: Action, now_ms: u64) -> Option<()> {
         self.row(|row| {
-            row.state.act(Action::Take(2), now_ms, 0);
+            row.state.act(action, now_ms, 0);
             row.plan_moves();
             row.pack();
             row.store()
@@ -195,7 +210,7 @@ impl Long {
 
     /// Returns what is left at each time of the next window, and makes sure that no slot is lost.
     fn future(mut self, now_ms: u64) -> Vec<u32> {
-        let left = (now_ms..=now_ms + WINDOW_MS).map(|time| self.peek(time).remaining).collect();
+        let left = (now_ms..=now_ms + self.records.period_ms()).map(|time| self.peek(time).remaining).collect();
         let mut table = Table { state: &mut self.state, slots: &mut self.slots, version: 2 };
         assert!(end_if_whole(&mut table, &self.records, 1).and_then(|_| table.remove(1)).is_some());
         assert!((1..40).all(|_| table.take_free().is_some()), "a slot was lost");
@@ -238,5 +253,31 @@ fn a_death_in_a_refund_concerns_its_own_permits_only() {
         }
         let is_near = |(left, old): (&u32, &u32)| (old - 2..=*old).contains(left);
         assert!(long.future(30).iter().zip(&old).all(is_near), "after {marks} marks");
+    }
+}
+
+#[test]
+fn a_death_in_a_merge_delays_only_the_merged_permits() {
+    // Slices have 4 ms, and the tree has 64 of the 66 grants. The pair is in the tree, half in it, or in the record.
+    for pair_ms in [4, 40, 252, 256] {
+        let (window_ms, now_ms) = (256, 258);
+        let mut times: Vec<u64> = (4..=256).step_by(4).chain([3, pair_ms + 1]).collect();
+        times.sort_unstable();
+        let merged = || times.iter().map(|time| time + u64::from(*time == pair_ms));
+        let start = || Long::new(window_ms, times.iter().copied());
+        let futures = [start(), Long::new(window_ms, merged()), Long::new(window_ms, merged().chain([now_ms]))]
+            .map(|long| long.future(now_ms));
+        for marks in 0.. {
+            let mut long = start();
+            long.set_limit(1);
+            let is_finished = survives(marks, || long.act(Action::Charge(2), now_ms));
+            long.set_limit(1000);
+            let future = long.future(now_ms);
+            assert!(futures.contains(&future), "at {pair_ms}, after {marks} marks");
+            if is_finished {
+                assert_eq!(future, futures[2], "at {pair_ms}");
+                break;
+            }
+        }
     }
 }

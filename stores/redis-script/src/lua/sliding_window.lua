@@ -74,10 +74,39 @@ if not gives_back then
 
     if sum + cost > limit then
       cost = math.min(cost, 2 ^ 32 - 1 - sum)
-      -- A log with `limit` entries drops its oldest for a new one. They are counted only if there can be so many.
-      local may_be_full = cost > 0 and same == 0 and sum >= limit and 32 * (last - chunk + 1) >= limit
-      if may_be_full and select(6, pass(key, field, log, last, chunk, index, sum, now, 0)) >= limit then
-        chunk, index, sum = pass(key, field, log, last, chunk, index, sum, oldest, sum)
+      -- A log of limit + 65 grants merges two for a new one. They are counted only if there can be so many.
+      local most = limit + 65
+      local may_be_full = cost > 0 and same == 0 and sum >= most and 32 * (last - chunk + 1) >= most
+      if may_be_full and select(6, pass(key, field, log, last, chunk, index, sum, now, 0)) >= most then
+        -- The oldest two in the same 64th of the window merge at the later time. Each chunk before them carries its last
+        -- grant over to the next, so only the first chunk shrinks. A charge is never denied, so it can write at once.
+        local slice, carried, carried_permits = math.ceil(window / 64), '', 0
+        for number = chunk, last do
+          local name = string.format('%s:%d', field, number)
+          local value = number == last and log or call('HGET', key, name) or pack('>I5', 0)
+          local head = (number == last and 14 or 5) + (number == chunk and 11 * index or 0)
+          local grants, gained, is_merged = carried .. string.sub(value, head + 1), carried_permits, false
+          for at = 1, #grants - 21, 11 do
+            local time, permits, later, more = unpack_numbers('>I7I4I7I4', grants, at)
+            is_merged = later - later % slice <= time
+            if is_merged then
+              grants = string.sub(grants, 1, at - 1) .. pack('>I7I4', later, permits + more) .. string.sub(grants, at + 22)
+              break
+            end
+          end
+          if number == last then
+            log = string.sub(log, 1, head) .. grants
+            break
+          elseif not is_merged then
+            grants, carried = string.sub(grants, 1, -12), string.sub(grants, -11)
+            carried_permits = unpack_numbers('>I4', carried, 8)
+            gained = gained - carried_permits
+          end
+          call('HSET', key, name, pack('>I5', unpack_numbers('>I5', value) + gained) .. string.sub(value, 6, head) .. grants)
+          if is_merged then
+            break
+          end
+        end
       end
       -- There are more permits only when the use is below the limit again.
       oldest = cost < limit and select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost - 1))

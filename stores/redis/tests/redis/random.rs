@@ -81,7 +81,7 @@ async fn compare_all(program: &str) {
         "sliding 200/s; bucket 90 + 4/10ms; 3000/minute; sliding 900/5s",
         "sliding 400/s; bucket 90 + 4/10ms; 9000/minute; sliding 1500/5s",
     ];
-    let runs: [(&[&str], _, _); 10] = [
+    let runs: [(&[&str], _, _); 11] = [
         (&["20/s", "5/s", "90/s"], 25, 800),
         (&["bucket 30 + 11/100ms"], 35, 1200),
         (&["sliding 12/s", "sliding 1/s", "sliding 30/s"], 14, 1200),
@@ -89,6 +89,8 @@ async fn compare_all(program: &str) {
         (&["sliding 300/s"], 90, 2000),
         (&["sliding 40/5s", "sliding 70/5s", "sliding 200/5s"], 2, 2000),
         (&["sliding 2000/10s", "sliding 4000/10s"], 100, 3000),
+        // So far above the limit that charges merge grants.
+        (&["sliding 2/4s", "sliding 900/4s"], 2, 2500),
         (stacks, 80, 2500),
         // The largest numbers.
         (&["4294967295/s", "7/s"], MOST, 800),

@@ -10,6 +10,7 @@ PROBES = "Limits of 0, the largest numbers, stacks, old times, full logs and wro
 def cases() -> Iterator[World]:
     yield from views()
     yield from charges()
+    yield from full_logs()
     yield from large_numbers()
     yield from blocks()
     yield from several_limiters()
@@ -82,19 +83,41 @@ def charges() -> Iterator[World]:
     a.check(60_000, 9, "D 3540000 policy 1")
     yield w
 
-    why = "A charge keeps the log as short as the limit of its view. Only a higher view sees that."
-    w, a = start("oldest-entry-is-dropped", why, "sliding 2/minute")
-    high = a.view("sliding 9/minute")
-    first = a.charge(0, 1, "A 1")
-    a.charge(1, 1, "A 0")
-    a.charge(1, 1, "A 0")
-    high.remaining(1, 6)
-    a.charge(2, 1, "A 0 reset 59999")
-    high.remaining(2, 6)
-    a.settle(2, first, 0, 0)
-    high.charge(3, 1, "A 5")
-    a.charge(4, 1, "A 0")
-    high.remaining(4, 6)
+
+def full_logs() -> Iterator[World]:
+    why = "A charge under a low limit frees nothing in a higher view."
+    w, a = start("charge-drops-no-permit", why, "sliding 5/day")
+    plan = a.view("sliding 100/day")
+    for time, cost in enumerate((90, 1, 1, 1, 1), 1):
+        plan.check(time, cost)
+    plan.remaining(6, 6)
+    a.charge(6, 1, "A 0")
+    plan.remaining(6, 5)
+    yield w
+
+    why = "At limit + 66 entries two merge at the later time. Only the later decision can still be refunded."
+    w, a = start("oldest-entries-merge", why, "sliding 2/minute")
+    high = a.view("sliding 200/minute")
+    held = [a.charge(time, 2) for time in range(67)]
+    a.charge(66, 1, "A 0")
+    high.peek(66, 1, "A 64 reset 59934")
+    a.charge(67, 1, "A 0 reset 59999")
+    high.peek(67, 1, "A 63 reset 59934")
+    high.charge(68, 1, "A 63 reset 59933")
+    a.settle(68, held[0], 0, 0)
+    a.refund(68, held[0], 0)
+    a.refund(68, held[1], 2)
+    high.remaining(60_000, 65)
+    high.remaining(60_001, 67)
+    yield w
+
+    why = "Entries merge only within a 64th of the window, rounded up, even if that leaves only the 65th and 66th."
+    w, a = start("merge-within-a-slice", why, "sliding 1/639ms")
+    high = a.view("sliding 100/639ms")
+    for time in (9, *range(10, 641, 10), 641, 642):
+        a.charge(time, 1)
+    for time, left in ((647, 33), (648, 34), (1268, 96), (1269, 97), (1279, 97), (1280, 99), (1281, 100)):
+        high.remaining(time, left)
     yield w
 
 

@@ -224,17 +224,6 @@ fn backups_end_with_a_release_a_reset_and_a_sweep() {
 }
 
 #[test]
-fn charges_do_not_make_a_log_longer_than_its_limit() {
-    let ([mut group, _], limit) = (groups(), limit("sliding 3/hour"));
-    for _ in 0..20 {
-        later(&mut group, 100);
-        act(&mut group, 1, &limit, Action::Charge { cost: 1 });
-    }
-    let book = group.nodes[1].books.of(id(1), &mut Room { bytes: 1_000, left_out: 0 });
-    assert_eq!(book[0].1[0].1.grants(0).len(), 3);
-}
-
-#[test]
 fn an_older_decider_gets_no_new_call() {
     let (mut group, limit) = (Group::new(2, 10), limit("5/hour"));
     assert_eq!([0, 1].map(|process| group.nodes[process].has_quotas()), [true, false]);
@@ -285,8 +274,8 @@ fn compare(callers: usize, has_changes: bool) {
         let mut random = Random(seed);
         let views = *random.pick(&VIEWS);
         let (limit, mut record, mut grants) = (limit(views[0]), Vec::new(), vec![Vec::new(); 3]);
-        // Entries that a log has dropped count again in a new sum, as do units that came back from another share.
-        let is_exact = callers == 1 || !has_changes || views == VIEWS[0];
+        // Units of a bucket that came back from another share count again in a new sum.
+        let is_exact = callers == 1 || !has_changes || !views[0].contains("bucket");
         let original = Records::new(&Policy::parse_stack(views[0]).unwrap()).unwrap();
         for step in 0..150 {
             later(&mut group, random.below(3) * random.below(500));
