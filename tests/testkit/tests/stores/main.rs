@@ -14,6 +14,7 @@ mod several;
 mod store;
 #[path = "../../../../core/tests/subject/mod.rs"]
 mod subject;
+mod taking;
 mod waiting;
 
 /// Runs a function of a [`store::Kind`] as one test for each store that is named.
