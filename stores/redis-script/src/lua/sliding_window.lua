@@ -14,7 +14,10 @@ local function read_log(key, field, is_stored)
   local log = is_stored and call('HGET', key, field)
   if log and #log >= 14 and (#log - 14) % 11 == 0 then
     local sum, first, last, skip = unpack_numbers('>I5I4I4I1', log)
-    if sum < 2 ^ 32 and first <= last and last - first <= 100000 then
+    -- A damaged range would keep the server busy. But refunds leave empty chunks, so a long one is valid if its ends exist.
+    if sum < 2 ^ 32 and first <= last and (last - first <= 100000
+      or call('HGET', key, string.format('%s:%d', field, first))
+      and call('HGET', key, string.format('%s:%d', field, last - 1))) then
       return log, sum, first, last, skip
     end
   end

@@ -73,3 +73,20 @@ async fn write_fixture() {
     }
     std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1.txt"), text).unwrap();
 }
+
+#[tokio::test]
+async fn a_log_whose_refunds_left_many_empty_chunks_is_not_taken_for_damage() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "leases", "sliding 100/day");
+    // What 3.2 million overlapping grants leave behind when all are refunded, while the first chunk still counts.
+    let add_empty_chunks = "local key = redis.call('KEYS', 'rl1:*')[1] local log = redis.call('HGET', key, '0') \
+        for chunk = 1, 99999 do redis.call('HSET', key, '0:' .. chunk, struct.pack('>I5', 0)) end \
+        return redis.call('HSET', key, '0', log:sub(1, 9) .. struct.pack('>I4', 100000) .. log:sub(14))";
+    for index in 0..70 {
+        if index == 40 {
+            assert_eq!(server.run(&format!("EVAL \"{add_empty_chunks}\" 0")), ":0");
+        }
+        let decision = counts.decide("ada".as_key(), Some(START_MS + index), 1, true).await.unwrap();
+        assert_eq!(u64::from(decision.remaining), 99 - index);
+    }
+}
