@@ -32,7 +32,17 @@ help explain
 -h
 --version
 -V
+replay -l 5/hour --format combined --order time --date-format dmy --key user {log}
 """
+
+# These are parsed only: `--help` ends the run before a log or store is opened.
+VALUES = {
+    "--format": "combined vhost_combined common json json_lines caddy traefik cloudflare w3c iis cloudfront alb "
+    "aws_alb elb aws_elb s3 aws_s3 haproxy envoy istio gin squid csv tsv",
+    "--date-format": "dmy mdy ymd days",
+    "--order": "time sort file",
+}
+KEY_COMMANDS = ["show", "reset", "block --for 15m"]
 
 
 def missing(released: object, found: object, path: str = "") -> list[str]:
@@ -63,6 +73,19 @@ class Released(unittest.TestCase):
                     self.assertNotEqual(self.ratelimit(*words), "")
             self.assertIn("<svg", (Path(folder) / "plot.svg").read_text())
             self.assertEqual((Path(folder) / "decisions").read_text(), (FIXTURES / "decisions").read_text())
+
+    def test_every_value_of_a_flag_is_accepted(self) -> None:
+        for flag, values in VALUES.items():
+            for value in values.split():
+                self.ratelimit("replay", flag, value, "--help")
+            self.assertRaises(AssertionError, self.ratelimit, "replay", flag, "unknown", "--help")
+
+    def test_every_flag_of_key_is_accepted(self) -> None:
+        for command in KEY_COMMANDS:
+            for limit in ("-l", "--limit"):
+                line = f"key {command} --store memory:// --name api {limit} 5/hour --with-limits 9/hour --json ada 7"
+                self.assertIn("RATELIMIT_STORE", self.ratelimit(*line.split(), "--help"))
+            self.assertRaises(AssertionError, self.ratelimit, "key", *command.split(), "--unknown", "--help")
 
     def test_json_keeps_its_members(self) -> None:
         log = str(FIXTURES / "log.json")

@@ -18,3 +18,5 @@ const key = () => "ada";
 rateLimit(api.withLimits("50/minute"), { key });
 rateLimit(() => api.withLimits("50/minute"), { key });
 rateLimit("5/minute", { key, lockoutMs: 900_000 });
+
+Limits.prototype satisfies { fetch(request: Request): Promise<Response>; alarm(): Promise<void> };

@@ -28,3 +28,14 @@ for (const answer of answers) {
 
 const store: ClientStore = redisThrough(async (args: [string, ...string[]]) => args[0]);
 shared("5/minute", { name: "a", store });
+
+// Store health, numeric keys, and the TLS options of a cluster.
+import type { ClusterOptions, KeyLike, Restored } from "ratelimit-rs";
+
+await (stored.ready(1000) satisfies Promise<void>);
+early.decidedBy satisfies "store" | "local" | "nobody" | undefined;
+[stored.stats().busy, stored.stats().failed] satisfies (number | undefined)[];
+limiter.checkMany([7, 7n, ["ada", 7n]] satisfies KeyLike[]);
+(restored: Restored): number => restored.changedPolicies;
+({ cert: "", key: new Uint8Array(), ca: "", insecure: false, announce: "127.0.0.1:7946" }) satisfies ClusterOptions;
+({ secretFile: "secret", certFile: "cert.pem", keyFile: "key.pem", caFile: "ca.pem" }) satisfies ClusterOptions;

@@ -84,3 +84,38 @@ await limits(async () => (await handler(new Request("http://localhost/"))).statu
 const next = forNext.rateLimit(ONCE, { key: (request) => request.nextUrl.host });
 assert.deepEqual([typeof next(), typeof next(hello)], ["function", "function"]);
 console.log("the released web program runs");
+
+// Test helpers, stores, plans, per-route limits, and the options of express-rate-limit.
+for (const entry of [forExpress, forFastify, forFetch, forHono, forKoa, forNest, forNext]) {
+  (entry.disableLimits() satisfies () => void)();
+  assert.equal(typeof (entry.clearLimits satisfies () => Promise<void>), "function");
+}
+forKoa.rateLimit(ONCE, {
+  enabled: true, name: "stored", store: "memory://", deadlineMs: 50, onStoreError: "local", refusalMemoryMs: 0,
+});
+[ONCE, own, { limit: ONCE, cost: 2 }, guard, null, undefined] satisfies forExpress.Plan<unknown, unknown>[];
+({ ...own, clear: () => undefined }) satisfies RequestLimiter;
+
+const migrated: forExpress.Options = {
+  windowMs: 1000, max: 5, message: "wait", statusCode: 429, requestPropertyName: "quota", identifier: "api",
+  validate: false, standardHeaders: "draft-7", legacyHeaders: true, skipFailedRequests: true,
+  requestWasSuccessful: (_, response) => response.statusCode < 400,
+  handler: (_, response, _next, { statusCode, message, limit, max, windowMs }) =>
+    response.status(statusCode).send([message, limit, max, windowMs]),
+};
+const middleware: forExpress.RateLimitRequestHandler = forExpress.default(migrated);
+await (middleware.resetKey(forExpress.ipKeyGenerator("2001:db8::1", 56) satisfies string) satisfies Promise<void>);
+[true, "draft-6"] satisfies forExpress.Options["standardHeaders"][];
+(request: forExpress.AugmentedRequest): forExpress.RateLimitInfo => request.rateLimit;
+(info: forExpress.RateLimitInfo): { limit: number; used: number; remaining: number; resetTime: Date; key: Key } => info;
+
+for (const hook of ["onRequest", "preParsing", "preValidation", "preHandler"] as const) {
+  await Fastify().register(forFastify.rateLimit, { limit: ONCE, hook, perRoute: true, keyGenerator: key });
+}
+({ store: "memory://", enabled: true, hook: "preHandler" }) satisfies forFastify.PluginOptions;
+
+[forNest.RateLimit(ONCE, { key }), forNest.SkipRateLimit()] satisfies (ClassDecorator & MethodDecorator)[];
+const injected: forNest.AsyncOptions<unknown, unknown> = {
+  imports: [], inject: [], useFactory: async () => ({ limit: ONCE, perRoute: true, afterGuards: true }),
+};
+forNest.RateLimitModule.forRootAsync(injected) satisfies DynamicModule;

@@ -7,12 +7,18 @@
 #![allow(deprecated, unused_must_use, reason = "users get a warning, and their program still compiles")]
 
 mod core_crate;
+mod custom_store;
+mod errors;
 mod host;
 mod http;
+mod queue;
 mod quotas;
 mod saved;
+mod store_calls;
 mod store_crates;
+mod store_parts;
 mod tower;
+mod tower_shared;
 mod tower_views;
 
 use std::fmt::{Debug, Display};

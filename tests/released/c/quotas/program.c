@@ -57,3 +57,29 @@ int main(void) {
   OK(ratelimit_free(basic));
   return puts("ok") < 0;
 }
+
+/* Store health, and the names of types. External linkage makes the linker resolve each function. */
+ratelimit_status (*pin_ready)(ratelimit_limiter *, uint64_t) = ratelimit_ready;
+ratelimit_status (*pin_degraded_stats)(const ratelimit_limiter *, uint64_t *, uint64_t *) = ratelimit_degraded_stats;
+ratelimit_status (*pin_on_warning)(ratelimit_warning_fn, void *) = ratelimit_on_warning;
+ratelimit_status (*pin_leave_all)(uint64_t, bool *) = ratelimit_cluster_leave_all;
+ratelimit_status (*pin_consume_or_start)(ratelimit_limiter *, const ratelimit_key *, uint64_t, uint64_t,
+                                         ratelimit_consume_fn, void *, ratelimit_decision *,
+                                         uint64_t *) = ratelimit_consume_or_start;
+int32_t (*pin_decided_by)(const ratelimit_decision *) = ratelimit_decided_by;
+ratelimit_consume_all_fn pin_all_done = all_done;
+ratelimit_clock_fn pin_clock = (uint64_t (*)(void *))0;
+ratelimit_algorithm pin_algorithm = RATELIMIT_FIXED_WINDOW;
+ratelimit_decider pin_decider = RATELIMIT_DECIDED_BY_STORE;
+ratelimit_http_style pin_style = RATELIMIT_HTTP_STANDARD;
+ratelimit_key_kind pin_key_kind = RATELIMIT_KEY_PLAIN;
+ratelimit_kind pin_kind = RATELIMIT_ALLOWED;
+ratelimit_on_store_error pin_on_store_error = RATELIMIT_ON_STORE_ERROR_ALLOW;
+ratelimit_warning pin_warning = RATELIMIT_WARNING_STORE;
+ratelimit_option pin_option = {.name = "name", .name_length = 4, .value = "api", .value_length = 3};
+ratelimit_request pin_request = {.limiter = NULL, .key = {.bytes = "", .length = 0, .kind = 0}, .cost = 1};
+ratelimit_cluster_config pin_cluster_config = {.options = &pin_option, .option_count = 1};
+ratelimit_decision pin_decision = {.reserved = 0};
+_Static_assert(RATELIMIT_NOT_READY == 112, "status");
+_Static_assert(RATELIMIT_DECIDED_BY_STORE == 0 && RATELIMIT_DECIDED_BY_LOCAL == 1 && RATELIMIT_DECIDED_BY_NOBODY == 2,
+               "ratelimit_decider");
