@@ -7,7 +7,7 @@ use crate::joined::Joined;
 use crate::net::lock;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{Applied, Counts, OpenError, PerProcess, Store, StoreError};
+use ratelimit_shared::{Counts, OpenError, PerProcess, Store, StoreError};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
@@ -111,7 +111,7 @@ impl Store for Cluster {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
         let limit = Limit::new(name, policies);
         limit.records()?;
-        Ok(Arc::new(Applied(ClusterCounts::new(self.clone(), limit, policies))))
+        Ok(ClusterCounts::open(self.clone(), limit, policies.into()))
     }
 
     fn describe(&self) -> String {

@@ -4,9 +4,9 @@ use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
-use ratelimit_core::driver::{self, Health};
+use ratelimit_core::driver::{self, Backend, Capabilities, Health, Sent, Task};
 use ratelimit_core::{Decision, KeyRef, Policy};
-use ratelimit_shared::{Answer, Apply, StoreError, Times, now_ms};
+use ratelimit_shared::{Answer, BackendContext, Counts, StoreError, Times, built_in, now_ms};
 use std::future::ready;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -22,16 +22,21 @@ pub(crate) struct ClusterCounts {
     original: Arc<[Policy]>,
     /// The limits of a view; empty if they are the original ones.
     limits: Vec<u64>,
+    context: BackendContext,
 }
 
 impl ClusterCounts {
-    pub(crate) fn new(cluster: Cluster, limit: Limit, policies: &[Policy]) -> ClusterCounts {
-        ClusterCounts { cluster, limit, original: policies.into(), limits: Vec::new() }
+    pub(crate) fn open(cluster: Cluster, limit: Limit, original: Arc<[Policy]>) -> Arc<dyn Counts> {
+        built_in(move |context| ClusterCounts {
+            cluster: cluster.clone(),
+            limit: limit.clone(),
+            original: original.clone(),
+            limits: Vec::new(),
+            context,
+        })
     }
-}
 
-impl Apply for ClusterCounts {
-    fn apply(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Answer<driver::Reply> {
+    fn start(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Answer<driver::Reply> {
         let hub = match self.cluster.joined() {
             Ok(joined) => joined.service.hub.clone(),
             Err(error) => return Box::pin(ready(Err(error))),
@@ -68,12 +73,26 @@ impl Apply for ClusterCounts {
             Ok(if wants_count { driver::Reply::Count(reply.count()) } else { reply })
         })
     }
+}
 
-    fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.cluster.health()
+impl Backend for ClusterCounts {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
     }
 
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {
+    fn describe(&self) -> String {
+        self.context.describe()
+    }
+
+    fn send(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Sent {
+        self.context.send(|| self.start(operation, times))
+    }
+
+    fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        Some(self.cluster.health())
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         let differs = *policies != *self.original;
         let limits = policies.iter().filter(|_| differs).map(|policy| policy.data().limit).collect();
         Some(Arc::new(ClusterCounts { limits, ..self.clone() }))
@@ -81,6 +100,14 @@ impl Apply for ClusterCounts {
 
     fn can_release(&self, _key: KeyRef<'_>) -> bool {
         self.cluster.joined().is_ok_and(|joined| joined.service.hub.has_quotas())
+    }
+
+    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
+        self.context.probe(key, health, deadline_ms);
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.context.spawn(task, at_most_ms);
     }
 }
 

@@ -5,11 +5,10 @@ use crate::call::Call;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
-use ratelimit_core::driver::{Health, Operation, OwnedKey, Reply};
+use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Question, Script, key};
-use ratelimit_shared::{Answer, Apply, OpenError, StoreError, Times, now_ms};
-use std::fmt;
+use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, now_ms};
 use std::future::ready;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -19,12 +18,14 @@ use tokio::sync::oneshot;
 pub(crate) struct RedisCounts {
     link: Arc<Link>,
     script: Arc<Script>,
+    context: BackendContext,
 }
 
 impl RedisCounts {
-    pub(crate) fn new(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<RedisCounts, OpenError> {
+    pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
         Records::new(policies)?;
-        Ok(RedisCounts { link, script: Arc::new(Script::binary(name, policies)) })
+        let script = Arc::new(Script::binary(name, policies));
+        Ok(built_in(move |context| RedisCounts { link: link.clone(), script: script.clone(), context }))
     }
 
     fn start(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
@@ -69,27 +70,39 @@ impl RedisCounts {
     }
 }
 
-impl Apply for RedisCounts {
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        if Handle::try_current().is_err() {
-            // As in `runtime.block_on(counts.reset(key))`.
-            let (counts, operation) = (self.clone(), operation.map(|key| OwnedKey::new(*key)));
-            return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
-        }
-        self.start(operation, times)
+impl Backend for RedisCounts {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
     }
 
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {
-        Some(Arc::new(RedisCounts { link: self.link.clone(), script: Arc::new(self.script.with_policies(policies)) }))
+    fn describe(&self) -> String {
+        self.context.describe()
     }
 
-    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key))))
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        self.context.send(|| {
+            if Handle::try_current().is_err() {
+                // As in `runtime.block_on(counts.reset(key))`.
+                let (counts, operation) = (self.clone(), operation.map(|key| OwnedKey::new(*key)));
+                return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
+            }
+            self.start(operation, times)
+        })
     }
-}
 
-impl fmt::Debug for RedisCounts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RedisCounts").field("prefix", &self.script.prefix).finish_non_exhaustive()
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(RedisCounts { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
+    }
+
+    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        Some(self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key)))))
+    }
+
+    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
+        self.context.probe(key, health, deadline_ms);
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.context.spawn(task, at_most_ms);
     }
 }

@@ -20,7 +20,7 @@ use address::Address;
 use counts::RedisCounts;
 use link::Link;
 use ratelimit_core::Policy;
-use ratelimit_shared::{Applied, Counts, OpenError, Store};
+use ratelimit_shared::{Counts, OpenError, Store};
 use std::fmt;
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ impl Redis {
 
 impl Store for Redis {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        Ok(Arc::new(Applied(RedisCounts::new(self.link.clone(), name, policies)?)))
+        RedisCounts::open(self.link.clone(), name, policies)
     }
 
     fn describe(&self) -> String {

@@ -1,6 +1,10 @@
 //! Rate limits that many processes share through a store: a Redis server, connected processes or your own database.
 
+#[cfg(feature = "network")]
+mod apply;
 mod clock;
+#[cfg(feature = "network")]
+mod context;
 mod error;
 mod fallback;
 #[cfg(feature = "network")]
@@ -18,7 +22,11 @@ mod runtime;
 mod store;
 mod validate;
 
+#[cfg(feature = "network")]
+pub use apply::{Applied, Apply, built_in};
 pub use clock::now_ms;
+#[cfg(feature = "network")]
+pub use context::BackendContext;
 pub use error::OpenError;
 pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
@@ -37,5 +45,5 @@ pub use remote::Remote;
 #[cfg(feature = "runtime")]
 pub use runtime::runtime;
 #[cfg(feature = "network")]
-pub use store::{Answer, Applied, Apply, Counts, Store, StoreError};
+pub use store::{Answer, Counts, Store, StoreError};
 pub use validate::validate;

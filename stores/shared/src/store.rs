@@ -1,8 +1,9 @@
 //! What a store has to do.
 
+use crate::context::BackendContext;
 use crate::error::OpenError;
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{DEFAULT_DEADLINE_MS, Failure, Health, Operation, Reply, Times};
+use ratelimit_core::driver::{Backend, Failure, Health, Operation, Reply, Times};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
@@ -47,10 +48,13 @@ pub trait Counts: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Starts an operation. The limiter calls only this method, from any thread in the context of a tokio runtime.
-    ///
-    /// A built-in store queues the operation before it returns, keeps the order of the operations on a key, and sends
-    /// them whether or not the answer is polled. The limiter reads late answers too, and gives back what nobody received.
+    /// Returns the backend of a built-in store. The limiter then calls that backend, and no other method of this trait.
+    #[doc(hidden)]
+    fn backend(&self, _context: &BackendContext) -> Option<Arc<dyn Backend>> {
+        None
+    }
+
+    /// Starts an operation. It is called from any thread, in the context of a tokio runtime.
     #[doc(hidden)]
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
         match operation {
@@ -94,93 +98,6 @@ pub trait Counts: fmt::Debug + Send + Sync {
     #[doc(hidden)]
     fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
         None
-    }
-}
-
-/// The counts of a built-in store, which has one function for all operations. [`Applied`] makes them [`Counts`].
-#[doc(hidden)]
-pub trait Apply: fmt::Debug + Send + Sync {
-    /// As [`Counts::apply`].
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply>;
-
-    /// As [`Counts::health`].
-    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health>;
-
-    /// As [`Counts::with_policies`].
-    fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Apply>> {
-        None
-    }
-
-    /// As [`Counts::can_release`].
-    fn can_release(&self, _key: KeyRef<'_>) -> bool {
-        true
-    }
-}
-
-impl Apply for Arc<dyn Apply> {
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        (**self).apply(operation, times)
-    }
-
-    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        (**self).health(key)
-    }
-
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        (**self).can_release(key)
-    }
-}
-
-/// Adds the other methods of [`Counts`] to an [`Apply`].
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct Applied<A>(pub A);
-
-impl<A: Apply> Applied<A> {
-    fn ask<T: 'static>(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>, read: fn(Reply) -> T) -> Answer<T> {
-        Box::pin(
-            self.0
-                .apply(operation, Times { at_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX })
-                .map_ok(read),
-        )
-    }
-}
-
-impl<A: Apply> Counts for Applied<A> {
-    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
-        self.ask(Operation::Decide { key, cost, take }, now_ms, Reply::decision)
-    }
-
-    fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> Answer<u32> {
-        self.ask(Operation::Refund { key, decision: *decision }, now_ms, Reply::permits)
-    }
-
-    fn reset(&self, key: KeyRef<'_>) -> Answer<bool> {
-        self.ask(Operation::Reset(key), None, |reply| reply.count() > 0)
-    }
-
-    fn clear(&self) -> Answer<()> {
-        self.ask(Operation::Clear, None, |_| ())
-    }
-
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        self.0.apply(operation, times)
-    }
-
-    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        Some(self.0.health(key))
-    }
-
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
-        Some(Arc::new(Applied(self.0.with_policies(policies)?)))
-    }
-
-    fn has_quotas(&self) -> bool {
-        true
-    }
-
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        self.0.can_release(key)
     }
 }
 

@@ -3,10 +3,10 @@
 use crate::server::{Server, free_port};
 use crate::{open, policies, take, until};
 use futures_util::future::join_all;
-use ratelimit_core::AsKey;
 use ratelimit_core::driver::{Operation, Supervisor};
+use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
-use ratelimit_shared::{Remote, Times, default_settings};
+use ratelimit_shared::{Counts, OpenError, Remote, Store, Times, default_settings};
 use std::sync::Arc;
 use tokio::time::sleep;
 
@@ -74,4 +74,23 @@ async fn a_view_of_a_limit_of_0_finds_its_server_again() {
     }
     let _server = Server::start_at(port, "redis-server", &[]);
     until("the server decides", async || !is_degraded().await).await;
+}
+
+#[test]
+fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
+    #[derive(Debug)]
+    struct Prefixed(Redis);
+
+    impl Store for Prefixed {
+        fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+            self.0.open(&format!("tenant-{name}"), policies)
+        }
+    }
+
+    let server = Server::start("redis-server", &[]);
+    let store = Prefixed(Redis::new(&server.url()).unwrap());
+    let backend = Remote::open(&store, "plans", &policies("5/day"), None).unwrap();
+    let view = backend.with_policies(&policies("9/day")).unwrap();
+    assert!(view.has_quotas() && view.can_release("ada".as_key()) && view.health(None).is_some());
+    assert_eq!(view.describe(), "your own store");
 }
