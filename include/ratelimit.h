@@ -181,7 +181,10 @@ typedef enum {
   RATELIMIT_FOREIGN_FILE = 110,
   /** The file in config.path is in use by processes that cannot share a lock with this one. */
   RATELIMIT_FILE_IN_USE = 111,
-  /** The store did not work before the timeout of ratelimit_ready. The message has the cause. */
+  /**
+   * The store did not work before the timeout of ratelimit_ready, or the system has no thread for a call with a
+   * callback. The message has the cause.
+   */
   RATELIMIT_NOT_READY = 112,
 } ratelimit_status;
 
@@ -841,7 +844,8 @@ ratelimit_status ratelimit_consume(ratelimit_limiter *limiter,
  * - `ticket`: receives a number for ratelimit_consume_cancel; may be NULL.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE (`cost`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG
- * (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER. Then `done` is not called.
+ * (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_NOT_READY (no thread can be started). Then `done` is
+ * not called.
  */
 RATELIMIT_API
 ratelimit_status ratelimit_consume_start(ratelimit_limiter *limiter,
@@ -859,7 +863,7 @@ ratelimit_status ratelimit_consume_start(ratelimit_limiter *limiter,
  * - `decision`: receives the decision if it is known at once.
  * - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
  *
- * Fails as ratelimit_consume does. Then `done` is not called.
+ * Fails as ratelimit_consume and ratelimit_consume_start do. Then `done` is not called.
  */
 RATELIMIT_API
 RATELIMIT_MUST_USE
@@ -876,7 +880,7 @@ ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
  * Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
  * are those of ratelimit_consume_or_start.
  *
- * Fails as ratelimit_check does. Then `done` is not called.
+ * Fails as ratelimit_check and ratelimit_consume_start do. Then `done` is not called.
  */
 RATELIMIT_API
 RATELIMIT_MUST_USE

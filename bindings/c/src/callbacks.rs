@@ -1,9 +1,11 @@
 //! The threads that run the caller's functions. They do nothing else, so a function can block or call the library.
 
+use crate::started::lock;
 use ratelimit_any::PerProcess;
 use std::cell::OnceCell;
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
+use std::{io, thread};
 
 /// Passes on the answers of started waits.
 pub(crate) static ANSWERS: Callbacks = Callbacks { name: "ratelimit-done", sender: PerProcess::new() };
@@ -20,18 +22,28 @@ thread_local! {
 /// A thread that runs functions in order. It starts at its first use in each process.
 pub(crate) struct Callbacks {
     name: &'static str,
-    sender: PerProcess<Sender<Callback>>,
+    sender: PerProcess<Mutex<Option<Sender<Callback>>>>,
 }
 
 impl Callbacks {
+    /// Queues a function. It is dropped if the thread cannot start, which a successful `start` rules out.
     pub(crate) fn send(&self, callback: impl FnOnce() + Send + 'static) {
-        let sender = self.sender.get(|| {
-            let (sender, receiver) = channel();
-            let run = || QUEUE.with(|queue| queue.get_or_init(|| receiver).iter().for_each(|callback| callback()));
-            thread::Builder::new().name(self.name.into()).spawn(run).expect("a thread can be started");
-            sender
-        });
-        sender.send(Box::new(callback)).expect("the thread does not end");
+        if let Ok(sender) = self.start() {
+            let _ = sender.send(Box::new(callback));
+        }
+    }
+
+    /// Starts the thread unless it is running, and returns its queue.
+    pub(crate) fn start(&self) -> io::Result<Sender<Callback>> {
+        let started = self.sender.get(Mutex::default);
+        let mut started = lock(&started);
+        if let Some(sender) = &*started {
+            return Ok(sender.clone());
+        }
+        let (sender, receiver) = channel();
+        let run = || QUEUE.with(|queue| queue.get_or_init(|| receiver).iter().for_each(|callback| callback()));
+        thread::Builder::new().name(self.name.into()).spawn(run)?;
+        Ok(started.insert(sender).clone())
     }
 }
 

@@ -7,7 +7,8 @@ use crate::status::ratelimit_status;
 use crate::warning::receive_log;
 use core::ffi::{c_char, c_void};
 use core::mem::offset_of;
-use ratelimit_any::{Cluster, ClusterConfig, leave_all, runtime};
+use ratelimit_any::{Cluster, ClusterConfig, leave_all};
+use ratelimit_core::driver::Call;
 use std::time::Duration;
 
 /// A process in a cluster. Join once, and use it for all limiters: set config.cluster.
@@ -100,7 +101,7 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
             config.set(name, value).map_err(Failure::of_option)?;
         }
         receive_log();
-        let joined = Cluster::join(config.runtime(runtime().handle().clone()))?;
+        let joined = Cluster::join(config)?;
         answer.put(Box::into_raw(Box::new(joined)).cast());
         Ok(())
     })
@@ -122,7 +123,8 @@ pub unsafe extern "C" fn ratelimit_cluster_leave(
     guarded(|| {
         // SAFETY: the header requires a pointer from ratelimit_cluster_join.
         let cluster = unsafe { joined(cluster) }.ok_or(Failure::Null { field: "cluster" })?;
-        let left = runtime().block_on(cluster.leave(Duration::from_millis(deadline_ms)));
+        let (cluster, deadline) = (cluster.clone(), Duration::from_millis(deadline_ms));
+        let left = Call::of_task(Box::pin(async move { cluster.leave(deadline).await })).wait();
         // SAFETY: the header requires NULL or memory for a bool.
         unsafe { put_if_wanted(in_order, left) }
         Ok(())

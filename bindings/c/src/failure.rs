@@ -49,6 +49,7 @@ pub(crate) enum Failure {
     /// The message of an option that is unknown or has a wrong value.
     Option(Box<str>),
     NotReady(Box<str>),
+    NoThread,
     Freed,
     NotALimiter,
     Panicked {
@@ -95,7 +96,7 @@ impl Failure {
                 _ => RATELIMIT_FILE_ERROR,
             },
             Failure::NotText { .. } | Failure::SeveralStores | Failure::Option(_) => RATELIMIT_MALFORMED,
-            Failure::NotReady(_) => RATELIMIT_NOT_READY,
+            Failure::NotReady(_) | Failure::NoThread => RATELIMIT_NOT_READY,
             Failure::NotInMemory | Failure::Unsupported(_) => RATELIMIT_UNSUPPORTED,
             Failure::Null { .. } => RATELIMIT_NULL_POINTER,
             Failure::Unknown { .. } => RATELIMIT_UNKNOWN_VALUE,
@@ -128,7 +129,7 @@ impl Failure {
             | Failure::Unsupported(_)
             | Failure::Freed
             | Failure::NotALimiter => "limiter",
-            Failure::Restore(_) | Failure::Panicked { .. } => "",
+            Failure::Restore(_) | Failure::NoThread | Failure::Panicked { .. } => "",
         }
     }
 
@@ -167,6 +168,9 @@ impl fmt::Display for Failure {
             }
             Failure::Unsupported(text) => f.write_str(text),
             Failure::Option(text) | Failure::NotReady(text) => f.write_str(text),
+            Failure::NoThread => {
+                f.write_str("cannot start a thread for the call; try again, or use the blocking function")
+            }
             Failure::Freed => f.write_str("limiter was freed"),
             Failure::NotALimiter => f.write_str("limiter is not a pointer that ratelimit_new returned"),
             Failure::Panicked { text } => write!(f, "the library has a bug: {text}"),

@@ -6,24 +6,25 @@ use crate::limiter::{ratelimit_limiter, users};
 use crate::store::Functions;
 use crate::users::{InUse, Users};
 use crate::warning::{collected, reported};
-use ratelimit_any::{CallError, PerProcess};
+use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking};
 use ratelimit_core::WaitError;
 use ratelimit_core::driver::{Call, Step};
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Wake, Waker};
 use std::time::Duration;
-use std::{future, thread};
-use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// How many threads can run config.increment for started waits.
 const COUNTING_THREADS: usize = 16;
 
+/// Not the runtime of the stores: a poll can block, for the lock of a file store or in the caller's clock.
+static RUNTIME: RuntimeThread = RuntimeThread::new("ratelimit-wait", |builder| {
+    builder.enable_time().max_blocking_threads(COUNTING_THREADS).thread_name("ratelimit-count")
+});
 /// The child of a fork has none of its parent's waits.
 static STARTED: PerProcess<Started> = PerProcess::new();
 /// It goes on in the child of a fork, so a ticket of the parent cancels nothing there.
@@ -35,8 +36,6 @@ type Answer<T> = Result<T, Failure>;
 #[derive(Default)]
 struct Started {
     by_ticket: Mutex<HashMap<u64, Arc<dyn Cancel>>>,
-    /// Not the runtime of the stores: a poll can block, for the lock of a folder or in the caller's clock.
-    runtime: OnceLock<Handle>,
 }
 
 struct Wait<T> {
@@ -72,19 +71,20 @@ pub(crate) unsafe fn answer_or_start<T: Send + 'static>(
         }
         // SAFETY: the caller promises the same.
         let limiters = limiters.into_iter().map(|limiter| unsafe { users(limiter) }).collect::<Result<_, _>>()?;
-        Ok(start(limiters, functions, call, later))
+        start(limiters, functions, call, later)
     })
 }
 
-/// Goes on with a call in the background, and returns its ticket, which is never 0.
+/// Goes on with a call in the background, and returns its ticket, which is never 0. If the threads cannot
+/// start, the call is cancelled.
 pub(crate) fn start<T: Send + 'static>(
     limiters: Vec<Arc<Users>>,
     functions: Functions,
     call: Begun<T>,
     done: impl FnOnce(Answer<T>) + Send + 'static,
-) -> u64 {
+) -> Result<u64, Failure> {
     let started = STARTED.get(Started::default);
-    let runtime = started.runtime.get_or_init(start_runtime).clone();
+    let runtime = ANSWERS.start().and_then(|_| RUNTIME.handle()).map_err(|_| Failure::NoThread)?;
     let wait = Arc::new(Wait { call: Mutex::new(Some(call)), woken: Notify::new() });
     let ticket = NEXT_TICKET.fetch_add(1, Ordering::Relaxed);
     let limiter = Arc::new(InUse::new(limiters, functions, ticket, &Arc::clone(&wait).into()));
@@ -98,7 +98,7 @@ pub(crate) fn start<T: Send + 'static>(
         }
         lock(&started.by_ticket).remove(&ticket);
     });
-    ticket
+    Ok(ticket)
 }
 
 /// Ends a wait unless it has its answer; returns whether it did.
@@ -132,7 +132,7 @@ impl<T: Send + 'static> Wait<T> {
                 Step::Sleep(Some(wait_ms)) => _ = timeout(Duration::from_millis(wait_ms), self.woken.notified()).await,
                 Step::Count(hit, _) => {
                     let increment = limiter.functions.increment;
-                    let count = spawn_blocking(move || increment.count(&hit)).await;
+                    let count = run_blocking(move || increment.count(&hit)).await;
                     lock(&self.call).as_mut()?.counted(count.unwrap_or_else(|error| Err(error.to_string())));
                 }
             }
@@ -157,16 +157,6 @@ impl<T> Wake for Wait<T> {
     fn wake(self: Arc<Self>) {
         self.woken.notify_one();
     }
-}
-
-fn start_runtime() -> Handle {
-    let mut builder = Builder::new_current_thread();
-    builder.enable_time().max_blocking_threads(COUNTING_THREADS).thread_name("ratelimit-count");
-    let runtime = builder.build().expect("timers need nothing of the system");
-    let handle = runtime.handle().clone();
-    let run = move || runtime.block_on(future::pending::<()>());
-    thread::Builder::new().name("ratelimit-wait".into()).spawn(run).expect("a thread can be started");
-    handle
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -59,7 +59,8 @@ pub enum ratelimit_status {
     RATELIMIT_FOREIGN_FILE = 110,
     /// The file in config.path is in use by processes that cannot share a lock with this one.
     RATELIMIT_FILE_IN_USE = 111,
-    /// The store did not work before the timeout of ratelimit_ready. The message has the cause.
+    /// The store did not work before the timeout of ratelimit_ready, or the system has no thread for a call with a
+    /// callback. The message has the cause.
     RATELIMIT_NOT_READY = 112,
 }
 

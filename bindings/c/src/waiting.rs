@@ -65,7 +65,8 @@ pub unsafe extern "C" fn ratelimit_consume(
 /// - `ticket`: receives a number for ratelimit_consume_cancel; may be NULL.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE (`cost`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG
-/// (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER. Then `done` is not called.
+/// (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_NOT_READY (no thread can be started). Then `done` is
+/// not called.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_consume_start(
     limiter: *mut ratelimit_limiter,
@@ -84,7 +85,7 @@ pub unsafe extern "C" fn ratelimit_consume_start(
         let number = reported(store.functions.receiver, || {
             let call = store.handle.wait(key, cost, timeout(timeout_ms));
             started::start(vec![users], store.functions, call, |answer| receiver.receive(answer))
-        });
+        })?;
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { put_if_wanted(ticket, number) }
         Ok(())
@@ -97,7 +98,7 @@ pub unsafe extern "C" fn ratelimit_consume_start(
 /// - `decision`: receives the decision if it is known at once.
 /// - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
 ///
-/// Fails as ratelimit_consume does. Then `done` is not called.
+/// Fails as ratelimit_consume and ratelimit_consume_start do. Then `done` is not called.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_consume_or_start(
@@ -118,7 +119,7 @@ pub unsafe extern "C" fn ratelimit_consume_or_start(
 /// Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
 /// are those of ratelimit_consume_or_start.
 ///
-/// Fails as ratelimit_check does. Then `done` is not called.
+/// Fails as ratelimit_check and ratelimit_consume_start do. Then `done` is not called.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_check_or_start(

@@ -88,6 +88,9 @@ fn in_child(run: impl FnOnce() -> bool) -> bool {
 /// All in one test: while a test forks, no other thread may be in a call.
 #[test]
 fn forks() {
+    // First, because a child can reuse the stacks of its parent's threads.
+    #[cfg(target_os = "linux")]
+    a_wait_that_gets_no_thread_fails_and_takes_nothing();
     a_child_is_warned_once_of_each_limiter_that_is_older_than_it();
     a_child_has_threads_of_its_own_and_shares_the_store();
 }
@@ -142,4 +145,22 @@ fn a_child_is_warned_once_of_each_limiter_that_is_older_than_it() {
     assert_eq!((check(old), warned()), (0, 0), "the parent is not told, and counts apart");
     // SAFETY: each is freed once.
     assert_eq!(unsafe { [ratelimit_free(old), ratelimit_free(silent)] }, [RATELIMIT_OK; 2]);
+}
+
+#[cfg(target_os = "linux")]
+fn a_wait_that_gets_no_thread_fails_and_takes_nothing() {
+    unsafe extern "C" fn done(_: *mut c_void, _: i32, _: *const ratelimit_decision) {}
+    assert!(in_child(|| {
+        let (limiter, key) = (limiter(None, &Warnings::default()), ratelimit_key { bytes: null(), length: 0, kind: 0 });
+        let mut before = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+        // SAFETY: each pointer is to what it says, or NULL.
+        let status = unsafe {
+            libc::getrlimit(libc::RLIMIT_AS, &mut before);
+            libc::setrlimit(libc::RLIMIT_AS, &libc::rlimit { rlim_cur: 0, ..before });
+            let status = ratelimit_consume_start(limiter, &key, 1, 0, Some(done), null_mut(), null_mut());
+            libc::setrlimit(libc::RLIMIT_AS, &before);
+            status
+        };
+        status == ratelimit_status::RATELIMIT_NOT_READY && started(limiter) == Some(1)
+    }));
 }

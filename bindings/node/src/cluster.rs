@@ -2,7 +2,7 @@
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use napi_derive::napi;
-use ratelimit_any::{ClusterConfig, runtime};
+use ratelimit_any::ClusterConfig;
 use ratelimit_javascript::{Engine, Mailbox, Result, text, unpack};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -37,8 +37,7 @@ pub fn in_cluster(engine: &Engine, policies: &[f64], options: &[u8], membership:
 #[napi(catch_unwind)]
 pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Result<u32> {
     let (cluster, deadline) = (membership.cluster.clone(), Duration::from_millis(deadline_ms.unsigned_abs()));
-    let left = runtime().spawn(async move { cluster.leave(deadline).await });
-    engine.wait_for(Box::pin(async { left.await.unwrap_or(false) }))
+    engine.wait_for(Box::pin(async move { cluster.leave(deadline).await }))
 }
 
 /// Passes on the warnings of clusters, which go to the crate `log`.

@@ -7,7 +7,7 @@ use crate::options::{self, failed};
 use crate::warning;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString};
-use ratelimit_any::{ClusterConfig, runtime};
+use ratelimit_any::ClusterConfig;
 use ratelimit_core::driver;
 use std::time::Duration;
 
@@ -55,8 +55,7 @@ impl Cluster {
     fn _leave(&self, timeout: &Bound<'_, PyAny>) -> PyResult<Py<PyAny>> {
         let (py, joined) = (timeout.py(), self.joined.clone());
         let timeout = number::timeout(timeout)?.unwrap_or(LONGEST);
-        let left = runtime().spawn(async move { joined.leave(timeout).await });
-        Call::begin(py, driver::Call::of_task(Box::pin(async { Ok(left.await) })), |left| left.unwrap_or(false))
+        Call::begin(py, driver::Call::of_task(Box::pin(async move { Ok(joined.leave(timeout).await) })), |left| left)
     }
 
     /// Leaves every cluster of this process, and returns when that is done.

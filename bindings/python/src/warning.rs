@@ -3,6 +3,7 @@
 use log::{LevelFilter, Log, Metadata, Record};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use ratelimit_any::RuntimeThread;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
@@ -26,6 +27,9 @@ fn try_log(py: Python<'_>, code: &str, message: &str) -> PyResult<()> {
     options.set_item("extra", extra)?;
     logger.call_method("warning", (message,), Some(&options)).map(drop)
 }
+
+/// Logs the warnings of background tasks, in FIFO order.
+static WARNINGS: RuntimeThread = RuntimeThread::new("ratelimit-warn", |builder| builder);
 
 /// Passes on the warnings of stores, which go to the crate `log`.
 struct Forward;
@@ -51,9 +55,12 @@ impl Log for Forward {
         if record.target() == "ratelimit" && Handle::try_current().is_err() {
             // A store that is being opened, in a thread of Python.
             warn();
-        } else {
+        } else if let Ok(runtime) = WARNINGS.handle() {
             // Not here: I/O must not wait for the GIL, and a thread with the GIL can wait for a lock of the caller.
-            ratelimit_any::runtime().spawn_blocking(warn);
+            runtime.spawn(async move { warn() });
+        } else {
+            // Without a thread the warning is lost.
+            PENDING.fetch_sub(1, Ordering::SeqCst);
         }
     }
 

@@ -57,7 +57,7 @@ pub use ratelimit_core::driver::CallError;
 pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
-pub use ratelimit_shared::{PerProcess, process_id, runtime};
+pub use ratelimit_shared::{PerProcess, RuntimeThread, process_id, run_blocking, runtime};
 pub use system::{OnStoreError, OpenError};
 #[cfg(not(target_os = "unknown"))]
 pub use {

@@ -1,10 +1,15 @@
 //! A call that can be awaited, or waited for in a thread.
 
 use ratelimit_core::driver::Call;
-use ratelimit_shared::runtime;
+use ratelimit_shared::RuntimeThread;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::runtime::Builder;
 use tokio::time::{Sleep, sleep};
+
+/// Separate from the runtime of the stores, so that timers work without free file descriptors.
+static TIMERS: RuntimeThread = RuntimeThread::new("ratelimit-timer", Builder::enable_time);
 
 /// A call that has begun. Write `.await` or [`.wait()`](Pending::wait) for its answer.
 ///
@@ -13,7 +18,7 @@ use tokio::time::{Sleep, sleep};
 #[must_use = "write .await or .wait() to get the answer"]
 pub struct Pending<T> {
     call: Call<T>,
-    timer: Option<Pin<Box<Sleep>>>,
+    timer: Option<Timer>,
 }
 
 impl<T: 'static> Pending<T> {
@@ -34,10 +39,31 @@ impl<T: Unpin + 'static> Future for Pending<T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let Pending { call, timer } = self.get_mut();
-        call.poll_with(context, Pin::new(timer), |time| {
-            let runtime = runtime();
+        call.poll_with(context, Pin::new(timer), Timer::new)
+    }
+}
+
+/// Holds `None` if no thread can be started. Then the task yields and polls its call again, which reads the clock.
+#[derive(Debug)]
+struct Timer(Option<Pin<Box<Sleep>>>);
+
+impl Timer {
+    fn new(time: Duration) -> Timer {
+        Timer(TIMERS.handle().ok().map(|runtime| {
             let _inside = runtime.enter();
             Box::pin(sleep(time))
-        })
+        }))
+    }
+}
+
+impl Future for Timer {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        if let Some(sleep) = &mut self.0 {
+            return sleep.as_mut().poll(context);
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
     }
 }

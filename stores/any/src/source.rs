@@ -9,7 +9,7 @@ use ratelimit_core::{Config, Limiter, Policy};
 #[cfg(not(target_os = "unknown"))]
 use {
     ratelimit_core::{Increments, driver::Function},
-    ratelimit_shared::{Remote, Store},
+    ratelimit_shared::{Remote, Store, runtime},
     std::path::{Path, PathBuf},
 };
 
@@ -104,11 +104,6 @@ impl Request<'_> {
     pub(crate) fn in_store(&self, store: &dyn Store) -> Result<Arc<dyn Backend>, OpenError> {
         Remote::open(store, self.name, self.policies, Some(runtime))
     }
-}
-
-#[cfg(not(target_os = "unknown"))]
-fn runtime() -> tokio::runtime::Handle {
-    ratelimit_shared::runtime().handle().clone()
 }
 
 /// An address can contain a password, so it is not shown.

@@ -75,7 +75,8 @@ impl Cluster {
         self.0.has_left.store(true, Ordering::Relaxed);
         let joined = lock(&self.0.own.get(Own::default).joined).clone();
         match joined {
-            Some(joined) => joined.service.clone().leave(deadline).await,
+            // On the cluster's runtime, so the caller needs none.
+            Some(joined) => joined.service.runtime.spawn(joined.service.clone().leave(deadline)).await.unwrap_or(false),
             None => true,
         }
     }

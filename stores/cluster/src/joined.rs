@@ -35,8 +35,8 @@ impl Joined {
         parent_port: Option<u16>,
     ) -> Result<Joined, OpenError> {
         let (listen, announce, tls) = config.check()?;
-        let runtime = runtime.unwrap_or_else(|| ratelimit_shared::runtime().handle().clone());
         let failed = |error: io::Error| OpenError::Address(format!("cannot listen on {listen}: {error}"));
+        let runtime = runtime.map_or_else(ratelimit_shared::runtime, Ok).map_err(failed)?;
         let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         let hub = Arc::new(Hub::new(new_id().map_err(failed)?, config.max_identities, health));

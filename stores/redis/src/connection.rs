@@ -9,17 +9,18 @@ use crate::tls;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, unfold};
 use ratelimit_redis_script::errors::without_arguments;
+use ratelimit_shared::run_blocking;
 use redis::{Cmd, FromRedisValue, ServerError, Value, cmd, from_redis_value, parse_redis_value_async};
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpStream, lookup_host};
-use tokio::task::spawn_blocking;
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 pub(crate) struct Connection {
@@ -60,12 +61,13 @@ impl Connection {
             #[cfg(not(unix))]
             Node::Unix(_) => return Err(io::Error::other("this system has no Unix sockets; write redis://host:6379")),
         };
-        let socket = first_success(lookup_host((host, port)).await?.map(TcpStream::connect).collect()).await?;
+        let socket =
+            first_success(resolve(host.to_owned(), port).await?.into_iter().map(TcpStream::connect).collect()).await?;
         socket.set_nodelay(true)?;
         let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(5));
         SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
         let Some(settings) = address.tls.clone() else { return Ok(Connection::over(socket)) };
-        let config = spawn_blocking(move || tls::configure(&settings)).await??;
+        let config = run_blocking(move || tls::configure(&settings)).await??;
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         tls::handshake(TlsConnector::from(Arc::new(config)).connect(name, socket)).await.map(Connection::over)
     }
@@ -112,4 +114,12 @@ impl Connection {
 /// Returns an error as the server wrote it, without the arguments that it quotes.
 pub(crate) fn error_text(error: &ServerError) -> String {
     format!("{} {}", error.code(), without_arguments(error.details().unwrap_or_default()))
+}
+
+/// Unlike tokio's `lookup_host`, it returns an error if no thread can be started.
+async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
+    match host.parse() {
+        Ok(ip) => Ok(vec![SocketAddr::new(ip, port)]),
+        Err(_) => Ok(run_blocking(move || (host, port).to_socket_addrs()).await??.collect()),
+    }
 }

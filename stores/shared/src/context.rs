@@ -2,9 +2,10 @@
 
 use crate::clock::now_ms;
 use crate::store::Answer;
-use ratelimit_core::driver::{Backend, Health, Operation, OwnedKey, Probing, Reply, Sent, Task, Times};
+use ratelimit_core::driver::{Backend, Failure, Health, Operation, OwnedKey, Probing, Reply, Sent, Task, Times};
 use ratelimit_core::{AsKey, KeyRef};
 use std::future::poll_fn;
+use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use tokio::time::{sleep, timeout};
 const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 /// Returns the runtime of a limiter. With `None` each call uses that of its caller.
-pub(crate) type GetRuntime = Option<fn() -> Handle>;
+pub(crate) type GetRuntime = Option<fn() -> io::Result<Handle>>;
 
 /// What a limiter passes to its backend. The backend forwards the methods of [`Backend`] that have the same names.
 #[doc(hidden)]
@@ -44,9 +45,12 @@ impl BackendContext {
         self.description.to_string()
     }
 
-    /// Starts an operation, and polls its reply, in the context of the runtime.
+    /// Starts an operation, and polls its reply, in the context of the runtime. It fails if the runtime cannot start.
     pub fn send(&self, start: impl FnOnce() -> Answer<Reply>) -> Sent {
-        let runtime = self.runtime.map(|runtime| runtime());
+        let runtime = match self.runtime.map(|runtime| runtime()).transpose() {
+            Ok(runtime) => runtime,
+            Err(error) => return Sent::Done(Err(Failure::Error(error.to_string()))),
+        };
         let inside = runtime.as_ref().map(Handle::enter);
         // Otherwise tokio hides a reply that has arrived from a task that has used up its budget.
         let mut reply = unconstrained(start());
@@ -68,7 +72,7 @@ impl BackendContext {
     }
 
     fn run(&self, task: impl Future<Output: Send> + Send + 'static) {
-        if let Some(runtime) = self.runtime.map(|runtime| runtime()).or_else(|| Handle::try_current().ok()) {
+        if let Some(runtime) = self.runtime.map_or_else(|| Handle::try_current().ok(), |runtime| runtime().ok()) {
             runtime.spawn(task);
         }
     }

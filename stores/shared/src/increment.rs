@@ -1,5 +1,6 @@
 //! A store of the user's own, which is one function.
 
+use crate::blocking::run_blocking;
 use crate::error::OpenError;
 use crate::store::{Answer, Counts, Store, StoreError};
 use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
@@ -61,7 +62,7 @@ impl Increment {
         Increment(Arc::new(move |hit| {
             let increment = Arc::clone(&increment);
             Box::pin(async move {
-                let count = tokio::task::spawn_blocking(move || increment(hit).map_err(StoreError::new)).await;
+                let count = run_blocking(move || increment(hit).map_err(StoreError::new)).await;
                 count.map_err(StoreError::new)?
             })
         }))

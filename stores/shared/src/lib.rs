@@ -2,6 +2,8 @@
 
 #[cfg(feature = "network")]
 mod apply;
+#[cfg(feature = "network")]
+mod blocking;
 mod clock;
 #[cfg(feature = "network")]
 mod context;
@@ -24,6 +26,8 @@ mod validate;
 
 #[cfg(feature = "network")]
 pub use apply::{Applied, Apply, built_in};
+#[cfg(feature = "network")]
+pub use blocking::run_blocking;
 pub use clock::now_ms;
 #[cfg(feature = "network")]
 pub use context::BackendContext;
@@ -43,7 +47,7 @@ pub use ratelimit_core::driver::{CallError, StoredKey, hex, identity, plain_lett
 #[cfg(feature = "network")]
 pub use remote::Remote;
 #[cfg(feature = "runtime")]
-pub use runtime::runtime;
+pub use runtime::{RuntimeThread, runtime};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
 pub use validate::validate;

@@ -1,23 +1,64 @@
 //! The threads that talk to stores, for programs that have no tokio runtime of their own.
 
 use crate::process::PerProcess;
-use std::sync::{Arc, OnceLock};
-use tokio::runtime::{Builder, Runtime};
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::{future, io, thread};
+use tokio::runtime::{Builder, Handle};
 
-/// Two threads must not both make one: the spare one cannot be dropped in async code.
-static RUNTIME: PerProcess<OnceLock<Arc<Runtime>>> = PerProcess::new();
-
-/// Returns the runtime of this process. It starts at the first call, and again after a fork.
+/// Returns the runtime that does the I/O of all stores in this process.
 ///
-/// # Panics
-/// If the system refuses a thread.
+/// # Errors
+/// If it cannot start for lack of a thread or of file descriptors. The next call tries again.
 #[doc(hidden)]
-pub fn runtime() -> Arc<Runtime> {
-    Arc::clone(RUNTIME.get(OnceLock::new).get_or_init(|| {
-        // The threads only pass on answers of servers, so few are enough.
-        let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(2).thread_name("ratelimit").enable_all().build().expect("a thread can be started").into()
-    }))
+pub fn runtime() -> io::Result<Handle> {
+    static RUNTIME: RuntimeThread = RuntimeThread::new("ratelimit", Builder::enable_all);
+    RUNTIME.handle()
+}
+
+/// A tokio runtime on one thread of its own. It starts at its first use, and again after a fork.
+///
+/// The builder of tokio's multi-threaded runtime is not used, because it panics if a worker cannot start.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct RuntimeThread {
+    name: &'static str,
+    configure: fn(&mut Builder) -> &mut Builder,
+    started: PerProcess<Mutex<Option<Handle>>>,
+}
+
+impl RuntimeThread {
+    /// The runtime needs file descriptors only if `configure` enables I/O.
+    pub const fn new(name: &'static str, configure: fn(&mut Builder) -> &mut Builder) -> RuntimeThread {
+        RuntimeThread { name, configure, started: PerProcess::new() }
+    }
+
+    /// Returns the runtime.
+    ///
+    /// # Errors
+    /// If it cannot start. The next call tries again.
+    pub fn handle(&self) -> io::Result<Handle> {
+        let started = self.started.get(Mutex::default);
+        let mut started = started.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(handle) = &*started {
+            return Ok(handle.clone());
+        }
+        let explain = |error| io::Error::other(format!("cannot start a background thread: {error}"));
+        Ok(started.insert(self.start().map_err(explain)?).clone())
+    }
+
+    fn start(&self) -> io::Result<Handle> {
+        let (name, configure, (sender, receiver)) = (self.name, self.configure, mpsc::channel());
+        // The new thread builds the runtime: an async caller could not drop it, and tokio's signal driver can panic.
+        let run = move || match configure(Builder::new_current_thread().thread_name(name)).build() {
+            Ok(runtime) => {
+                let _ = sender.send(Ok(runtime.handle().clone()));
+                runtime.block_on(future::pending::<()>());
+            }
+            Err(error) => _ = sender.send(Err(error)),
+        };
+        thread::Builder::new().name(name.into()).spawn(run)?;
+        receiver.recv().map_err(|_| io::Error::other("tokio could not create its runtime"))?
+    }
 }
 
 #[cfg(test)]
@@ -30,7 +71,7 @@ mod tests {
         let start = || {
             let own = super::Builder::new_current_thread().build().expect("it needs no thread");
             all_there.wait();
-            own.block_on(async { super::runtime() });
+            own.block_on(async { super::runtime() }).expect("it starts");
         };
         std::thread::scope(|scope| (0..16).for_each(|_| drop(scope.spawn(start))));
     }
