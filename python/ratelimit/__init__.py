@@ -17,7 +17,8 @@ are those of an older package with the same name, and work as they did there.
 from . import _interpreter  # noqa: F401  Before everything that needs the module in Rust.
 
 # isort: split
-from . import _process
+# A call must not be the first to import a module: it may find no free file descriptor.
+from . import _green, _process, _tasks, _trio  # noqa: F401
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster
 from ._guard import Guard, RateLimited

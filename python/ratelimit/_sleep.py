@@ -3,7 +3,7 @@
 import select
 import sys
 import threading
-from contextlib import suppress
+import time
 from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Protocol, TypeGuard, TypeVar, cast
 
@@ -19,6 +19,8 @@ LONGEST_S = 86_400.0
 """A longer sleep is interrupted once a day, because timers have limits."""
 SIGNALS_S = 0.05
 """How often the main thread looks for signals, such as Ctrl-C."""
+POLL_S = 0.005
+"""How often a notifier is polled while there is no file descriptor or thread to watch it."""
 
 
 class Stores(Protocol):
@@ -72,9 +74,14 @@ def wait_for(notifier: _Notifier, seconds: float) -> None:
     """Blocks until a notifier can be read, at most for so long. Unlike `select`, it works with any number of files."""
     import socket
 
-    with socket.socket(fileno=socket.dup(notifier.fileno())) as reader, suppress(TimeoutError, BlockingIOError):
-        reader.settimeout(seconds)
-        reader.recv(1, socket.MSG_PEEK)
+    try:
+        with socket.socket(fileno=socket.dup(notifier.fileno())) as reader:
+            reader.settimeout(seconds)
+            reader.recv(1, socket.MSG_PEEK)
+    except (TimeoutError, BlockingIOError):
+        pass
+    except OSError:
+        time.sleep(min(seconds, POLL_S))
 
 
 def is_answer(call: "T | _Call[T]") -> TypeGuard[T]:
@@ -84,7 +91,7 @@ def is_answer(call: "T | _Call[T]") -> TypeGuard[T]:
 
 async def finish_in_loop(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Does the same as `finish`, while the event loop goes on."""
-    # Loaded here, because it takes long and most programs do not need it.
+    # Imported here, because that module imports this one.
     from ._tasks import finish
 
     return await finish(call, stores)

@@ -1,6 +1,5 @@
 """Waits in an event loop for calls that have no answer yet, as `_sleep` does in a thread."""
 
-import asyncio
 import heapq
 import itertools
 import sys
@@ -10,10 +9,16 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import Context
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
+from ._lazy import LazyModule
 from ._ratelimit import _Call, _Command, _Notifier
-from ._sleep import LONGEST_S, Stores, wait_for
+from ._sleep import LONGEST_S, POLL_S, Stores, wait_for
+
+if TYPE_CHECKING:
+    import asyncio
+else:
+    asyncio = LazyModule("asyncio")
 
 T = TypeVar("T")
 
@@ -104,17 +109,13 @@ class Alarms(ABC):
 class AsyncioAlarms(Alarms):
     """The sleeping tasks of an event loop of asyncio."""
 
-    _timer: asyncio.TimerHandle | None = None
+    _timer: "asyncio.TimerHandle | None" = None
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: "asyncio.AbstractEventLoop") -> None:
         super().__init__(loop)
         self._tasks: set[asyncio.Task[None]] = set()
-        watcher = Watcher(self)
-        try:
-            # In a context of its own, or the event loop would keep the variables of the first task.
-            Context().run(loop.add_reader, self.notifier.fileno(), watcher.read)
-        except NotImplementedError:
-            threading.Thread(target=watcher.read_in_thread, name="ratelimit", daemon=True).start()
+        # In a context of its own, or the event loop would keep the variables of the first task.
+        Context().run(Watcher(self).start)
 
     def now(self) -> float:
         return float(self.loop.time())
@@ -156,6 +157,18 @@ class Watcher:
 
     def __init__(self, alarms: Alarms) -> None:
         self._alarms = alarms
+
+    def start(self) -> None:
+        """Has the event loop watch the notifier. Polls it as long as a file descriptor or thread is lacking."""
+        loop = self._alarms.loop
+        try:
+            try:
+                loop.add_reader(self._alarms.notifier.fileno(), self.read)
+            except NotImplementedError:
+                threading.Thread(target=self.read_in_thread, name="ratelimit", daemon=True).start()
+        except (OSError, RuntimeError):
+            self.read()
+            loop.call_later(POLL_S, self.start)
 
     def read(self) -> None:
         self._alarms.wake(self._alarms.notifier.take())
@@ -215,7 +228,7 @@ def current() -> Alarms:
     loop = running()
     alarms = known.get(id(loop))
     if alarms is None or alarms.notifier.is_inherited():
-        if isinstance(loop, asyncio.AbstractEventLoop):
+        if "asyncio" in sys.modules and isinstance(loop, asyncio.AbstractEventLoop):
             alarms = AsyncioAlarms(loop)
         else:
             from ._trio import TrioAlarms

@@ -3,11 +3,16 @@
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from contextvars import copy_context
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-import trio
-
+from ._lazy import LazyModule
+from ._sleep import POLL_S
 from ._tasks import Alarms
+
+if TYPE_CHECKING:
+    import trio
+else:
+    trio = LazyModule("trio")
 
 T = TypeVar("T")
 
@@ -15,7 +20,7 @@ T = TypeVar("T")
 class TrioAlarms(Alarms):
     """The sleeping tasks of an event loop of trio."""
 
-    def __init__(self, loop: trio.lowlevel.TrioToken) -> None:
+    def __init__(self, loop: "trio.lowlevel.TrioToken") -> None:
         super().__init__(loop)
         self._timer = trio.CancelScope()
         trio.lowlevel.spawn_system_task(self._run)
@@ -27,13 +32,13 @@ class TrioAlarms(Alarms):
     def set_timer(self, at: float) -> None:
         self._timer.deadline = at
 
-    def make_event(self) -> trio.Event:
+    def make_event(self) -> "trio.Event":
         return trio.Event()
 
-    def set_event(self, event: trio.Event) -> None:
+    def set_event(self, event: "trio.Event") -> None:
         event.set()
 
-    async def wait(self, event: trio.Event) -> None:
+    async def wait(self, event: "trio.Event") -> None:
         await event.wait()
 
     async def limit_time(self, seconds: float, steps: Coroutine[Any, Any, T]) -> T:
@@ -51,7 +56,10 @@ class TrioAlarms(Alarms):
 
     async def _watch(self) -> None:
         while True:
-            await trio.lowlevel.wait_readable(self.notifier.fileno())
+            try:
+                await trio.lowlevel.wait_readable(self.notifier.fileno())
+            except OSError:
+                await trio.sleep(POLL_S)
             self.wake(self.notifier.take())
 
     async def _run(self) -> None:

@@ -4,7 +4,7 @@ use pyo3::prelude::*;
 use ratelimit_any::process_id;
 use std::io::{self, Read, Write};
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Wake, Waker};
 
 #[cfg(windows)]
@@ -18,29 +18,26 @@ pub(crate) struct Notifier(Arc<Woken>);
 
 struct Woken {
     numbers: Mutex<Vec<u64>>,
-    reader: Socket,
-    writer: Socket,
+    /// The reader and the writer. `fileno` opens them; as long as that fails, Python polls `take`.
+    sockets: OnceLock<(Socket, Socket)>,
     process: u32,
 }
 
 #[pymethods]
 impl Notifier {
     #[new]
-    fn new() -> io::Result<Notifier> {
-        let (reader, writer) = socket_pair()?;
-        reader.set_nonblocking(true)?;
-        writer.set_nonblocking(true)?;
-        Ok(Notifier(Arc::new(Woken { numbers: Mutex::default(), reader, writer, process: process_id() })))
+    fn new() -> Notifier {
+        Notifier(Arc::new(Woken { numbers: Mutex::default(), sockets: OnceLock::new(), process: process_id() }))
     }
 
     #[cfg(unix)]
-    fn fileno(&self) -> i32 {
-        std::os::fd::AsRawFd::as_raw_fd(&self.0.reader)
+    fn fileno(&self) -> io::Result<i32> {
+        self.0.reader().map(std::os::fd::AsRawFd::as_raw_fd)
     }
 
     #[cfg(windows)]
-    fn fileno(&self) -> u64 {
-        std::os::windows::io::AsRawSocket::as_raw_socket(&self.0.reader)
+    fn fileno(&self) -> io::Result<u64> {
+        self.0.reader().map(std::os::windows::io::AsRawSocket::as_raw_socket)
     }
 
     /// Returns the numbers of the calls that were woken since the last time, in their order.
@@ -49,7 +46,9 @@ impl Notifier {
             return Vec::new();
         }
         // The socket is read first, so a number that comes after the list is taken makes it readable again.
-        let _ = (&self.0.reader).read(&mut [0; 64]);
+        if let Some((reader, _)) = self.0.sockets.get() {
+            let _ = (&*reader).read(&mut [0; 64]);
+        }
         mem::take(&mut self.0.numbers())
     }
 
@@ -66,6 +65,27 @@ impl Notifier {
 }
 
 impl Woken {
+    fn reader(&self) -> io::Result<&Socket> {
+        if let Some((reader, _)) = self.sockets.get() {
+            return Ok(reader);
+        }
+        let (reader, writer) = socket_pair()?;
+        reader.set_nonblocking(true)?;
+        writer.set_nonblocking(true)?;
+        let (reader, _) = self.sockets.get_or_init(|| (reader, writer));
+        if !self.numbers().is_empty() {
+            self.signal();
+        }
+        Ok(reader)
+    }
+
+    fn signal(&self) {
+        if let Some((_, writer)) = self.sockets.get() {
+            // It fails only if the socket is full, and then it is readable.
+            let _ = (&*writer).write(&[1]);
+        }
+    }
+
     fn numbers(&self) -> MutexGuard<'_, Vec<u64>> {
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -85,8 +105,7 @@ impl Wake for Sleeper {
         numbers.push(self.number);
         if numbers.len() == 1 {
             drop(numbers);
-            // It fails only if the socket is full, and then it is readable.
-            let _ = (&self.woken.writer).write(&[1]);
+            self.woken.signal();
         }
     }
 }
