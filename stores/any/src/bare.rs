@@ -6,7 +6,7 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::fmt;
 use core::str::FromStr;
 use ratelimit_core::driver::{Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity};
@@ -17,6 +17,8 @@ use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock,
 pub(crate) struct Host {
     clock: Option<Clock>,
     limits: Rc<RefCell<Vec<Entry>>>,
+    /// The index of the limit that `forget_unused` visits next.
+    cursor: Rc<Cell<usize>>,
 }
 
 struct Entry {
@@ -42,6 +44,18 @@ impl fmt::Debug for Entry {
 }
 
 impl Host {
+    /// There is no thread for this, so each new limit visits three others. That outpaces the growth of the list.
+    fn forget_unused(&self, limits: &mut Vec<Entry>) {
+        for _ in 0..3 {
+            let index = self.cursor.get();
+            match limits.get(index).map(Entry::is_needed) {
+                Some(true) => self.cursor.set(index + 1),
+                Some(false) => drop(limits.remove(index)),
+                None => self.cursor.set(0),
+            }
+        }
+    }
+
     pub(crate) fn clock(&self) -> Clock {
         self.clock.clone().unwrap_or_else(|| ManualClock::default().into())
     }
@@ -65,14 +79,10 @@ pub(crate) fn open_address(
         return Err(OpenError::Unsupported("the only address in WebAssembly is memory://".into()));
     }
     let mut limits = request.host.limits.borrow_mut();
-    if limits.len() == limits.capacity() {
-        limits.retain(Entry::is_needed);
-        let room = limits.len();
-        limits.reserve(room);
-    }
     let identity = identity(&(String::from(text) + "\n" + request.name), request.policies);
     let place = limits.partition_point(|entry| entry.identity < identity);
-    if limits.get(place).is_none_or(|entry| entry.identity != identity) {
+    let is_new = limits.get(place).is_none_or(|entry| entry.identity != identity);
+    if is_new {
         let mut memory = None;
         let backend = match own {
             Some(open) => open(request.name, request.policies)?,
@@ -81,7 +91,11 @@ pub(crate) fn open_address(
         limits.insert(place, Entry { identity, limit: request.limit(&*backend)?, backend, memory });
     }
     let Entry { limit, backend, .. } = &limits[place];
-    Ok(Supervisor::new(Arc::clone(limit), Arc::clone(backend), request.settings.clone()))
+    let supervisor = Supervisor::new(Arc::clone(limit), Arc::clone(backend), request.settings.clone());
+    if is_new {
+        request.host.forget_unused(&mut limits);
+    }
+    Ok(supervisor)
 }
 
 /// Nothing forks here, so a supervisor is never replaced.

@@ -9,6 +9,7 @@ use ratelimit_core::driver::{Backend, Limit, Supervisor};
 use ratelimit_core::{Limiter, Policy};
 use ratelimit_shared::{OpenError, PerProcess, Store, now_ms};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -18,18 +19,21 @@ const ROUND_MS: u64 = 1_000;
 /// How long a connection or a file stays open after it was found unused. With one round this is 10 s.
 const UNUSED_MS: u64 = 9_000;
 
+/// URL, name and policies.
+type LimitId = (String, String, Vec<Policy>);
 type Stores = HashMap<String, Arc<dyn Store>>;
 
 static REGISTRY: PerProcess<Mutex<Registry>> = PerProcess::new();
 /// A cluster stays until the process ends. The child of a fork keeps it too: it joins by itself, and knows its parent.
 static CLUSTERS: LazyLock<ArcSwap<Stores>> = LazyLock::new(ArcSwap::default);
+/// Whether a `memory://` handle was ever dropped. A program that keeps its handles gets no thread.
+static HAS_DROPPED: AtomicBool = AtomicBool::new(false);
 
 #[derive(Default)]
 struct Registry {
-    /// By address, name and policies.
-    limits: HashMap<(String, String, Vec<Policy>), Entry>,
+    limits: HashMap<Arc<LimitId>, Entry>,
     servers: Stores,
-    round_at_ms: u64,
+    needs_round: bool,
     has_thread: bool,
 }
 
@@ -37,9 +41,11 @@ struct Entry {
     limit: Arc<Limit>,
     /// Nothing after it was closed.
     counts: Option<Counts>,
+    /// Set by a round that finds no handle, and cleared by each new handle.
     unused_since_ms: Option<u64>,
 }
 
+#[derive(Clone)]
 enum Counts {
     Memory(Arc<Limiter>),
     Outside { backend: Arc<dyn Backend>, _store: Option<Arc<dyn Store>> },
@@ -61,11 +67,11 @@ pub(crate) fn open(text: &str, own: Option<&dyn OpenBackend>, request: &Request<
         None => counts_at(text, request)?,
     };
     let limit = request.limit(&*counts.backend())?;
+    if HAS_DROPPED.load(Ordering::Relaxed) {
+        close_later();
+    }
     Ok(with(|registry| {
-        if now_ms() >= registry.round_at_ms {
-            registry.close_unused(now_ms());
-        }
-        let entry = registry.limits.entry(key).or_insert(Entry { limit, counts: None, unused_since_ms: None });
+        let entry = registry.limits.entry(key.into()).or_insert(Entry { limit, counts: None, unused_since_ms: None });
         entry.unused_since_ms = None;
         entry.counts.get_or_insert(counts).handle(&entry.limit, request)
     }))
@@ -103,13 +109,14 @@ fn store(address: &Address, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     Ok(with(|registry| Arc::clone(registry.servers.entry(text.to_owned()).or_insert(server))))
 }
 
-/// Has unused connections and files closed in time. A thread does that, which ends when there are none.
+/// Requests a round of [`close_unused`]. A thread runs it, and exits when no further round is needed.
 fn close_later() {
     let close = || {
         loop {
             thread::sleep(Duration::from_millis(ROUND_MS));
+            close_unused(now_ms());
             let goes_on = with(|registry| {
-                registry.has_thread = registry.close_unused(now_ms());
+                registry.has_thread = registry.needs_round;
                 registry.has_thread
             });
             if !goes_on {
@@ -118,33 +125,52 @@ fn close_later() {
         }
     };
     with(|registry| {
+        registry.needs_round = true;
         registry.has_thread =
             registry.has_thread || thread::Builder::new().name("ratelimit".into()).spawn(close).is_ok();
     });
 }
 
-impl Registry {
-    /// Closes what has been unused for long, and forgets limits without counts. Returns whether more is to be closed.
-    fn close_unused(&mut self, now_ms: u64) -> bool {
-        let mut is_more = false;
-        self.round_at_ms = now_ms + ROUND_MS;
-        self.limits.retain(|_, entry| {
-            match &entry.counts {
-                _ if Arc::strong_count(&entry.limit) > 1 => return true,
-                Some(Counts::Memory(limiter)) => {
-                    limiter.sweep();
-                    return !limiter.is_empty();
-                }
-                Some(Counts::Outside { .. }) if now_ms < *entry.unused_since_ms.get_or_insert(now_ms) + UNUSED_MS => {
-                    is_more = true;
-                    return true;
-                }
-                _ => entry.counts = None,
+/// Closes what has been unused for long, and forgets limits without counters. Sweeps and drops run without the lock.
+fn close_unused(now_ms: u64) {
+    for (id, limit, counts) in with(|registry| registry.take_unused(now_ms)) {
+        let is_needed = match &counts {
+            Some(Counts::Memory(limiter)) => {
+                limiter.sweep();
+                !limiter.is_empty()
             }
-            entry.limit.holds_counts()
-        });
-        self.servers.retain(|_, server| Arc::strong_count(server) > 1);
-        is_more
+            _ => limit.holds_counts(),
+        };
+        if !is_needed {
+            with(|registry| {
+                // A handle that was opened since may have added a key.
+                if registry.limits.get(&id).is_some_and(|entry| entry.unused_since_ms.is_some()) {
+                    registry.limits.remove(&id);
+                }
+            });
+        }
+    }
+    with(|registry| registry.servers.retain(|_, server| Arc::strong_count(server) > 1));
+}
+
+impl Registry {
+    /// Returns the limits that may be forgotten, and moves their connections and files out of the registry.
+    fn take_unused(&mut self, now_ms: u64) -> Vec<(Arc<LimitId>, Arc<Limit>, Option<Counts>)> {
+        let mut unused = Vec::new();
+        self.needs_round = false;
+        for (id, entry) in self.limits.iter_mut().filter(|(_, entry)| Arc::strong_count(&entry.limit) == 1) {
+            let closes_ms = *entry.unused_since_ms.get_or_insert(now_ms) + UNUSED_MS;
+            let counts = match entry.counts {
+                Some(Counts::Memory(_)) => entry.counts.clone(),
+                Some(Counts::Outside { .. }) if now_ms < closes_ms => {
+                    self.needs_round = true;
+                    continue;
+                }
+                _ => entry.counts.take(),
+            };
+            unused.push((Arc::clone(id), Arc::clone(&entry.limit), counts));
+        }
+        unused
     }
 }
 
@@ -158,7 +184,10 @@ impl Entry {
 impl Counts {
     fn handle(&self, limit: &Arc<Limit>, request: &Request<'_>) -> Supervisor {
         let mut supervisor = Supervisor::new(Arc::clone(limit), self.backend(), request.settings.clone());
-        supervisor.on_drop = matches!(self, Counts::Outside { .. }).then_some(close_later);
+        supervisor.on_drop = Some(match self {
+            Counts::Memory(_) => || HAS_DROPPED.store(true, Ordering::Relaxed),
+            Counts::Outside { .. } => close_later,
+        });
         supervisor
     }
 
@@ -172,22 +201,28 @@ impl Counts {
 
 #[cfg(test)]
 mod tests {
-    use super::{UNUSED_MS, with};
+    use super::{Counts, UNUSED_MS, close_unused, with};
     use crate::Handle;
+    use ratelimit_core::{Clock, Config, Limiter};
     use ratelimit_shared::now_ms;
+    use std::sync::mpsc;
+    use std::thread;
+    use std::time::Duration;
 
     #[test]
-    fn a_limit_without_counts_and_without_a_handle_is_forgotten() {
+    fn a_limit_without_counts_and_without_a_handle_is_forgotten_in_the_background() {
         let open = |name, store| Handle::open("sliding 1/day", name, store).expect("it is valid");
         let names = |after_ms| {
+            close_unused(now_ms() + after_ms);
             with(|registry| {
-                registry.close_unused(now_ms() + after_ms);
-                let mut names: Vec<_> = registry.limits.keys().map(|(_, name, _)| name.clone()).collect();
+                let mut names: Vec<_> = registry.limits.keys().map(|id| id.1.clone()).collect();
                 names.sort();
                 (names.join(" "), registry.servers.len())
             })
         };
-        let _held = open("held", "memory://");
+        // Rounds must not overlap, and at first this test runs them.
+        with(|registry| registry.has_thread = true);
+        let held = open("held", "memory://");
         open("counted", "memory://").check("ada").wait();
         drop(open("empty", "memory://"));
         // Opening does not connect.
@@ -197,5 +232,24 @@ mod tests {
             assert_eq!(names(0), ("counted held server".to_owned(), 1));
         }
         assert_eq!(names(UNUSED_MS), ("counted held".to_owned(), 0));
+
+        // A sweep reads this clock. Opening a limit there would deadlock if the sweep held the registry's lock.
+        let (sender, sweepers) = mpsc::channel();
+        let clock = Clock::from_fn(move || {
+            drop(open("counted", "memory://"));
+            let _ = sender.send(thread::current().id());
+            0
+        });
+        let slow = Limiter::from_config(Config::with_clock(held.policies(), clock)).expect("it is valid");
+        with(|registry| {
+            let (_, entry) = registry.limits.iter_mut().find(|(id, _)| id.1 == "counted").expect("it has a key");
+            entry.counts = Some(Counts::Memory(slow.into()));
+        });
+        assert!(names(0).0.contains("counted"), "a limit that was opened during its sweep stays");
+
+        sweepers.try_iter().for_each(drop);
+        with(|registry| registry.has_thread = false);
+        drop(open("new", "memory://"));
+        assert_ne!(sweepers.recv_timeout(Duration::from_secs(60)).expect("a round runs"), thread::current().id());
     }
 }
