@@ -2,10 +2,15 @@
 
 from collections.abc import Callable
 from contextlib import suppress
-from inspect import isawaitable, iscoroutinefunction
+from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from typing import Any
 
 from ._ratelimit import _Call
+
+NEEDS_AWAIT = (
+    "{} is async, so a call that blocks cannot use it: await the same call with an `a` before its name, such as "
+    "`await limiter.acheck(key)`"
+)
 
 
 class Function:
@@ -26,8 +31,13 @@ class Function:
             count = self.function(*hit)
         except Exception as error:
             call.fail(describe(error))
-        else:
-            give(call, count)
+            return
+        # A mistake of the program. As a store failure it would fail open on every call.
+        if isawaitable(count):
+            if iscoroutine(count):
+                count.close()
+            raise TypeError(NEEDS_AWAIT.format("the function of the store"))
+        give(call, count)
 
     async def count_async(self, call: "_Call[Any]", seconds: float, hit: tuple[Any, ...]) -> None:
         """Calls the function while the event loop goes on: a plain one runs in a thread."""

@@ -6,16 +6,12 @@ from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Any
 
 from ._ratelimit import _Command, _Outbox
-from ._store import describe, is_async
+from ._store import NEEDS_AWAIT, describe, is_async
 
 if TYPE_CHECKING:
     from ._tasks import Alarms
 
 MAX_CONCURRENCY = 65_535
-NEEDS_AWAIT = (
-    "the client of redis_through is async, so a call that blocks cannot use it: await the same call with an `a` before "
-    "its name, such as `await limiter.acheck(key)`"
-)
 
 
 class RedisThrough:
@@ -43,7 +39,7 @@ class RedisThrough:
                 answer.close()
         # A mistake of the program. As a failure of the store it would let every call pass.
         if self._is_async:
-            raise TypeError(NEEDS_AWAIT)
+            raise TypeError(NEEDS_AWAIT.format("the client of redis_through"))
 
     async def _run_async(self, command: _Command, alarms: "Alarms") -> None:
         """Sends a command while the event loop goes on: a plain function runs in a thread."""

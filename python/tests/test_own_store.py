@@ -14,6 +14,7 @@ from interpreter import said
 
 import ratelimit
 from ratelimit import RateLimited, Stats
+from ratelimit.web import RateLimit
 
 LONG_MS = 60_000
 
@@ -292,3 +293,22 @@ def test_it_works_after_a_fork() -> None:
         print(os.waitpid(child, 0)[1], bool(asyncio.run(limiter.acheck("ada"))))
     """
     assert said(program) == "0 True\n"
+
+
+def test_blocking_calls_raise_if_the_function_returns_a_coroutine() -> None:
+    counts = Counts()
+    limiter, first = shared(lambda *hit: counts.increment_later(*hit)), ratelimit.Limiter("sliding 3/day")
+    app = RateLimit(limiter).wsgi(lambda *_: [])
+    calls: list[Callable[[], object]] = [
+        lambda: limiter.allow("ada"),
+        lambda: limiter.check_many(["ada"]),
+        lambda: limiter.consume("ada", timeout=5),
+        lambda: ratelimit.check_all((first, "ada"), (limiter, "ada")),
+        lambda: app({"REQUEST_METHOD": "GET", "REMOTE_ADDR": "203.0.113.7"}, lambda *_: print),
+        limiter.guard("ada").__enter__,
+        limiter.ready,
+    ]
+    for call in calls:
+        with pytest.raises(TypeError, match="is async, so a call that blocks cannot use it"):
+            call()
+    assert (first.remaining("ada"), asyncio.run(limiter.acheck("ada")).remaining) == (3, 2)
