@@ -157,7 +157,11 @@ impl Drop for Waiting {
         if let Ok(Reply::Decision(decision)) = self.receiver.try_recv()
             && decision.is_allowed()
         {
-            let operation = Operation::new(key, &limits, Action::Refund { cost: decision.cost, at_ms: decision.at_ms });
+            let Decision { cost, at_ms, .. } = decision;
+            // A refund subtracts what a bucket has refilled since, but an older leader has nothing else.
+            let rollback =
+                if self.hub.has_quotas() { Action::Release { cost, at_ms } } else { Action::Refund { cost, at_ms } };
+            let operation = Operation::new(key, &limits, rollback);
             drop(self.hub.call(Call { limit, now_ms, operation }, u64::MAX));
         }
     }

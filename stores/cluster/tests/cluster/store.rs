@@ -92,3 +92,24 @@ async fn a_block_reaches_the_decider_through_a_third_process() {
     assert!(follower.apply(block("bob"), times).await.unwrap().decision().blocked);
     assert!(follower.can_release("bob".as_key()));
 }
+
+#[tokio::test]
+async fn a_cancelled_check_returns_its_whole_cost_to_a_bucket() {
+    let leader = join(None);
+    let follower = join(Some(leader.address()));
+    for (cluster, key, has_reply) in [(&follower, "a", false), (&follower, "b", true), (&leader, "c", true)] {
+        let counts = open(cluster, "bucket 1000000 + 1000/s");
+        let peek = async || counts.decide(key.as_key(), None, 1, false).await.unwrap();
+        let before = counts.decide(key.as_key(), None, 900_000, true).await.unwrap();
+        let cancelled = counts.decide(key.as_key(), None, 10, true);
+        if has_reply {
+            let granted_ms = peek().await.at_ms;
+            while peek().await.at_ms == granted_ms {}
+        }
+        drop(cancelled);
+        // Calls are FIFO, so after this round trip the rollback has been sent.
+        peek().await;
+        let after = peek().await;
+        assert_eq!(u64::from(after.remaining) + 1, 100_000 + after.at_ms - before.at_ms, "{key}");
+    }
+}
