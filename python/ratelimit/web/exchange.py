@@ -90,11 +90,18 @@ class Exchange:
 
     async def refuse(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Refusal:
         """Returns what the request is answered with, and gives back what the limits around the refusing one took."""
-        while self.charges:
-            await give_back(self.charges.pop(), request.can_wait, was_served=False)
+        await self._roll_back(request.can_wait)
         accept = request.lines(ACCEPT)
         self.fields, refusal = self._respond(accept)
         return Refusal(*(refusal or _missing_key_refusal(accept)), None, decision, key)
+
+    async def _roll_back(self, can_wait: bool) -> None:
+        """Rolls back every charge, even if the task is cancelled while one rollback is in flight."""
+        if self.charges:
+            try:
+                await give_back(self.charges.pop(), can_wait, was_served=False)
+            finally:
+                await self._roll_back(can_wait)
 
     async def answer(self, status: int, can_wait: bool) -> list[Field]:
         """Returns the fields of the response, which has this status; gives back what the request does not cost."""

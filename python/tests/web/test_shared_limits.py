@@ -1,15 +1,16 @@
 """Web limits take a limiter that many processes share, through every interface."""
 
 import asyncio
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pytest
 from conftest import Redis
 from interfaces import INTERFACES, Request, warns
 
 import ratelimit
-from ratelimit.web import RateLimit
+from ratelimit.web import RateLimit, RateLimitMiddleware
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
@@ -79,3 +80,19 @@ def test_plans_count_apart_in_a_store_of_your_own() -> None:
     plans = iter(["2/day", "1/day", "2/day", "2/day"])
     limit = RateLimit(lambda _: next(plans), name="own", store=increment)
     assert [INTERFACES["wsgi"]([limit], Request()).status for _ in range(4)] == [200, 200, 200, 429]
+
+
+def test_a_request_that_is_cancelled_during_its_rollback_takes_nothing(redis: Redis) -> None:
+    outer, remote = ratelimit.Limiter("sliding 5/day"), ratelimit.shared("5/day", name="cancelled", store=redis.url)
+
+    async def handler(*_: Any) -> None:
+        stack.enter_context(redis.stopped())
+        cast(Any, asyncio.current_task()).cancel()
+        raise ratelimit.RateLimited(ratelimit.Limiter("0/day").check("ada"), "ada")
+
+    app: Any = handler
+    for limiter in (remote, outer):
+        app = RateLimitMiddleware(app, RateLimit(limiter, key=lambda _: "ada"))
+    with ExitStack() as stack, pytest.raises(asyncio.CancelledError):
+        asyncio.run(app({"type": "http", "method": "GET", "path": "/", "headers": []}, None, None))
+    assert (outer.remaining("ada"), remote.remaining("ada")) == (5, 5)
