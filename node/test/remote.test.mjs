@@ -197,3 +197,20 @@ test("a process of the cluster with another secret is reported", async () => {
   assert.match(warnings[0].message, /secret/);
   await Promise.all([first.leave(), second.leave()]);
 });
+
+test("without free file descriptors a check uses the fallback, and later the store", async () => {
+  const program = `
+    const { closeSync, openSync } = require("node:fs");
+    const { onWarning, shared } = require("ratelimit-rs");
+    onWarning(() => {});
+    const limiter = shared("5/day", ${JSON.stringify(options("descriptors", { onStoreError: "local" }))});
+    const files = [];
+    try { for (;;) files.push(openSync("/dev/null")); } catch {}
+    limiter.check("ada").then(async ({ decidedBy }) => {
+      files.forEach((file) => closeSync(file));
+      await limiter.ready(60000);
+      console.log(decidedBy, "degraded" in await limiter.check("ada"));
+    });`;
+  const command = ["-c", 'ulimit -n 128; exec "$0" -e "$1"', process.execPath, program];
+  assert.equal((await run("sh", command, { cwd: import.meta.dirname })).stdout, "local false\n");
+});
