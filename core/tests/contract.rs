@@ -48,6 +48,7 @@ fn a_limiter_is_shared_and_all_else_is_plain_data() {
 
 #[cfg(feature = "std")]
 #[test]
+#[cfg_attr(miri, ignore = "Miri has no CLOCK_BOOTTIME")]
 fn a_limiter_in_an_arc_outlives_the_thread_that_made_it() {
     use std::sync::Arc;
     let limiter: Arc<Limiter> = Arc::new("3/minute".parse().expect("the policy is right"));

@@ -99,6 +99,7 @@ fn the_clock_is_the_one_that_decides() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "Miri has no CLOCK_BOOTTIME")]
 fn a_limiter_without_a_clock_reads_unix_time() {
     let limiter = crate::limiter("5/minute");
     let unix_ms = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
