@@ -51,6 +51,10 @@ msrv: ## Build with the oldest supported Rust
 host-kills: ## Kill 1,000 processes that share a limit, and check that nothing is lost
 	$(CARGO) test --locked --release --package ratelimit-host --test host -- --ignored --nocapture a_thousand
 
+simulate: export SEEDS := $(or $(SEEDS),$(if $(RATELIMIT_SEED),1,100000))
+simulate: ## Simulate store failures with 100,000 new seeds, or SEEDS of them. RATELIMIT_SEED repeats one
+	$(CARGO) test --locked --release $(CORE) --test simulation invariants -- --nocapture
+
 simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
 simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
 	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation
@@ -58,4 +62,4 @@ simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATI
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: soak mutants fuzz miri tsan msrv host-kills simulate-cluster
+.PHONY: soak mutants fuzz miri tsan msrv host-kills simulate simulate-cluster

@@ -1,0 +1,129 @@
+//! The simulated store as the driver sees it.
+
+use crate::network::{Event, Network, key_index};
+use crate::scenario::{Scenario, StoreKind};
+use ratelimit_core::driver::{Backend, Capabilities, Failure, Health, Operation, OwnedKey, Reply, Sent, Task, Times};
+use ratelimit_core::{AsKey, KeyRef, Policy};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+
+/// There is one thread. The lock is never held while the driver runs.
+#[derive(Clone)]
+pub(crate) struct SharedNetwork(pub(crate) Arc<Mutex<Network>>);
+
+impl SharedNetwork {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Network> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct SimulatedStore {
+    pub(crate) network: SharedNetwork,
+    pub(crate) scenario: Arc<Scenario>,
+    pub(crate) process: usize,
+    pub(crate) limit: usize,
+    pub(crate) view: usize,
+}
+
+impl SimulatedStore {
+    fn sleep(&self, ms: u64) -> Task<()> {
+        let network = self.network.clone();
+        let until_ms = network.lock().now_ms() + ms;
+        Box::pin(poll_fn(move |context| {
+            let mut network = network.lock();
+            if network.now_ms() >= until_ms {
+                return Poll::Ready(());
+            }
+            network.schedule(until_ms, Event::Wake(context.waker().clone()));
+            Poll::Pending
+        }))
+    }
+}
+
+impl Backend for SimulatedStore {
+    fn capabilities(&self) -> Capabilities {
+        match self.scenario.store {
+            StoreKind::File => Capabilities::Direct { max_identities: self.scenario.store_cap },
+            _ => Capabilities::Remote,
+        }
+    }
+
+    fn describe(&self) -> String {
+        "simulated://".into()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        let mut network = self.network.lock();
+        let path = [self.process, self.limit, self.view];
+        let id = network.send(path, operation.map(|key| OwnedKey::new(*key)), times.send_until_ms);
+        match network.requests[id].result.clone() {
+            Some(result) => Sent::Done(result),
+            None => Sent::Later(Box::pin(PendingReply(self.network.clone(), id))),
+        }
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        let view = self.scenario.limits[self.limit].iter().position(|view| view == policies)?;
+        Some(Arc::new(SimulatedStore { view, ..self.clone() }))
+    }
+
+    fn has_quotas(&self) -> bool {
+        self.scenario.has_quotas()
+    }
+
+    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        let shard = self.scenario.shard(key.and_then(key_index));
+        let health = Arc::clone(&self.network.lock().connections[self.process][shard].health);
+        (self.scenario.store == StoreKind::Connections).then_some(health)
+    }
+
+    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
+        let Some(probing) = health.begin_probing() else { return };
+        let (store, key) = (self.clone(), OwnedKey::new(key.unwrap_or(KeyRef::plain(&[]))));
+        let probe = async move {
+            while probing.0.is_troubled() {
+                let send_until_ms = store.network.lock().now_ms() + deadline_ms;
+                let peek = Operation::Decide { key: key.as_key(), cost: 1, take: false };
+                drop(store.send(peek, Times { at_ms: None, deadline_ms, send_until_ms }));
+                store.sleep(250).await;
+            }
+        };
+        self.spawn(Box::pin(probe), u64::MAX);
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        let mut network = self.network.lock();
+        let (id, call, now_ms) = (network.tasks.len(), network.actor.0, network.now_ms());
+        network.tasks.push((call, Some(task)));
+        network.schedule(now_ms, Event::RunTask(id));
+        if let Some(expires_ms) = now_ms.checked_add(at_most_ms) {
+            network.schedule(expires_ms, Event::ExpireTask(id));
+        }
+    }
+}
+
+struct PendingReply(SharedNetwork, usize);
+
+impl Future for PendingReply {
+    type Output = Result<Reply, Failure>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let (mut network, id) = (self.0.lock(), self.1);
+        let Some(result) = network.requests[id].result.clone() else {
+            network.wakers.insert(id, context.waker().clone());
+            return Poll::Pending;
+        };
+        (network.requests[id].read, network.requests[id].is_late) = (network.stamp(), network.actor.1);
+        Poll::Ready(result)
+    }
+}
+
+impl Drop for PendingReply {
+    fn drop(&mut self) {
+        let mut network = self.0.lock();
+        network.requests[self.1].dropped = network.stamp();
+    }
+}

@@ -1,0 +1,86 @@
+//! Turns an action of the workload into a call of the real driver.
+
+use crate::history::CallResult;
+use crate::network::key_name;
+use crate::scenario::{Action, Part, Verb};
+use ratelimit_core::driver::{All, Call, CallError, Capabilities, Member, Operation, Reply, Supervisor};
+use ratelimit_core::{AsKey, Decision, Decisions, KeyRef, Policy};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// `held` is the decision that the action refunds, settles or rolls back.
+pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<Decision>) -> Call<CallResult> {
+    let names: Vec<_> = action.parts.iter().map(|part| key_name(part.key)).collect();
+    let (Part { handle, cost, .. }, key) = (action.parts[0], names[0].as_key());
+    let (handle, timeout, decision) =
+        (&handles[handle], action.ms.map(Duration::from_millis), held.unwrap_or_default());
+    let parts = action.parts.iter().zip(&names);
+    let parts = parts.map(|(part, name)| (Handle(Arc::clone(&handles[part.handle])), name.as_key(), part.cost.into()));
+    let operation = match action.verb {
+        Verb::Check => Operation::Decide { key, cost, take: true },
+        Verb::Peek => Operation::Decide { key, cost, take: false },
+        Verb::Remaining => Operation::Remaining(key),
+        Verb::Charge => Operation::Charge { key, cost },
+        Verb::Settle => Operation::settle(key, &decision, u64::from(cost) - 1, None).unwrap(),
+        Verb::Refund => Operation::Refund { key, decision },
+        Verb::Block => Operation::Block { key, for_ms: action.ms.unwrap() },
+        Verb::Reset => Operation::Reset(key),
+        Verb::Clear => Operation::Clear,
+        Verb::RollBack => return Handle(Arc::clone(handle)).undo(key, decision, None).map(of_reply),
+        Verb::CheckMany => {
+            let call = handle.start_many(&names, cost.into(), None);
+            return call.map(|decisions| Ok(decisions?.into_iter().enumerate().collect()));
+        }
+        Verb::CheckAll => return All::start_check(parts, None).map(of_parts),
+        Verb::ConsumeAll => return All::start_consume(parts, timeout).map(of_parts),
+        Verb::Consume => return handle.wait(key, cost.into(), timeout).map(|decision| Ok(vec![(0, decision?)])),
+        Verb::Ready => return handle.start_ready(timeout).map(|result| result.map(|()| Vec::new())),
+        Verb::Close => {
+            handle.close();
+            return Call::done(Ok(Vec::new()));
+        }
+    };
+    handle.start(operation, None).map(of_reply)
+}
+
+fn of_reply(reply: Result<Reply, CallError>) -> CallResult {
+    Ok(if let Reply::Decision(decision) = reply? { vec![(0, decision)] } else { Vec::new() })
+}
+
+fn of_parts(parts: Result<Decisions, CallError>) -> CallResult {
+    let parts = parts?;
+    Ok(parts.decisions.into_iter().enumerate().chain(parts.index.zip(parts.refusal)).collect())
+}
+
+/// Stands in for the `Handle` of `ratelimit-any`, which core cannot depend on.
+struct Handle(Arc<Supervisor>);
+
+impl Member for Handle {
+    fn policies(&self) -> &[Policy] {
+        self.0.policies()
+    }
+
+    fn time_ms(&self) -> u64 {
+        self.0.time_ms()
+    }
+
+    fn shares_counts_with(&self, other: &Handle) -> bool {
+        Arc::ptr_eq(self.0.queue(), other.0.queue())
+    }
+
+    fn only_counts(&self) -> bool {
+        self.0.capabilities() == Capabilities::OnlyCounts
+    }
+
+    fn can_release(&self, key: KeyRef<'_>) -> bool {
+        self.0.backend().can_release(key)
+    }
+
+    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
+        self.0.start(operation, at_ms)
+    }
+
+    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
+        self.0.wait(key, cost, timeout)
+    }
+}

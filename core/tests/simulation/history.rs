@@ -1,0 +1,236 @@
+//! What happened in a run, seen from outside the driver: calls, requests to the store, and warnings.
+
+use crate::scenario::{Action, Fault, Options, Part, START_MS, Scenario, Verb};
+use ratelimit_core::Decision;
+use ratelimit_core::driver::{CallError, Failure, Operation, Reply};
+use std::fmt;
+
+/// A point in a run. No two are equal, so they also order the events of one millisecond.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Stamp {
+    pub(crate) ms: u64,
+    pub(crate) order: u64,
+}
+
+/// The stamp of something that never happened.
+pub(crate) const NEVER: Stamp = Stamp { ms: u64::MAX / 2, order: 0 };
+
+/// One key of one limit, as one process sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Slot {
+    pub(crate) process: usize,
+    pub(crate) limit: usize,
+    pub(crate) key: usize,
+}
+
+/// The decisions of a call, each with the index of its part.
+pub(crate) type CallResult = Result<Vec<(usize, Decision)>, CallError>;
+
+#[derive(Debug)]
+pub(crate) struct CallRecord {
+    pub(crate) id: usize,
+    pub(crate) action: Action,
+    /// The decision that it refunds, settles or rolls back.
+    pub(crate) held: Option<Decision>,
+    pub(crate) started: Stamp,
+    pub(crate) ended: Stamp,
+    /// `None` if it was cancelled.
+    pub(crate) result: Option<CallResult>,
+    pub(crate) paused_ms: u64,
+    /// How many decisions it added to `stats`, and how many of them as busy or failed.
+    pub(crate) counted: (u64, u64),
+}
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) process: usize,
+    pub(crate) limit: usize,
+    pub(crate) view: usize,
+    /// `None` for `Clear`, and for the driver's own keys.
+    pub(crate) key: Option<usize>,
+    pub(crate) operation: Operation<()>,
+    /// The call that sent it, or that spawned the task that did.
+    pub(crate) call: usize,
+    pub(crate) is_background: bool,
+    pub(crate) fault: Option<Fault>,
+    pub(crate) sent: Stamp,
+    /// When the store executed it, and with what result.
+    pub(crate) applied: Stamp,
+    pub(crate) reply: Option<Reply>,
+    /// When its result reached the process.
+    pub(crate) arrived: Stamp,
+    pub(crate) result: Option<Result<Reply, Failure>>,
+    /// Whether that result came from the server. A connection error does not.
+    pub(crate) is_answered: bool,
+    /// When the driver took the result, and when it let go of the request.
+    pub(crate) read: Stamp,
+    pub(crate) dropped: Stamp,
+    /// Whether the result was read by a background task, because its caller had stopped waiting.
+    pub(crate) is_late: bool,
+    /// Whether executing it raised `remaining` in some view.
+    pub(crate) has_raised_remaining: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Warning {
+    pub(crate) at: Stamp,
+    pub(crate) process: usize,
+    pub(crate) limit: usize,
+    pub(crate) text: String,
+}
+
+pub(crate) struct History<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) calls: Vec<CallRecord>,
+    pub(crate) requests: Vec<Request>,
+    pub(crate) warnings: Vec<Warning>,
+    /// What was still alive after the last event.
+    pub(crate) leaks: Vec<&'static str>,
+}
+
+/// A decision that a caller received.
+#[derive(Clone, Copy)]
+pub(crate) struct Delivery<'a> {
+    pub(crate) call: &'a CallRecord,
+    pub(crate) part: Part,
+    pub(crate) slot: Slot,
+    pub(crate) options: Options,
+    pub(crate) decision: Decision,
+}
+
+impl CallRecord {
+    pub(crate) fn is(&self, verbs: &[Verb]) -> bool {
+        verbs.contains(&self.action.verb)
+    }
+
+    /// Returns whether it takes permits if it is allowed.
+    pub(crate) fn takes(&self) -> bool {
+        self.is(&[Verb::Check, Verb::CheckMany, Verb::CheckAll, Verb::Consume, Verb::ConsumeAll])
+    }
+
+    pub(crate) fn waits(&self) -> bool {
+        self.is(&[Verb::Consume, Verb::ConsumeAll]) && self.action.ms != Some(0)
+    }
+
+    /// Returns whether a denial starts a lockout, if the handle has that option.
+    pub(crate) fn can_lock_out(&self) -> bool {
+        self.is(&[Verb::Check, Verb::CheckMany, Verb::CheckAll])
+    }
+
+    pub(crate) fn is_rejected(&self) -> bool {
+        matches!(self.result, Some(Err(CallError::Unsupported(_) | CallError::Argument(_))))
+    }
+}
+
+impl Request {
+    pub(crate) fn slot(&self) -> Option<Slot> {
+        Some(Slot { process: self.process, limit: self.limit, key: self.key? })
+    }
+
+    /// Returns what the store decided, whether or not the process learned it.
+    pub(crate) fn decision(&self) -> Option<Decision> {
+        if let Some(Reply::Decision(decision)) = self.reply { Some(decision) } else { None }
+    }
+
+    pub(crate) fn is_check(&self) -> bool {
+        matches!(self.operation, Operation::Decide { take: true, .. })
+    }
+
+    /// Returns whether the driver has read the store's reply.
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.read != NEVER && matches!(self.result, Some(Ok(_)))
+    }
+}
+
+impl History<'_> {
+    pub(crate) fn slot(&self, part: Part) -> Slot {
+        let handle = self.scenario.handles[part.handle];
+        Slot { process: handle.process, limit: handle.limit, key: part.key }
+    }
+
+    pub(crate) fn deliveries(&self) -> impl Iterator<Item = Delivery<'_>> {
+        self.calls.iter().flat_map(|call| self.deliveries_of(call))
+    }
+
+    pub(crate) fn deliveries_of<'a>(&'a self, call: &'a CallRecord) -> impl Iterator<Item = Delivery<'a>> {
+        call.result.iter().flatten().flatten().map(move |&(index, decision)| {
+            let part = call.action.parts[index];
+            Delivery {
+                call,
+                part,
+                slot: self.slot(part),
+                options: self.scenario.handles[part.handle].options,
+                decision,
+            }
+        })
+    }
+
+    pub(crate) fn requests_of(&self, call: &CallRecord) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(|request| request.call == call.id)
+    }
+
+    pub(crate) fn requests_for(&self, slot: Slot) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(move |request| request.slot() == Some(slot))
+    }
+
+    /// Returns the valid calls that concern a slot, including each `clear` of its limit.
+    pub(crate) fn calls_for(&self, slot: Slot) -> impl Iterator<Item = &CallRecord> {
+        self.calls.iter().filter(move |call| {
+            let key = |part: &Part| if call.action.verb == Verb::Clear { slot.key } else { part.key };
+            !call.is_rejected()
+                && call.action.parts.iter().any(|part| self.slot(Part { key: key(part), ..*part }) == slot)
+        })
+    }
+
+    pub(crate) fn resets_for(&self, slot: Slot) -> impl Iterator<Item = &CallRecord> {
+        self.calls_for(slot).filter(|call| call.is(&[Verb::Reset, Verb::Clear]))
+    }
+
+    /// Returns the last events of a call's process and keys, up to the end of that call.
+    pub(crate) fn trace(&self, call: &CallRecord, max_lines: usize) -> String {
+        let mut lines = Vec::new();
+        let slots: Vec<_> = call.action.parts.iter().map(|part| self.slot(*part)).collect();
+        for other in slots.iter().flat_map(|slot| self.calls_for(*slot)) {
+            lines.push((other.started, format!("call {} starts: {:?}", other.id, other.action)));
+            let decisions = self.deliveries_of(other).map(|made| show(&made.decision)).collect::<Vec<_>>().join("; ");
+            let result = match &other.result {
+                Some(Ok(_)) => format!("returns {decisions}"),
+                Some(Err(error)) => format!("fails: {error}"),
+                None => "is cancelled".into(),
+            };
+            lines.push((other.ended, format!("call {} {result}", other.id)));
+        }
+        for (id, request) in self.requests.iter().enumerate() {
+            if request.slot().is_none_or(|slot| slots.contains(&slot)) && request.process == slots[0].process {
+                let Request { call, key, fault, .. } = request;
+                let operation = format!("{:?}", request.operation).replace("key: (), ", "");
+                let operation = operation.split(" { decision").next().unwrap();
+                lines
+                    .push((request.sent, format!("  request {id} of call {call}, key {key:?}: {operation} {fault:?}")));
+                let reply = request.decision().map_or_else(|| format!("{:?}", request.reply), |made| show(&made));
+                lines.push((request.applied, format!("  request {id} is applied: {reply}")));
+                let failure = request.result.as_ref().and_then(|result| result.as_ref().err());
+                lines.push((request.read, format!("  request {id} is read, failure {failure:?}")));
+            }
+        }
+        let until = self.requests_of(call).map(|request| request.sent).fold(call.ended, Stamp::max);
+        lines.retain(|(at, _)| *at <= until && *at != NEVER);
+        lines.sort();
+        lines.dedup();
+        let last = &lines[lines.len().saturating_sub(max_lines)..];
+        last.iter().map(|(at, line)| format!("{at} {line}\n")).collect()
+    }
+}
+
+fn show(decision: &Decision) -> String {
+    let Decision { kind, decided_by, remaining, retry_after_ms, .. } = decision;
+    let flags = [(decision.blocked, " blocked"), (decision.degraded, " degraded"), (decision.timed_out, " timed_out")];
+    let flags: String = flags.iter().filter(|(is_set, _)| *is_set).map(|(_, name)| *name).collect();
+    format!("{kind} by {decided_by:?}{flags}, remaining {remaining}, retry {retry_after_ms:?}")
+}
+
+impl fmt::Display for Stamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:>7} ms", self.ms - START_MS)
+    }
+}

@@ -1,0 +1,140 @@
+//! Invariants 1, 3 and 5 in the local fallback. Its decisions are replayed on core's algorithms, once without and once with
+//! the charges that missed the store.
+
+use super::Violations;
+use crate::history::{CallRecord, Delivery, History, Slot, Stamp};
+use crate::scenario::{MANY_KEYS, Verb};
+use ratelimit_core::driver::Operation;
+use ratelimit_core::{DecidedBy, Decision, Kind, Policy, Records};
+use std::collections::BTreeSet;
+
+/// Something that reached the fallback. Within one millisecond they are replayed in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Grant,
+    Charge,
+    Denial,
+    /// A refund, release or reset. The history does not show its order among the grants of its millisecond.
+    Return,
+}
+
+struct Entry<'a> {
+    ms: u64,
+    step: Step,
+    operation: Operation<()>,
+    call: &'a CallRecord,
+    handle: usize,
+}
+
+pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
+    let is_local = |made: &Delivery<'_>| made.decision.decided_by == DecidedBy::Local;
+    for slot in history.deliveries().filter(is_local).map(|made| made.slot).collect::<BTreeSet<_>>() {
+        let mut entries = entries(history, slot);
+        entries.sort_by_key(|entry| (entry.ms, entry.step));
+        let is_bounded = replay(history, slot, &entries, false, violations);
+        // A full table drops a charge for a new key.
+        if is_bounded && history.scenario.fallback_cap == MANY_KEYS {
+            replay(history, slot, &entries, true, violations);
+        }
+    }
+}
+
+fn entries<'a>(history: &'a History<'_>, slot: Slot) -> Vec<Entry<'a>> {
+    let mut entries = Vec::new();
+    for call in history.calls_for(slot) {
+        let part = call.action.parts[0];
+        let mut add = |ms, step, operation, handle| entries.push(Entry { ms, step, operation, call, handle });
+        for made in history.deliveries_of(call).filter(|made| made.slot == slot && call.takes()) {
+            let Decision { kind, cost, at_ms, decided_by, blocked, .. } = made.decision;
+            let take = kind == Kind::Allowed;
+            if decided_by == DecidedBy::Local && (take || (kind == Kind::Denied && !blocked && call.is(&[Verb::Check])))
+            {
+                let step = if take { Step::Grant } else { Step::Denial };
+                add(at_ms, step, Operation::Decide { key: (), cost, take }, made.part.handle);
+            }
+        }
+        let operation = match (call.action.verb, call.held) {
+            (Verb::Charge, _) => Operation::Charge { key: (), cost: part.cost },
+            (Verb::Settle, Some(held)) => Operation::settle((), &held, u64::from(part.cost) - 1, None).unwrap(),
+            (Verb::Refund, Some(decision)) => Operation::Refund { key: (), decision },
+            (Verb::RollBack, Some(decision)) => Operation::Release { key: (), decision },
+            (Verb::Reset | Verb::Clear, _) => Operation::Reset(()),
+            _ => continue,
+        };
+        if let Operation::Charge { .. } = operation {
+            missed_at(history, call).into_iter().for_each(|at| add(at.ms, Step::Charge, operation, part.handle));
+        } else if call.held.is_none_or(|held| held.decided_by == DecidedBy::Local) {
+            add(call.started.ms, Step::Return, operation, part.handle);
+        }
+    }
+    entries
+}
+
+/// Returns when the process found that a charge had missed the store.
+fn missed_at(history: &History<'_>, call: &CallRecord) -> Option<Stamp> {
+    if call.result.is_some() {
+        return history.deliveries_of(call).any(|made| made.decision.degraded).then_some(call.ended);
+    }
+    let request = history.requests_of(call).find(|request| matches!(request.operation, Operation::Charge { .. }))?;
+    (!request.is_confirmed()).then_some(request.dropped)
+}
+
+/// Returns whether every grant was within the bound.
+fn replay(
+    history: &History<'_>,
+    slot: Slot,
+    entries: &[Entry<'_>],
+    has_charges: bool,
+    violations: &mut Violations,
+) -> bool {
+    let scenario = history.scenario;
+    let original = Records::new(&scenario.limits[slot.limit][0]).unwrap();
+    // These calls can hold permits that no caller ever sees.
+    let provisional = || history.calls_for(slot).filter(|call| call.takes() && !call.is(&[Verb::Check]));
+    // Releasing such permits can raise a bucket above what the visible grants leave.
+    let has_bucket = original.policies().iter().any(|policy| matches!(policy, Policy::TokenBucket { .. }));
+    let may_roll_back = |call: &CallRecord| {
+        call.is(&[Verb::ConsumeAll]) || !history.deliveries_of(call).any(|made| made.decision.is_allowed())
+    };
+    let is_unsure = |ms| {
+        has_bucket
+            && provisional().any(|call| may_roll_back(call) && call.started.ms <= ms && ms <= call.ended.ms + 5_000)
+    };
+    // A block moves later charges to its end.
+    let has_blocks = history.calls_for(slot).any(|call| {
+        call.is(&[Verb::Block])
+            || call.action.parts.iter().any(|part| scenario.handles[part.handle].options.lockout_ms.is_some())
+    });
+    let (mut record, mut is_exact, mut is_bounded) = (Vec::new(), has_charges && !has_blocks, true);
+    for entry in entries.iter().filter(|entry| has_charges || entry.step != Step::Charge) {
+        let is_racing = entries.iter().any(|other| other.ms == entry.ms && other.step == Step::Return);
+        if entry.step != Step::Return && (is_racing || is_unsure(entry.ms)) {
+            is_exact &= entry.step == Step::Denial;
+            continue;
+        }
+        let view = original.with_policies(scenario.policies(entry.handle)).unwrap();
+        // The history does not show the order of one millisecond's grants either, which matters between views.
+        let has_other_view =
+            |other: &Entry<'_>| other.ms == entry.ms && scenario.policies(other.handle) != view.policies();
+        let operation = match entry.operation {
+            Operation::Decide { cost, take: true, .. } if entries.iter().any(has_other_view) => {
+                Operation::Charge { key: (), cost }
+            }
+            operation => operation,
+        };
+        let reply = view.apply(&mut record, operation, entry.ms).unwrap();
+        if entry.step == Step::Grant {
+            let rule = match has_charges {
+                true => "3 the fallback sees the charges that missed the store",
+                false => "1 bound: the fallback grants no more than a limiter",
+            };
+            is_bounded &= reply.decision().is_allowed();
+            violations.require(reply.decision().is_allowed(), entry.call, rule);
+        } else if entry.step == Step::Denial && is_exact {
+            let is_held = provisional().any(|call| (call.started.ms..=call.ended.ms).contains(&entry.ms));
+            let rule = "5 conservation: the fallback counts only what callers received";
+            violations.require(is_held || !reply.decision().is_allowed(), entry.call, rule);
+        }
+    }
+    is_bounded
+}

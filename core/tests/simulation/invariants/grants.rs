@@ -1,0 +1,81 @@
+//! Invariants 1, 5 and 6 in the store: each grant reaches one caller or is rolled back, and taking never gives.
+
+use super::Violations;
+use crate::history::{CallRecord, History, Request, Slot};
+use crate::scenario::{StoreKind, Verb};
+use ratelimit_core::driver::{OnFailure, Operation};
+use ratelimit_core::{DecidedBy, Decision};
+use std::collections::BTreeMap;
+
+/// Grants with the same slot, cost and time are interchangeable.
+#[derive(Default)]
+struct Account<'a> {
+    granted: Vec<&'a Request>,
+    /// The calls that received a grant or rolled one back.
+    spent: Vec<&'a CallRecord>,
+}
+
+pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
+    let mut accounts = BTreeMap::<_, Account<'_>>::new();
+    // A function's decision has the caller's time, which the store may have passed.
+    let has_times = history.scenario.store != StoreKind::Function;
+    let id = |slot: Slot, grant: Decision| (slot, grant.cost, has_times.then_some(grant.at_ms));
+    for request in &history.requests {
+        let (call, Some(slot)) = (&history.calls[request.call], request.slot()) else { continue };
+        match request.operation {
+            Operation::Refund { decision, .. } | Operation::Release { decision, .. } => {
+                if !call.is(&[Verb::Refund, Verb::Settle]) {
+                    let is_whole =
+                        matches!(request.operation, Operation::Release { .. }) == history.scenario.has_quotas();
+                    violations.require(is_whole, call, "5 conservation: a rollback releases the whole cost");
+                }
+                if call.takes() {
+                    accounts.entry(id(slot, decision)).or_default().spent.push(call);
+                }
+            }
+            Operation::Reset(()) => {}
+            _ => violations.require(!request.has_raised_remaining, call, "6 taking never gives"),
+        }
+        if let Some(grant) = request.decision().filter(|made| made.is_allowed() && request.is_check()) {
+            accounts.entry(id(slot, grant)).or_default().granted.push(request);
+        }
+    }
+    for made in history.deliveries() {
+        if made.call.takes() && made.decision.is_allowed() && made.decision.decided_by == DecidedBy::Store {
+            accounts.entry(id(made.slot, made.decision)).or_default().spent.push(made.call);
+        }
+    }
+    for Account { granted, spent } in accounts.into_values() {
+        if let Some(call) = spent.last() {
+            violations.require(spent.len() <= granted.len(), call, "1 bound: a grant is used or rolled back only once");
+        }
+        let owed: Vec<_> = granted.into_iter().filter(|request| !may_stay(history, request)).collect();
+        if let Some(request) = owed.last() {
+            let rule = "5 conservation: a grant that no caller received is rolled back";
+            violations.require(owed.len() <= spent.len(), &history.calls[request.call], rule);
+        }
+    }
+    for call in history.calls.iter().filter(|call| call.is(&[Verb::RollBack]) && !call.is_rejected()) {
+        let is_sent = history.requests_of(call).any(|request| !matches!(request.operation, Operation::Decide { .. }));
+        let is_needed = call.held.is_some_and(|held| held.decided_by == DecidedBy::Store);
+        violations.require(is_sent || !is_needed, call, "5 conservation: a middleware's rollback is sent");
+    }
+}
+
+/// Returns whether a grant may stay in the store although no caller received it.
+fn may_stay(history: &History<'_>, request: &Request) -> bool {
+    let call = &history.calls[request.call];
+    if history.scenario.store == StoreKind::Function || !request.is_confirmed() {
+        // The driver has to wait for a late reply for some time.
+        return request.dropped.ms >= request.sent.ms + 10_000 || matches!(request.result, Some(Err(_)));
+    }
+    // A late grant stays if its request was allowed without the store.
+    let part = call.action.parts.iter().find(|part| Some(history.slot(**part)) == request.slot()).unwrap();
+    let was_allowed = match call.action.verb {
+        Verb::Check => history.deliveries_of(call).any(|made| made.decision.is_allowed()),
+        _ => history.scenario.handles[part.handle].options.on_failure != OnFailure::Deny,
+    };
+    let has_timed_out =
+        request.read.ms >= request.sent.ms + history.scenario.handles[part.handle].options.deadline_ms.min(1_000);
+    request.is_late && was_allowed && has_timed_out
+}

@@ -1,0 +1,39 @@
+//! The invariants of `docs/internals/simulation.md`. They judge the history, and never look into the driver.
+
+mod blocks;
+mod deny_cache;
+mod fail_open;
+mod fallback;
+mod grants;
+mod liveness;
+mod visibility;
+
+use crate::history::{CallRecord, History};
+
+/// Each violated rule, with the call that shows it.
+#[derive(Default)]
+struct Violations(Vec<(String, usize)>);
+
+impl Violations {
+    /// `rule` starts with the number and name of its invariant.
+    fn require(&mut self, holds: bool, call: &CallRecord, rule: &str) {
+        if !holds {
+            self.0.push((rule.to_owned(), call.id));
+        }
+    }
+}
+
+pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
+    let checks = [
+        grants::check,
+        fail_open::check,
+        fallback::check,
+        blocks::check,
+        deny_cache::check,
+        liveness::check,
+        visibility::check,
+    ];
+    let mut violations = Violations::default();
+    checks.iter().for_each(|check| check(history, &mut violations));
+    violations.0
+}

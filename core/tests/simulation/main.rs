@@ -1,0 +1,121 @@
+//! Deterministic simulation of failure handling: the real driver and queue, on one thread and on virtual time.
+//!
+//! A seed becomes a [`scenario`], the [`world`] runs it against a store behind a faulty [`network`], and the
+//! [`invariants`] judge the recorded [`history`]. `docs/internals/simulation.md` explains how to use and extend it.
+
+#![cfg(feature = "std")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
+
+mod backend;
+mod calls;
+mod history;
+mod invariants;
+mod network;
+mod random;
+mod scenario;
+mod world;
+
+use history::History;
+use random::Random;
+use scenario::{FAULTS, Fault, Scenario, VERBS, Verb};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::panic::catch_unwind;
+use std::sync::Arc;
+
+/// The number of fixed seeds, which take about 20 s without optimization.
+const FIXED_SEEDS: u64 = 2_000;
+const TRACE_LINES: usize = 40;
+
+#[derive(Default)]
+struct Findings {
+    /// For each violated rule, the number of seeds and the report of the first one.
+    violations: BTreeMap<String, (u64, String)>,
+    coverage: BTreeSet<(Verb, Fault)>,
+}
+
+fn variable(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}, must be a number")))
+}
+
+fn simulate<T>(seed: u64, judge: impl FnOnce(&History<'_>) -> T) -> T {
+    let mut random = Random(seed);
+    judge(&world::run(&Arc::new(Scenario::new(&mut random)), random))
+}
+
+fn explore(seeds: Range<u64>) -> Findings {
+    let mut findings = Findings::default();
+    for seed in seeds {
+        let judge = |history: &History<'_>| (reports(history), coverage(history));
+        let panicked = |_| ([("8 liveness: nothing panics".to_owned(), String::new())].into(), Vec::new());
+        let (reports, coverage) = catch_unwind(|| simulate(seed, judge)).unwrap_or_else(panicked);
+        findings.coverage.extend(coverage);
+        for (rule, report) in reports {
+            findings.violations.entry(rule).or_insert_with(|| (0, format!("RATELIMIT_SEED={seed}\n{report}"))).0 += 1;
+        }
+    }
+    findings
+}
+
+/// Returns a report for the first violation of each rule.
+fn reports(history: &History<'_>) -> BTreeMap<String, String> {
+    let mut reports = BTreeMap::new();
+    for (rule, call) in invariants::check(history) {
+        reports.entry(rule).or_insert_with(|| {
+            let (call, Scenario { store, shards, skew_ms, outages, .. }) = (&history.calls[call], history.scenario);
+            let handle = call.action.parts[0].handle;
+            let policies: Vec<_> = history.scenario.policies(handle).iter().map(ToString::to_string).collect();
+            let setup = format!("{store:?}, {shards} shards, skew {skew_ms} ms, {outages:?}");
+            let trace =
+                history.trace(call, variable("TRACE_LINES").map_or(TRACE_LINES, |lines| lines.try_into().unwrap()));
+            format!("{setup}\nsee call {}: {policies:?} {:?}\n{trace}", call.id, history.scenario.handles[handle])
+        });
+    }
+    reports
+}
+
+/// Returns each verb with the faults that hit its calls.
+fn coverage(history: &History<'_>) -> Vec<(Verb, Fault)> {
+    let of_requests = history.requests.iter().filter(|request| !request.is_background);
+    let of_requests = of_requests.filter_map(|request| Some((history.calls[request.call].action.verb, request.fault?)));
+    let of_callers = history.calls.iter().flat_map(|call| {
+        let faults = [(call.paused_ms > 0, Fault::PausedCaller), (call.result.is_none(), Fault::Cancellation)];
+        faults.into_iter().filter(|(has_hit, _)| *has_hit).map(|(_, fault)| (call.action.verb, fault))
+    });
+    of_requests.chain(of_callers).collect()
+}
+
+#[test]
+fn the_invariants_hold() {
+    let (first, count) = match (variable("RATELIMIT_SEED"), variable("SEEDS")) {
+        (None, None) => (0, FIXED_SEEDS),
+        (None, Some(count)) => (u64::from(ratelimit_testkit::seed()) * 1_000_000, count),
+        (Some(seed), count) => (seed, count.unwrap_or(1)),
+    };
+    println!("seeds {first} to {}", first + count - 1);
+    let Findings { mut violations, coverage } = explore(first..first + count);
+    // The driver does not keep these invariants yet, and the fixed seeds have to show that.
+    for open in
+        ["2 ", "3 ", "4 ", "5 ", "7 ", "8 ", "9 ", "10 "].iter().filter(|_| variable("RATELIMIT_SEED").is_none())
+    {
+        assert!(violations.keys().any(|rule| rule.starts_with(open)), "nothing violates invariant {open}");
+        violations.retain(|rule, _| !rule.starts_with(open));
+    }
+    for (rule, (seeds, report)) in &violations {
+        println!("\ninvariant {rule}\nviolated by {seeds} of {count} seeds, first by {report}");
+    }
+    assert!(violations.is_empty(), "violated: {:#?}", violations.keys());
+    // `close` sends nothing and never waits.
+    let verbs = VERBS.iter().map(|(verb, _)| *verb).filter(|verb| *verb != Verb::Close);
+    let missing: Vec<_> =
+        verbs.flat_map(|verb| FAULTS.map(|fault| (verb, fault))).filter(|pair| !coverage.contains(pair)).collect();
+    assert!(count < FIXED_SEEDS || missing.is_empty(), "never occurred: {missing:?}");
+}
+
+#[test]
+fn a_seed_repeats_its_run() {
+    let record = |history: &History<'_>| format!("{:?} {:?} {:?}", history.calls, history.requests, history.warnings);
+    for seed in 0..100 {
+        assert!(simulate(seed, record) == simulate(seed, record), "seed {seed}");
+    }
+}

@@ -1,0 +1,311 @@
+//! The event loop of one run. It plays the callers: it starts, polls, pauses and cancels their calls.
+
+use crate::backend::{SharedNetwork, SimulatedStore};
+use crate::calls;
+use crate::history::{CallRecord, CallResult, History, NEVER, Warning};
+use crate::network::{Event, LIFETIME_MS, Network, key_name};
+use crate::random::Random;
+use crate::scenario::{Action, Fault, Handle, Part, Scenario, StoreKind, Verb};
+use ratelimit_core::driver::{Backend, Call, Function, Limit, Operation, OwnedKey, Reply, Settings, Step, Supervisor};
+use ratelimit_core::{Decision, Increments};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
+use std::task::{Context, Wake, Waker};
+
+/// So long after the faults have stopped, every lost request has ended and every breaker has been probed.
+pub(crate) const RECOVERY_MS: u64 = 3 * LIFETIME_MS;
+/// A run with more events than this is in a livelock.
+const MAX_EVENTS: usize = 300_000;
+
+#[derive(Clone, Copy)]
+enum Sleeper {
+    Call(usize),
+    Task(usize),
+}
+
+struct Notifier(Sleeper, Arc<Mutex<Vec<Sleeper>>>);
+
+impl Wake for Notifier {
+    fn wake(self: Arc<Notifier>) {
+        self.1.lock().unwrap().push(self.0);
+    }
+}
+
+struct Caller {
+    call: Call<CallResult>,
+    waker: Waker,
+    polls: u64,
+    is_paused: bool,
+    /// The request that runs the store's function for it.
+    counting: Option<usize>,
+}
+
+struct World {
+    scenario: Arc<Scenario>,
+    network: SharedNetwork,
+    handles: Vec<Arc<Supervisor>>,
+    workload: Vec<(u64, Action)>,
+    callers: BTreeMap<usize, Caller>,
+    records: Vec<CallRecord>,
+    /// For each process, the grants that it has not refunded or settled yet.
+    held: Vec<Vec<(Part, Decision)>>,
+    woken: Arc<Mutex<Vec<Sleeper>>>,
+}
+
+pub(crate) fn run(scenario: &Arc<Scenario>, random: Random) -> History<'_> {
+    let network = SharedNetwork(Arc::new(Mutex::new(Network::new(Arc::clone(scenario), random))));
+    let (handles, limits) = open_handles(scenario, &network);
+    let mut world = World {
+        scenario: Arc::clone(scenario),
+        network: network.clone(),
+        handles,
+        workload: scenario.workload.iter().cloned().chain(final_checks(scenario)).collect(),
+        callers: BTreeMap::new(),
+        records: Vec::new(),
+        held: vec![Vec::new(); scenario.processes],
+        woken: Arc::default(),
+    };
+    for (index, (at_ms, _)) in world.workload.iter().enumerate() {
+        network.lock().schedule(*at_ms, Event::Start(index));
+    }
+    let has_ended = (0..MAX_EVENTS).any(|_| !world.step());
+    let has_waiters = world.handles.iter().any(|handle| !handle.queue().is_idle());
+    network.lock().clock.advance(86_400_000).unwrap();
+    let holds_counts = limits.iter().filter_map(Weak::upgrade).any(|limit| limit.holds_counts());
+    world.handles.clear();
+    let leaks = [
+        (!has_ended, "events never stop"),
+        (has_waiters, "a queue has waiters"),
+        (holds_counts, "a limit still holds state a day later"),
+        (limits.iter().any(|limit| limit.strong_count() > 0), "a limit outlives its handles"),
+    ];
+    let leaks = leaks.into_iter().filter_map(|(has_leaked, what)| has_leaked.then_some(what)).collect();
+    // They are never dropped, because that would add requests to the history. Only a failed run has any.
+    std::mem::forget(std::mem::take(&mut world.callers));
+    let network = &mut *network.lock();
+    let (requests, warnings) = (std::mem::take(&mut network.requests), std::mem::take(&mut network.warnings));
+    History { scenario, calls: world.records, requests, warnings, leaks }
+}
+
+fn open_handles(scenario: &Arc<Scenario>, network: &SharedNetwork) -> (Vec<Arc<Supervisor>>, Vec<Weak<Limit>>) {
+    let (mut handles, mut limits) = (Vec::<Arc<Supervisor>>::new(), BTreeMap::new());
+    let clock = network.lock().clock.clone();
+    for (index, &Handle { process, limit, view, options }) in scenario.handles.iter().enumerate() {
+        let policies = scenario.policies(index);
+        if view > 0 {
+            handles.push(Arc::new(handles[index - view].with_policies(policies).unwrap()));
+            continue;
+        }
+        let backend: Arc<dyn Backend> = match scenario.store {
+            StoreKind::Function => {
+                Arc::new(Function(Increments::new("api", policies).unwrap().into(), clock.clone().into()))
+            }
+            _ => Arc::new(SimulatedStore {
+                network: network.clone(),
+                scenario: Arc::clone(scenario),
+                process,
+                limit,
+                view,
+            }),
+        };
+        let log = network.clone();
+        let mut settings = Settings::new(move |text| {
+            let mut log = log.lock();
+            assert!(!log.actor.1, "a background task calls the user's function for warnings");
+            let at = log.stamp();
+            log.warnings.push(Warning { at, process, limit, text: text.into() });
+        });
+        (settings.on_failure, settings.deadline_ms) = (options.on_failure, options.deadline_ms);
+        (settings.refusal_memory_ms, settings.lockout_ms) = (options.refusal_memory_ms, options.lockout_ms);
+        (settings.max_waiters, settings.max_identities) = (options.max_waiters, scenario.fallback_cap);
+        let open = || Limit::new("api", policies, &*backend, options.max_waiters, clock.clone().into()).unwrap();
+        let limit = Arc::clone(limits.entry((process, limit)).or_insert_with(open));
+        handles.push(Arc::new(Supervisor::new(limit, backend, settings)));
+    }
+    (handles, limits.values().map(Arc::downgrade).collect())
+}
+
+/// After the recovery, each handle checks an unused key in each shard. Their replies also trigger whatever the driver
+/// still has to send or report.
+fn final_checks(scenario: &Scenario) -> Vec<(u64, Action)> {
+    let originals = (0..scenario.handles.len()).filter(|handle| scenario.handles[*handle].view == 0);
+    let mut checks = Vec::new();
+    for handle in originals {
+        for round in 0..2 * scenario.shards {
+            let parts = vec![Part { handle, key: scenario.keys + round, cost: 1 }];
+            let at_ms =
+                scenario.healed_ms + RECOVERY_MS + 1_100 * (round + 6 * (handle % 2)) as u64 + 97 * handle as u64;
+            checks.push((at_ms, Action { verb: Verb::Check, parts, ms: None }));
+        }
+    }
+    checks
+}
+
+impl World {
+    /// Runs the next event. Returns whether there was one.
+    fn step(&mut self) -> bool {
+        let Some(event) = self.network.lock().next_event() else { return false };
+        match event {
+            Event::Start(index) => self.start(self.workload[index].1.clone()),
+            Event::Poll { call, polls } => {
+                if self.callers.get(&call).is_some_and(|caller| caller.polls == polls && !caller.is_paused) {
+                    self.poll_with_faults(call);
+                }
+            }
+            Event::Resume(call) => self.poll(call),
+            Event::Cancel(call) => self.end(call, None),
+            Event::RunTask(task) => self.run_task(task, false),
+            Event::ExpireTask(task) => self.run_task(task, true),
+            Event::Wake(waker) => waker.wake(),
+            Event::Reach(id, operation, send_until_ms) => self.network.lock().reach(id, operation, send_until_ms),
+            Event::Arrive(id, result) => self.network.lock().arrive(id, result).into_iter().for_each(Waker::wake),
+            Event::SetBusy(shard, is_busy) => {
+                self.network.lock().connections.iter().for_each(|process| process[shard].health.set_busy(is_busy));
+            }
+        }
+        let mut network = self.network.lock();
+        for sleeper in self.woken.lock().unwrap().drain(..) {
+            let event = match sleeper {
+                Sleeper::Call(call) => self.callers.get(&call).map(|caller| Event::Poll { call, polls: caller.polls }),
+                Sleeper::Task(task) => Some(Event::RunTask(task)),
+            };
+            let now_ms = network.now_ms();
+            event.into_iter().for_each(|event| network.schedule(now_ms, event));
+        }
+        true
+    }
+
+    fn start(&mut self, mut action: Action) {
+        let (id, mut held) = (self.records.len(), None);
+        if matches!(action.verb, Verb::Refund | Verb::Settle | Verb::RollBack) {
+            let process = self.scenario.handles[action.parts[0].handle].process;
+            let Some((part, decision)) = self.held[process].pop() else { return };
+            (action.parts[0], held) = (Part { cost: action.parts[0].cost, ..part }, Some(decision));
+        }
+        let (verb, started) = (action.verb, self.network.lock().stamp());
+        self.records.push(CallRecord {
+            id,
+            action,
+            held,
+            started,
+            ended: NEVER,
+            result: None,
+            paused_ms: 0,
+            counted: (0, 0),
+        });
+        let call = self.act_as(id, |world| calls::start(&world.handles, &world.records[id].action, held));
+        let waker = Arc::new(Notifier(Sleeper::Call(id), Arc::clone(&self.woken))).into();
+        self.callers.insert(id, Caller { call, waker, polls: 0, is_paused: false, counting: None });
+        {
+            let mut network = self.network.lock();
+            if network.strikes(Fault::Cancellation) {
+                let longest_ms = network.random.pick(&[3, 50, 3_000]);
+                let at_ms = started.ms + network.random.below(longest_ms);
+                network.schedule(at_ms, Event::Cancel(id));
+            }
+        }
+        // Other calls can be complete when they are created, and then there is nothing left to cancel.
+        if matches!(verb, Verb::Consume | Verb::CheckMany) { self.poll_with_faults(id) } else { self.poll(id) }
+    }
+
+    fn poll_with_faults(&mut self, id: usize) {
+        let mut network = self.network.lock();
+        if network.strikes(Fault::PausedCaller) {
+            let longest_ms = network.random.pick(&[20, 3_000]);
+            let pause_ms = network.random.below(longest_ms);
+            let until_ms = network.now_ms() + pause_ms;
+            network.schedule(until_ms, Event::Resume(id));
+            self.records[id].paused_ms += pause_ms;
+            self.callers.get_mut(&id).unwrap().is_paused = true;
+            return;
+        }
+        let is_cancelled = network.strikes(Fault::Cancellation);
+        drop(network);
+        if is_cancelled { self.end(id, None) } else { self.poll(id) }
+    }
+
+    fn poll(&mut self, id: usize) {
+        let Some(mut caller) = self.callers.remove(&id) else { return };
+        (caller.polls, caller.is_paused) = (caller.polls + 1, false);
+        self.pass_on_count(&mut caller);
+        let sleep_ms = match self.act_as(id, |_| caller.call.poll(&caller.waker)) {
+            Step::Done(result) => {
+                self.callers.insert(id, caller);
+                return self.end(id, Some(result));
+            }
+            Step::Sleep(sleep_ms) => sleep_ms,
+            Step::Count(hit, sleep_ms) => {
+                let Handle { process, limit, .. } = self.scenario.handles[self.records[id].action.parts[0].handle];
+                let key = OwnedKey::new(hit.key.rsplit(':').next().map_or_else(|| key_name(0), String::from));
+                let mut network = self.network.lock();
+                let request =
+                    network.send([process, limit, 0], Operation::Decide { key, cost: 1, take: true }, u64::MAX);
+                network.wakers.insert(request, caller.waker.clone());
+                caller.counting = Some(request);
+                Some(sleep_ms)
+            }
+        };
+        let mut network = self.network.lock();
+        // A timeout that is longer than any run stands for none.
+        if let Some(sleep_ms) = sleep_ms.filter(|sleep_ms| *sleep_ms < 1 << 40) {
+            let at_ms = network.now_ms() + sleep_ms;
+            network.schedule(at_ms, Event::Poll { call: id, polls: caller.polls });
+        }
+        self.callers.insert(id, caller);
+    }
+
+    /// Gives the driver the result of the store's function, if it has returned.
+    fn pass_on_count(&self, caller: &mut Caller) {
+        let mut network = self.network.lock();
+        let Some(id) = caller.counting.take_if(|id| network.requests[*id].result.is_some()) else { return };
+        network.requests[id].read = network.stamp();
+        let count = |made: Decision| u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed());
+        let result = network.requests[id].result.clone().unwrap();
+        caller.call.counted(result.map(Reply::decision).map(count).map_err(|failure| failure.cause().into()));
+    }
+
+    /// Drops a call, which cancels it if it has no result.
+    fn end(&mut self, id: usize, result: Option<CallResult>) {
+        let Some(caller) = self.callers.remove(&id) else { return };
+        self.act_as(id, |_| drop(caller));
+        let record = &mut self.records[id];
+        for &(index, decision) in result.iter().flatten().flatten().filter(|_| record.takes()) {
+            let part = record.action.parts[index];
+            if decision.is_allowed() {
+                self.held[self.scenario.handles[part.handle].process].push((part, decision));
+            }
+        }
+        (record.ended, record.result) = (self.network.lock().stamp(), result);
+    }
+
+    /// Runs the driver for a call, and attributes the change of `stats` to it.
+    fn act_as<T>(&mut self, id: usize, run: impl FnOnce(&World) -> T) -> T {
+        self.network.lock().actor = (id, false);
+        let before = self.stats();
+        let result = run(self);
+        let (after, counted) = (self.stats(), &mut self.records[id].counted);
+        *counted = (counted.0 + after.0 - before.0, counted.1 + after.1 - before.1);
+        result
+    }
+
+    fn stats(&self) -> (u64, u64) {
+        let originals = self.handles.iter().zip(&self.scenario.handles).filter(|(_, handle)| handle.view == 0);
+        originals.map(|(handle, _)| handle.stats()).fold((0, 0), |(all, degraded), stats| {
+            (
+                all + stats.allowed + stats.denied + stats.saturated + stats.exceeds_limit,
+                degraded + stats.busy + stats.failed,
+            )
+        })
+    }
+
+    fn run_task(&mut self, id: usize, has_expired: bool) {
+        let mut network = self.network.lock();
+        network.actor = (network.tasks[id].0, true);
+        let Some(mut task) = network.tasks[id].1.take() else { return };
+        drop(network);
+        let waker = Arc::new(Notifier(Sleeper::Task(id), Arc::clone(&self.woken))).into();
+        if !has_expired && task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+            self.network.lock().tasks[id].1 = Some(task);
+        }
+    }
+}
