@@ -1,6 +1,6 @@
 //! What the supervisor needs of a store, and the stores that need no I/O.
 
-use super::health::Health;
+use super::breaker::Health;
 use super::operation::{Failure, Operation, Reply};
 use crate::algorithm::{Action, Back};
 use crate::clock::Clock;

@@ -1,10 +1,10 @@
 //! What the handles of one limit share in a process.
 
 use super::backend::Backend;
-use super::degraded::Reported;
-use super::health::Health;
+use super::breaker::Health;
+use super::deny_cache::DenyCache;
+use super::fallback::Reported;
 use super::operation::{Operation, Reply};
-use super::refusals::Refusals;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::decision::Decision;
@@ -24,11 +24,11 @@ use core::fmt;
 /// The state of one name with its policies in one store. It can outlive its handles and the connection.
 pub struct Limit {
     pub(super) name: String,
-    pub(super) numbers: Numbers,
+    pub(super) rules: ViewRules,
     /// The clock of deadlines, and of [`Health`].
     pub(super) clock: Clock,
     pub(super) queue: Arc<Queue>,
-    pub(super) refusals: Lock<Refusals>,
+    pub(super) deny_cache: Lock<DenyCache>,
     /// The state of a store that reports to none of its own.
     pub(super) health: Arc<Health>,
     pub(super) reported: Reported,
@@ -48,10 +48,10 @@ impl Limit {
     ) -> Result<Arc<Limit>, Error> {
         Ok(Arc::new(Limit {
             name: name.into(),
-            numbers: Numbers::new(Records::new(policies)?),
+            rules: ViewRules::new(Records::new(policies)?),
             clock,
             queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
-            refusals: Lock::default(),
+            deny_cache: Lock::default(),
             health: Arc::default(),
             reported: Reported::default(),
             local: Once::new(),
@@ -65,12 +65,12 @@ impl Limit {
             local.sweep();
             !local.is_empty()
         };
-        self.used_local().is_some_and(has_keys) || self.refusals.lock().holds_any(now_ms)
+        self.used_local().is_some_and(has_keys) || self.deny_cache.lock().holds_any(now_ms)
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {
         let config =
-            || Config::with_clock(self.numbers.records.policies(), self.clock.clone()).max_identities(max_identities);
+            || Config::with_clock(self.rules.records.policies(), self.clock.clone()).max_identities(max_identities);
         self.local.get_or_init(|| Limiter::from_config(config()).ok()).as_ref()
     }
 
@@ -80,17 +80,17 @@ impl Limit {
 }
 
 /// What a limit, or one view of it, judges the counts by.
-pub(super) struct Numbers {
+pub(super) struct ViewRules {
     pub(super) records: Records,
     pub(super) limits: Limits,
     /// The largest cost that can be allowed.
     pub(super) max_cost: u32,
 }
 
-impl Numbers {
-    pub(super) fn new(records: Records) -> Numbers {
+impl ViewRules {
+    pub(super) fn new(records: Records) -> ViewRules {
         let limits = limits_of(records.policies());
-        Numbers { max_cost: limits.into_iter().take(records.policies().len()).min().unwrap_or(0), limits, records }
+        ViewRules { max_cost: limits.into_iter().take(records.policies().len()).min().unwrap_or(0), limits, records }
     }
 
     /// Returns the reply for a key that has taken nothing.

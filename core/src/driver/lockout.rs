@@ -2,7 +2,7 @@
 
 use super::call::{Call, Step, Work};
 use super::operation::{Operation, OwnedKey, Reply};
-use super::question::{Outcome, Purpose};
+use super::request::{Outcome, Purpose};
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::{AsKey, KeyRef};
@@ -24,9 +24,9 @@ impl Supervisor {
     #[inline]
     pub(super) fn call(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Outcome> {
         let (Some(for_ms), Operation::Decide { key, take: true, .. }) = (self.settings.lockout_ms, operation) else {
-            return self.ask(operation, at_ms, Purpose::Call);
+            return self.request(operation, at_ms, Purpose::Call);
         };
-        let (supervisor, call) = (Arc::clone(self), self.ask(operation, at_ms, Purpose::Call));
+        let (supervisor, call) = (Arc::clone(self), self.request(operation, at_ms, Purpose::Call));
         let mut lockout = Lockout { supervisor, key: OwnedKey::new(key), for_ms, at_ms, call, denial: None };
         // A store on this machine has answered when the call returns.
         lockout.poll(Waker::noop()).map_or_else(|_| Call::running(lockout), Call::done)
@@ -48,7 +48,7 @@ impl Work<Outcome> for Lockout {
                 (&self.supervisor, Operation::Block { key: self.key.as_key(), for_ms: self.for_ms });
             self.denial = Some(decision);
             self.call = if outcome.failure.is_none() {
-                supervisor.ask(block, self.at_ms, Purpose::Part)
+                supervisor.request(block, self.at_ms, Purpose::Part)
             } else {
                 // This process has denied the call, so it also blocks the key. The store would cost a second deadline.
                 supervisor.wake_after(block);

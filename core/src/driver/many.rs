@@ -3,7 +3,7 @@
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::operation::{Operation, OwnedKey, validate_time};
-use super::question::Outcome;
+use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::AsKey;

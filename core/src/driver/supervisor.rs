@@ -3,7 +3,7 @@
 use super::backend::{Backend, Capabilities};
 use super::call::Call;
 use super::error::CallError;
-use super::limit::{Limit, Numbers};
+use super::limit::{Limit, ViewRules};
 use super::operation::{Operation, Reply, validate_time};
 use super::settings::Settings;
 use crate::clock::Clock;
@@ -28,7 +28,7 @@ pub struct Supervisor {
     pub(super) settings: Settings,
     capabilities: Capabilities,
     /// For a view: the handle that has its stats and is closed with it, and its own limits.
-    view: Option<(Arc<Supervisor>, Numbers)>,
+    view: Option<(Arc<Supervisor>, ViewRules)>,
     /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
     counts: [AtomicU64; 6],
     closed: AtomicU64,
@@ -74,12 +74,12 @@ impl Supervisor {
     /// If more than the limits of windows differs, or the store has no views.
     pub fn with_policies(self: &Arc<Self>, policies: &[Policy]) -> Result<Supervisor, CallError> {
         let original = self.view.as_ref().map_or(self, |(original, _)| original);
-        let numbers = Numbers::new(self.limit.numbers.records.with_policies(policies)?);
+        let rules = ViewRules::new(self.limit.rules.records.with_policies(policies)?);
         let unsupported =
             CallError::Unsupported("this store judges by its own limits only; open a limiter for each plan");
         let backend = original.backend.with_policies(policies).ok_or(unsupported)?;
         let mut view = Supervisor::new(Arc::clone(&self.limit), backend, self.settings.clone());
-        view.view = Some((Arc::clone(original), numbers));
+        view.view = Some((Arc::clone(original), rules));
         Ok(view)
     }
 
@@ -98,8 +98,8 @@ impl Supervisor {
     }
 
     #[inline]
-    pub(super) fn numbers(&self) -> &Numbers {
-        self.view.as_ref().map_or(&self.limit.numbers, |(_, numbers)| numbers)
+    pub(super) fn rules(&self) -> &ViewRules {
+        self.view.as_ref().map_or(&self.limit.rules, |(_, rules)| rules)
     }
 
     /// Begins an operation. `at_ms` replaces the store's clock.
@@ -158,7 +158,7 @@ impl Supervisor {
     }
 
     pub fn policies(&self) -> &[Policy] {
-        self.numbers().records.policies()
+        self.rules().records.policies()
     }
 
     pub fn capabilities(&self) -> Capabilities {

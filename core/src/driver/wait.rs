@@ -1,10 +1,10 @@
 //! A call that waits for permits. The queue says when to try, and this file makes the tries.
 
 use super::call::{Call, Step, Work};
+use super::deny_cache::Id;
 use super::error::CallError;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
-use super::question::{Outcome, Purpose};
-use super::refusals::Id;
+use super::request::{Outcome, Purpose};
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
@@ -45,7 +45,7 @@ impl Supervisor {
     /// Makes one try or look for [`Waiting`], in a store that answers at once.
     #[cfg(feature = "std")]
     pub fn attempt(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, now_ms: u64, left_ms: Option<u64>) -> Decision {
-        self.ask(operation, Some(now_ms), purpose(left_ms)).wait().reply.decision()
+        self.request(operation, Some(now_ms), purpose(left_ms)).wait().reply.decision()
     }
 
     /// Counts the last of these.
@@ -62,9 +62,9 @@ impl Wait {
     fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
         let (supervisor, cost) = (&self.supervisor, self.caller.cost);
         let (limit, max_waiters) = (&supervisor.limit, supervisor.settings.max_waiters);
-        let numbers = supervisor.numbers();
+        let rules = supervisor.rules();
         // A cost above the limit is refused at once.
-        let is_remote = supervisor.is_remote() && cost <= numbers.max_cost;
+        let is_remote = supervisor.is_remote() && cost <= rules.max_cost;
         loop {
             let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
             self.call = None;
@@ -73,7 +73,7 @@ impl Wait {
                 outcome.reply.decision()
             });
             let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
-            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, limits: numbers.limits };
+            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, limits: rules.limits };
             let take = match self.caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
                 Next::Look => false,
@@ -87,11 +87,11 @@ impl Wait {
             };
             let key = self.caller.key.as_key();
             self.call = Some(if take || !is_remote {
-                supervisor.ask(Operation::Decide { key, cost, take }, None, purpose(self.caller.left_ms(now_ms)))
+                supervisor.request(Operation::Decide { key, cost, take }, None, purpose(self.caller.left_ms(now_ms)))
             } else {
                 // A look sends nothing, or each caller of a long queue would load the store.
-                let known = limit.refusals.lock().last(&Id::new(key), numbers.limits, cost, now_ms);
-                let decision = known.unwrap_or_else(|| numbers.plain_decision(cost, now_ms));
+                let known = limit.deny_cache.lock().last(&Id::new(key), rules.limits, cost, now_ms);
+                let decision = known.unwrap_or_else(|| rules.plain_decision(cost, now_ms));
                 Call::done(Outcome { reply: Reply::Decision(decision), failure: None })
             });
         }

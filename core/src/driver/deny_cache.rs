@@ -36,7 +36,7 @@ pub(super) struct Stamp {
 }
 
 #[derive(Default)]
-pub(super) struct Refusals {
+pub(super) struct DenyCache {
     keys: BTreeMap<Id, Refusal>,
     calls: u64,
     /// For each group of keys, the last call before permits came back. Its refusal may be out of date.
@@ -53,7 +53,7 @@ struct Refusal {
     received_ms: u64,
 }
 
-impl Refusals {
+impl DenyCache {
     pub(super) fn stamp(&mut self, limits: Limits, now_ms: u64) -> Stamp {
         self.calls += 1;
         Stamp { sent_ms: now_ms, number: self.calls, limits }

@@ -2,10 +2,10 @@
 //! late answer.
 
 use super::backend::{Sent, Task, Times};
+use super::breaker::Health;
 use super::call::{Call, Step, Work};
-use super::health::Health;
+use super::deny_cache::{Id, Stamp};
 use super::operation::{Failure, Operation, OwnedKey, Reply};
-use super::refusals::{Id, Stamp};
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
@@ -40,7 +40,7 @@ pub(super) struct Outcome {
 
 /// An operation that a remote store was asked for.
 #[derive(Clone)]
-struct Asked {
+struct InFlight {
     supervisor: Arc<Supervisor>,
     operation: Operation<OwnedKey>,
     at_ms: Option<u64>,
@@ -50,8 +50,8 @@ struct Asked {
 }
 
 /// A caller that waits for the answer of a remote store.
-struct Question {
-    asked: Asked,
+struct Request {
+    asked: InFlight,
     purpose: Purpose,
     sent: Option<Sent>,
     /// Whether the caller was told to run its function.
@@ -66,7 +66,7 @@ struct Question {
 impl Supervisor {
     /// Begins a valid operation.
     #[inline]
-    pub(super) fn ask(
+    pub(super) fn request(
         self: &Arc<Self>,
         operation: Operation<KeyRef<'_>>,
         at_ms: Option<u64>,
@@ -91,7 +91,7 @@ impl Supervisor {
         let refund = Operation::Refund { key, decision };
         if decision.is_allowed() && (decision.decided_by == DecidedBy::Local || self.validate(&refund, None).is_ok()) {
             // If this fails too, the permits stay taken: the limit errs to the safe side.
-            drop(self.ask(refund, at_ms, Purpose::Internal { left_ms: LATE_MS }));
+            drop(self.request(refund, at_ms, Purpose::Internal { left_ms: LATE_MS }));
         }
     }
 
@@ -100,8 +100,8 @@ impl Supervisor {
     fn answer_here(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
         let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
         let locally = || self.apply_locally(self.limit.used_local()?, operation, now_ms());
-        let numbers = self.numbers();
-        let if_above_limit = |cost| (cost > numbers.max_cost).then(|| numbers.for_new_key(operation, now_ms()))?;
+        let rules = self.rules();
+        let if_above_limit = |cost| (cost > rules.max_cost).then(|| rules.for_new_key(operation, now_ms()))?;
         match operation {
             Operation::Decide { cost, .. } => if_above_limit(cost),
             Operation::Remaining(_) | Operation::Charge { .. } | Operation::Block { .. } => if_above_limit(1),
@@ -152,8 +152,8 @@ impl Supervisor {
         let (now_ms, deadline_ms) = (self.limit.clock.now_ms(), self.settings.deadline_ms);
         let mut stamp = None;
         if let (Operation::Decide { key, cost, take: true }, true) = (operation, remembers) {
-            let (id, limits, time_ms) = (Id::new(key), self.numbers().limits, at_ms.unwrap_or(now_ms));
-            let mut refusals = self.limit.refusals.lock();
+            let (id, limits, time_ms) = (Id::new(key), self.rules().limits, at_ms.unwrap_or(now_ms));
+            let mut refusals = self.limit.deny_cache.lock();
             if let Some(refusal) = refusals.exact(&id, limits, cost, self.settings.refusal_memory_ms, time_ms) {
                 return Err(Outcome { reply: Reply::Decision(refusal), failure: None });
             }
@@ -175,9 +175,9 @@ impl Supervisor {
         let send_until_ms = if is_internal { ends_ms } else { ends_ms.min(now_ms + deadline_ms) };
         let sent = Some(self.backend.send(operation, Times { at_ms, deadline_ms, send_until_ms }));
         let asked =
-            Asked { supervisor: Arc::clone(self), operation: operation.map(OwnedKey::new), at_ms, stamp, health };
+            InFlight { supervisor: Arc::clone(self), operation: operation.map(OwnedKey::new), at_ms, stamp, health };
         let (is_counting, has_passed) = (false, false);
-        Ok(Call::running(Question { asked, purpose, sent, is_counting, began_ms: now_ms, ends_ms, has_passed }))
+        Ok(Call::running(Request { asked, purpose, sent, is_counting, began_ms: now_ms, ends_ms, has_passed }))
     }
 
     /// Returns how long a caller waits at most for one answer.
@@ -223,7 +223,7 @@ impl Supervisor {
     /// Forgets the refusals that an operation outdates, and wakes waiters if it can give permits back.
     #[inline]
     pub(super) fn wake_after(&self, operation: Operation<KeyRef<'_>>) {
-        let refusals = || self.is_remote().then(|| self.limit.refusals.lock());
+        let refusals = || self.is_remote().then(|| self.limit.deny_cache.lock());
         let forget = |key| refusals().into_iter().for_each(|mut refusals| refusals.forget(&Id::new(key)));
         match operation {
             Operation::Charge { key, .. } | Operation::Block { key, .. } => forget(key),
@@ -249,7 +249,7 @@ impl Supervisor {
     }
 }
 
-impl Asked {
+impl InFlight {
     /// Notes what an answer shows about the store and the key.
     fn record(&self, answer: &Result<Reply, Failure>, is_late: bool) {
         let (limit, health) = (&self.supervisor.limit, &self.health);
@@ -262,7 +262,7 @@ impl Asked {
             Err(Failure::Silence(_)) => {}
         }
         if let (Ok(Reply::Decision(decision)), Some((id, sent))) = (answer, self.stamp) {
-            limit.refusals.lock().record(id, decision, sent, self.at_ms.unwrap_or(now_ms));
+            limit.deny_cache.lock().record(id, decision, sent, self.at_ms.unwrap_or(now_ms));
         }
     }
 
@@ -281,7 +281,7 @@ impl Asked {
     }
 }
 
-impl Question {
+impl Request {
     /// Returns the store's answer, if it has arrived.
     fn receive(&mut self, waker: &Waker) -> Option<Result<Reply, Failure>> {
         let answer = match self.sent.as_mut()? {
@@ -297,7 +297,7 @@ impl Question {
 
     /// Returns why there is no answer at `now_ms`, or else what to do until there is one.
     fn give_up(&mut self, now_ms: u64) -> Result<Failure, Step<Outcome>> {
-        let Asked { supervisor, operation, health, .. } = &self.asked;
+        let InFlight { supervisor, operation, health, .. } = &self.asked;
         // The store ends each of its operations, so one can be waited for beyond the deadline.
         let will_end = self.sent.is_some() && !supervisor.keeps(health);
         let mut deadline_ms = supervisor.settings.deadline_ms;
@@ -324,7 +324,7 @@ impl Question {
     }
 }
 
-impl Work<Outcome> for Question {
+impl Work<Outcome> for Request {
     fn poll(&mut self, waker: &Waker) -> Result<Outcome, Step<Outcome>> {
         // The time is read first, so an answer that has arrived by then wins over the deadline.
         let now_ms = self.asked.supervisor.limit.clock.now_ms();
@@ -338,7 +338,7 @@ impl Work<Outcome> for Question {
             Some(answer) => answer,
             None => Err(self.give_up(now_ms)?),
         };
-        let Asked { supervisor, operation, at_ms, health, .. } = &self.asked;
+        let InFlight { supervisor, operation, at_ms, health, .. } = &self.asked;
         let operation = operation.map(OwnedKey::as_key);
         let outcome = supervisor.conclude(operation, *at_ms, self.purpose, answer, health);
         self.has_passed = matches!(outcome.reply, Reply::Decision(decision) if decision.is_allowed());
@@ -353,7 +353,7 @@ impl Work<Outcome> for Question {
     }
 }
 
-impl Drop for Question {
+impl Drop for Request {
     fn drop(&mut self) {
         match self.sent.take() {
             Some(Sent::Later(answer)) => {

@@ -1,10 +1,10 @@
 //! Who answers a call that its store did not answer, and what the operator reads about it.
 
 use super::backend::apply_in_memory;
-use super::health::Health;
+use super::breaker::Health;
+use super::deny_cache::Id;
 use super::operation::{Failure, Operation, Reply};
-use super::question::{Outcome, Purpose};
-use super::refusals::Id;
+use super::request::{Outcome, Purpose};
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision, Kind};
@@ -68,7 +68,7 @@ impl Supervisor {
             let local = if rule == OnFailure::Local { self.decide_locally(operation, now_ms) } else { None };
             let mut decision = local.unwrap_or_else(|| Decision {
                 decided_by: DecidedBy::Nobody,
-                ..self.numbers().plain_decision(cost, now_ms)
+                ..self.rules().plain_decision(cost, now_ms)
             });
             if rule == OnFailure::Deny {
                 let wait_ms = if waits { PAUSE_MS } else { DENIED_MS };
@@ -123,7 +123,7 @@ impl Supervisor {
     /// Answers an operation that has a decision, by what this process knows.
     pub(super) fn decide_locally(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Decision> {
         if let Operation::Decide { key, cost, .. } = operation
-            && let Some(refusal) = self.limit.refusals.lock().last(&Id::new(key), self.numbers().limits, cost, now_ms)
+            && let Some(refusal) = self.limit.deny_cache.lock().last(&Id::new(key), self.rules().limits, cost, now_ms)
         {
             return Some(refusal);
         }
