@@ -373,7 +373,7 @@ impl Permits for Limiter {
 
     #[inline]
     fn give_back(&self, key: KeyRef<'_>, decision: &Decision) -> u32 {
-        self.refund(key, decision)
+        self.give_back_at(key, decision, self.clock.now_ms(), Back::Release)
     }
 }
 

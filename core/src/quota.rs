@@ -74,6 +74,20 @@ impl Decision {
         self.kind == Kind::Denied && !self.blocked && self.decided_by != DecidedBy::Nobody
     }
 
+    /// Returns the decision of a peek or a denial as it would be if the key were blocked for `left_ms` from `now_ms`.
+    pub(crate) fn blocked_for(self, left_ms: u64, now_ms: u64) -> Decision {
+        let is_denied = self.kind == Kind::Denied;
+        Decision {
+            kind: Kind::Denied,
+            remaining: 0,
+            reset_after_ms: if is_denied && self.remaining == 0 { self.reset_after_ms.max(left_ms) } else { left_ms },
+            retry_after_ms: self.retry_after_ms.filter(|_| is_denied).max(Some(left_ms)),
+            at_ms: now_ms.saturating_add(left_ms),
+            blocked: true,
+            ..self
+        }
+    }
+
     /// Returns the answer of such a check, from that of its block.
     pub(crate) fn locked_out(self, block: &Decision) -> Decision {
         let degraded = self.degraded || block.degraded;

@@ -7,12 +7,6 @@ export interface DurableNamespace {
   get(id: unknown): { fetch(url: string, init: { method: string; body: string }): Promise<{ text(): Promise<string> }> };
 }
 
-/**
- * The objects of one limit. With an object for each key, `clear` could not find them, and each key would take a database.
- * This number, the hash and the names say where stored counts are, so they cannot change.
- */
-const OBJECTS = 16;
-
 const stores = new WeakMap<DurableNamespace, ClientStore>();
 
 export function isNamespace(store: unknown): store is DurableNamespace {
@@ -26,21 +20,15 @@ export function storeOf(namespace: DurableNamespace): ClientStore {
   return store;
 }
 
-async function send(namespace: DurableNamespace, { limit, key, message }: RecordRequest): Promise<string> {
+async function send(namespace: DurableNamespace, { limit, key, message, shard }: RecordRequest): Promise<string> {
   async function ask(index: number): Promise<string> {
+    // The name says where stored counters are, so it cannot change.
     // A stub belongs to one request, and stays broken after an error.
     const stub = namespace.get(namespace.idFromName(`${index} ${limit}`));
     const response = await stub.fetch("http://ratelimit/", { method: "POST", body: JSON.stringify({ key, message }) });
     return response.text();
   }
-  if (key !== undefined) return ask(objectOf(key));
-  await Promise.all(Array.from({ length: OBJECTS }, (_, index) => ask(index)));
+  if (key !== undefined) return ask(shard);
+  await Promise.all(Array.from({ length: shard }, (_, index) => ask(index)));
   return "";
-}
-
-/** Chooses by the hash FNV-1a, with its halves folded. */
-function objectOf(key: string): number {
-  let hash = 0x811c9dc5;
-  for (const character of key) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
-  return ((hash ^ (hash >>> 16)) >>> 0) % OBJECTS;
 }

@@ -76,6 +76,8 @@ export interface RecordRequest {
   /** Short printable ASCII; `undefined` to remove all keys. */
   readonly key: string | undefined;
   readonly message: string;
+  /** The index of the key's shard; without a key, the number of shards. Each shard has its own circuit breaker. */
+  readonly shard: number;
 }
 
 /**
@@ -83,9 +85,9 @@ export interface RecordRequest {
  * means that the store is busy.
  */
 export function recordStore(description: string, send: (request: RecordRequest) => PromiseLike<string>): ClientStore {
-  return new ClientStore((...all) => withStores().inRecords(...all, description), async ([message = "", limit = "", key]) => {
+  return new ClientStore((...all) => withStores().inRecords(...all, description), async ([message = "", limit = "", shard, key]) => {
     try {
-      return String(await send({ limit, key, message }));
+      return String(await send({ limit, key, message, shard: Number(shard) }));
     } catch (error) {
       if ((error as { overloaded?: boolean })?.overloaded !== true) throw error;
       return `busy: ${(error as Error).message}`;

@@ -18,6 +18,14 @@ const PROGRAM = `
   export class Other { fetch() { return new Response("hello"); } }
   export class Silent { async fetch() { await scheduler.wait(60_000); } }
 
+  /** Fails for one key, and so for one of the 16 objects. */
+  export class Unlucky extends RateLimitStore {
+    async fetch(request) {
+      if ((await request.clone().text()).includes("unlucky")) throw new Error("the object was reset");
+      return super.fetch(request);
+    }
+  }
+
   /** Shows its storage, and lets its alarm ring early. */
   export class Watched extends RateLimitStore {
     constructor(state) { super(state); this.storage = state.storage; }
@@ -48,7 +56,7 @@ const PROGRAM = `
   };
 `;
 
-const classes = ["RateLimitStore", "WithoutSql", "Other", "Silent", "Watched"];
+const classes = ["RateLimitStore", "WithoutSql", "Other", "Silent", "Unlucky", "Watched"];
 const bindings = classes.map((className) => [className, { className, useSQLite: className !== "WithoutSql" }]);
 const worker = await startWorker({ after }, PROGRAM, { durableObjects: Object.fromEntries(bindings) });
 
@@ -67,6 +75,13 @@ test("requests at the same time get each permit once", async () => {
   const decisions = await Promise.all(Array.from({ length: 30 }, () => call({ limit: "sliding 20/day" }, "check", "ada")));
   const left = decisions.filter(({ allowed }) => allowed).map(({ remaining }) => remaining);
   assert.deepEqual(left.toSorted((a, b) => a - b), [...Array(20).keys()]);
+});
+
+test("a failed object turns the limit off only for its own keys", async () => {
+  const limiter = { limit: "sliding 2/day", store: "Unlucky" };
+  for (let failures = 0; failures < 6; failures++) assert.equal((await call(limiter, "check", "unlucky")).decidedBy, "nobody");
+  for (const key of ["ada", "bob", "cy"]) assert.equal((await call(limiter, "check", key)).remaining, 1);
+  await worker.json("/warnings");
 });
 
 test("a key is deleted after its end, and the database with the last key", async () => {

@@ -13,7 +13,7 @@ for (const [name, mostBytes, program, conditions] of [
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
   ["a middleware and no stores", 105_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 150_000, `import { env } from "cloudflare:workers";
+  ["a middleware in Durable Objects", 156_000, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {

@@ -6,7 +6,7 @@ use super::member::Member;
 use super::operation::{Operation, OwnedKey, Reply, validate_time};
 use crate::algorithm::{Action, Stack, exceeds_limit, validate};
 use crate::decimal::Decimal;
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::validate_cost;
@@ -150,6 +150,8 @@ impl<M: Member> All<M> {
         match (asked, self.refusal) {
             (Asked::Take, _) if decision.is_allowed() => self.parts[index].grant = Some(decision),
             (Asked::Take, _) => self.refuse(index, decision),
+            // While the store is busy, a call that waits is only told to pause.
+            (Asked::Peek, _) if self.waits() && decision.decided_by == DecidedBy::Nobody => {}
             (Asked::Peek, Some((_, known))) if decision.retry_after_ms > known.retry_after_ms => {
                 self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
             }
@@ -158,7 +160,7 @@ impl<M: Member> All<M> {
     }
 
     fn refuse(&mut self, index: usize, mut decision: Decision) {
-        if self.timeout.is_some_and(|(timeout_ms, _)| timeout_ms > 0) {
+        if self.waits() {
             if !decision.timed_out && self.left_ms() > 0 {
                 self.waits_in = Some(index);
                 return;
@@ -174,36 +176,46 @@ impl<M: Member> All<M> {
         {
             return Some((0, Asked::Undo, undo));
         }
-        let (index, asked, wait_ms) = if self.refusal.is_some() {
+        let (index, asked, joins_queue) = if self.refusal.is_some() {
             self.parts.get(self.unseen).filter(|part| !part.member.only_counts())?;
             self.unseen += 1;
-            (self.unseen - 1, Asked::Peek, None)
+            (self.unseen - 1, Asked::Peek, false)
         } else if let Some(index) = self.waits_in.take() {
-            (index, Asked::Take, Some(self.left_ms()))
+            (index, Asked::Take, true)
         } else {
-            // A wait of 0 is a check that locks nobody out.
-            (self.parts.iter().position(|part| part.grant.is_none())?, Asked::Take, self.timeout.map(|_| 0))
+            (self.parts.iter().position(|part| part.grant.is_none())?, Asked::Take, false)
         };
         let Part { member, key, cost, .. } = &self.parts[index];
-        let (key, cost, take) = (key.as_key(), *cost, matches!(asked, Asked::Take));
-        let call = match wait_ms.map(Duration::from_millis) {
-            None => member.start(Operation::Decide { key, cost, take }, self.at_ms),
-            timeout => member.wait(key, cost.into(), timeout).map(|answer| answer.map(Reply::Decision)),
+        let (key, cost, take, left_ms) = (key.as_key(), *cost, matches!(asked, Asked::Take), self.left_ms());
+        let wait =
+            |ms| member.wait(key, cost.into(), Some(Duration::from_millis(ms))).map(|it| it.map(Reply::Decision));
+        let call = match self.timeout {
+            // A wait of 0 is a check that locks nobody out.
+            Some((0, _)) if take => wait(0),
+            Some((0, _)) | None => member.start(Operation::Decide { key, cost, take }, self.at_ms),
+            Some((_, u64::MAX)) if joins_queue => wait(u64::MAX),
+            Some(_) if joins_queue && left_ms > 0 => wait(left_ms.unsigned_abs()),
+            Some(_) => member.try_once(Operation::Decide { key, cost, take }, left_ms),
         };
         Some((index, asked, call))
     }
 
     fn undo_last(&mut self) -> Option<PartCall> {
-        let undo = |part: &mut Part<M>| Some(part.member.undo(part.key.as_key(), part.grant.take()?, self.at_ms));
+        let left_ms = self.left_ms();
+        let undo = |part: &mut Part<M>| {
+            Some(part.member.roll_back(part.key.as_key(), part.grant.take()?, self.at_ms, left_ms))
+        };
         self.parts.iter_mut().rev().find_map(undo)
     }
 
-    fn left_ms(&self) -> u64 {
-        match self.timeout {
-            Some((_, u64::MAX)) => u64::MAX,
-            Some((_, ends_ms)) => ends_ms.saturating_sub(self.parts[0].member.time_ms()),
-            None => 0,
-        }
+    fn waits(&self) -> bool {
+        self.timeout.is_some_and(|(timeout_ms, _)| timeout_ms > 0)
+    }
+
+    /// Returns what remains of the timeout, as [`Member::try_once`] takes it.
+    fn left_ms(&self) -> i64 {
+        let ends_ms = self.timeout.filter(|_| self.waits()).and_then(|(_, ends_ms)| i64::try_from(ends_ms).ok());
+        ends_ms.map_or(i64::MAX, |ends_ms| ends_ms.saturating_sub_unsigned(self.parts[0].member.time_ms()))
     }
 }
 

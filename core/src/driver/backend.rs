@@ -1,6 +1,6 @@
 //! What the supervisor needs of a store, and the stores that need no I/O.
 
-use super::breaker::Health;
+use super::health::Health;
 use super::operation::{Failure, Operation, Reply};
 use crate::algorithm::{Action, Back};
 use crate::clock::Clock;
@@ -45,6 +45,38 @@ impl Capabilities {
     }
 }
 
+/// How requests reach a store. It tells the driver what it can rely on, and which circuit breakers it has to keep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transport {
+    /// The store is in this process, and never fails.
+    Memory,
+    /// The store has connections of its own. It implements [`Backend::health`] and [`Backend::sleep`], keeps the
+    /// operations on a key FIFO, and ends each of them at some time.
+    Connections,
+    /// Independent requests to so many servers. With more than one, the store implements [`Backend::shard`].
+    Shards(usize),
+    /// Independent requests through a client that may have several servers behind it.
+    UnknownShards,
+}
+
+impl Transport {
+    pub(super) fn reports_health(self) -> bool {
+        self == Transport::Connections
+    }
+
+    pub(super) fn keeps_order(self) -> bool {
+        self == Transport::Connections
+    }
+
+    pub(super) fn ends_requests(self) -> bool {
+        self == Transport::Connections
+    }
+
+    pub(super) fn has_timers(self) -> bool {
+        self == Transport::Connections
+    }
+}
+
 /// The times of one call, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct Times {
@@ -64,9 +96,16 @@ pub enum Sent {
     ToCount(Arc<Increments>, u64),
 }
 
-/// The counts of one limit in a store.
+/// The counters of one limit in a store. Every built-in store implements this trait.
+///
+/// A backend executes each operation atomically and at most once. It has no deadline, retry or fallback: the driver adds
+/// those.
 pub trait Backend: Shared {
     fn capabilities(&self) -> Capabilities;
+
+    fn transport(&self) -> Transport {
+        Transport::Shards(1)
+    }
 
     /// Returns what warnings call the store. It contains no password.
     fn describe(&self) -> String;
@@ -99,14 +138,20 @@ pub trait Backend: Shared {
         None
     }
 
-    /// Returns the state of the server that has a key, if the store reports to one. Such a store also keeps the order of
-    /// the operations on a key, and ends each of them at some time.
-    fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        None
+    /// Returns the state that the store keeps for the server of a key.
+    fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
+        Arc::default()
     }
 
-    /// Tries that server in the background until it answers.
-    fn probe(&self, _key: Option<KeyRef<'_>>, _health: &Arc<Health>, _deadline_ms: u64) {}
+    /// Returns the index of the server that has a key.
+    fn shard(&self, _key: KeyRef<'_>) -> usize {
+        0
+    }
+
+    /// Returns a timer for a background task. It starts when it is first polled.
+    fn sleep(&self, _ms: u64) -> Task<()> {
+        Box::pin(core::future::pending())
+    }
 
     /// Runs a task in the background, at most for so long. Only a store that returns [`Sent::Later`] needs it.
     fn spawn(&self, _task: Task<()>, _at_most_ms: u64) {}
@@ -150,6 +195,10 @@ pub fn apply_in_memory(
 impl Backend for Limiter {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Direct { max_identities: self.max_identities() }
+    }
+
+    fn transport(&self) -> Transport {
+        Transport::Memory
     }
 
     fn describe(&self) -> String {

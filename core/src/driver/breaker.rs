@@ -1,166 +1,147 @@
-//! What a process knows about one server: whether it is busy or has failed.
+//! The circuit breaker, so that calls do not wait for a server that has failed. Each shard has its own.
+//!
+//! - **Closed:** requests are sent. Five consecutive failures, or no reply for a whole deadline, open it.
+//! - **Open:** requests fail at once.
+//! - **Probing:** a background task peeks four times a second, or else one call a second is sent. Any reply closes it.
+//!
+//! Where the shards are unknown, it opens only for the key that failed last, until different keys have failed after a
+//! second without any reply.
 
-use super::operation::Failure;
-use crate::sync::{AtomicU64, Lock, Ordering};
-use alloc::format;
-use alloc::string::{String, ToString};
-use alloc::sync::Arc;
-use core::{fmt, mem};
+use super::backend::{Backend, Sent, Times, Transport};
+use super::health::{Health, Probing};
+use super::operation::{Failure, Operation, OwnedKey, Reply};
+use super::supervisor::Supervisor;
+use crate::clock::Clock;
+use crate::key::{AsKey, KeyRef};
+use alloc::boxed::Box;
+use alloc::sync::{Arc, Weak};
+use core::future::poll_fn;
+use core::task::Poll;
 
-/// After so many failures in a row a store is skipped.
-const MAX_FAILURES: u32 = 5;
-/// How often a store that is skipped is tried.
-const PROBE_MS: u64 = 1_000;
-/// A timer that is later than this shows that the process itself had no time.
-const LATE_MS: u64 = 100;
+/// The pause between two probes in the background.
+pub(super) const PROBE_PAUSE_MS: u64 = 250;
 
-/// The state of one server or shard. The store reports what happens on its connection, and the limiters read it.
-///
-/// All times are milliseconds of one clock.
-#[derive(Default)]
-pub struct Health {
-    state: Lock<State>,
-    /// 1 if something has failed since the last answer. It is read without the lock.
-    is_troubled: AtomicU64,
+/// The circuit breaker of a server, as one request uses it.
+pub(super) struct Breaker {
+    health: Arc<Health>,
+    transport: Transport,
+    /// `None` for an operation on all keys.
+    key_hash: Option<u64>,
+    /// The time and the server's [`Health::epoch`] when the request was sent.
+    sent: (u64, u64),
 }
 
-#[derive(Default)]
-struct State {
-    answered_ms: u64,
-    /// The oldest write or connect after which nothing was answered.
-    silent_since_ms: Option<u64>,
-    /// The longest deadline that has passed in this silence. The time alone does not show a failure, because this
-    /// process may have been stopped.
-    missed_ms: Option<u64>,
-    failures: u32,
-    is_busy: bool,
-    is_probed: bool,
-    probe_at_ms: u64,
-    last_error: Option<String>,
-}
-
-impl Health {
-    /// Reports that a write or a connect begins.
-    pub fn asked(&self, now_ms: u64) {
-        self.state.lock().silent_since_ms.get_or_insert(now_ms);
-    }
-
-    /// Reports an answer, also a late one. `expects_more` says whether other writes are still unanswered.
-    pub fn answered(&self, now_ms: u64, expects_more: bool) {
-        let mut state = self.state.lock();
-        (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
-        (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
-        self.is_troubled.store(0, Ordering::Relaxed);
-    }
-
-    /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
-    pub fn failed(&self, now_ms: u64, cause: &dyn fmt::Display) {
-        let cause = cause.to_string();
-        let mut state = self.state.lock();
-        state.failures = state.failures.saturating_add(1);
-        (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
-        if state.missed_ms.is_none() {
-            state.silent_since_ms = None;
-        }
-        self.is_troubled.store(1, Ordering::Relaxed);
-    }
-
-    /// Reports whether the store works on something that holds up all calls, as a cluster that changes its decider.
-    pub fn set_busy(&self, is_busy: bool) {
-        self.state.lock().is_busy = is_busy;
-    }
-
-    /// Reports that the store was silent for a whole deadline.
-    pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
-        let mut state = self.state.lock();
-        if state.missed_ms.is_none() {
-            state.probe_at_ms = now_ms + PROBE_MS;
-        }
-        state.missed_ms = state.missed_ms.max(Some(deadline_ms));
-        self.is_troubled.store(1, Ordering::Relaxed);
-    }
-
-    /// Returns whether something has failed since the last answer. It takes no lock.
-    #[inline]
-    pub fn is_troubled(&self) -> bool {
-        self.is_troubled.load(Ordering::Relaxed) != 0
-    }
-
-    /// Returns why a call that began at `began_ms` has no answer after its deadline.
-    pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
-        let state = self.state.lock();
-        // A call is written a moment after it begins.
-        let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
-        let busy = if state.is_busy {
-            "the store prepares its counts"
-        } else if state.answered_ms > began_ms {
-            "other calls were answered"
-        } else if now_ms > began_ms.saturating_add(deadline_ms).saturating_add(LATE_MS) {
-            "this process had no time"
-        } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
-            "the call waited in this process"
-        } else {
-            let failure = Failure::Silence(state.cause(deadline_ms));
-            drop(state);
-            self.missed(now_ms, deadline_ms);
-            return failure;
+impl Supervisor {
+    /// Returns the breaker of the server that has a key.
+    pub(super) fn breaker(&self, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
+        let health = match (self.transport, key) {
+            (Transport::Connections, _) => self.backend.health(key),
+            (Transport::Shards(_), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
+            _ => Arc::clone(self.limit.health()),
         };
-        Failure::Busy(format!("no answer after {deadline_ms} ms; {busy}"))
+        Breaker { health, transport: self.transport, key_hash, sent: (0, 0) }
     }
 
-    /// Returns the failure, if a limiter with this deadline does not ask the store now.
-    pub fn skipped(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
-        let state = self.is_troubled().then(|| self.state.lock())?;
-        let silence_ms = state.silent_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms));
-        let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(silence_ms) >= deadline_ms);
-        let has_failed = is_silent || state.failures >= MAX_FAILURES;
-        (has_failed && !state.is_busy).then(|| Failure::Error(state.cause(deadline_ms)))
-    }
-
-    /// Returns true to one caller a second, which then tries the store that is skipped.
-    pub fn take_probe(&self, now_ms: u64) -> bool {
-        let mut state = self.state.lock();
-        let is_due = now_ms >= state.probe_at_ms;
-        if is_due {
-            state.probe_at_ms = now_ms + PROBE_MS;
+    /// Starts to probe in the background, so that the first call after an outage is counted by the store.
+    pub(super) fn probe_if_open(&self, breaker: &Breaker, key: Option<KeyRef<'_>>) {
+        let (deadline_ms, clock) = (self.settings.deadline_ms, &self.limit.clock);
+        if self.transport.has_timers()
+            && breaker.is_open(deadline_ms, clock.now_ms())
+            && let Some(probing) = breaker.health.begin_probing()
+        {
+            // A view can be dropped with its call, so the probe uses the backend of the original limit.
+            let backend = Arc::downgrade(&self.original().backend);
+            let task = probe(backend, key.map(OwnedKey::new), probing, clock.clone(), deadline_ms);
+            self.backend.spawn(Box::pin(task), u64::MAX);
         }
-        is_due
-    }
-
-    /// Returns the right to try the server in the background, unless another task has it.
-    pub fn begin_probing(self: &Arc<Health>) -> Option<Probing> {
-        let is_probed = mem::replace(&mut self.state.lock().is_probed, true);
-        (!is_probed).then(|| Probing(Arc::clone(self)))
-    }
-
-    /// Keeps an error for the next warning, and counts no failure.
-    pub fn note(&self, cause: &str) {
-        self.state.lock().last_error = Some(cause.into());
-    }
-
-    pub(super) fn last_error(&self) -> Option<String> {
-        self.state.lock().last_error.clone()
     }
 }
 
-/// The right to try a server in the background. It ends when this value is dropped.
-#[derive(Debug)]
-pub struct Probing(pub Arc<Health>);
+impl Breaker {
+    pub(super) fn health(&self) -> &Arc<Health> {
+        &self.health
+    }
 
-impl Drop for Probing {
-    fn drop(&mut self) {
-        self.0.state.lock().is_probed = false;
+    pub(super) fn is_open(&self, deadline_ms: u64, now_ms: u64) -> bool {
+        self.cause(deadline_ms, now_ms).is_some()
+    }
+
+    /// Returns why a request is not sent. While the breaker is open, only a probe is.
+    pub(super) fn reject(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
+        // `clear` concerns all servers of such a store, and this is only one of them.
+        let is_for_all = self.transport.reports_health() && self.key_hash.is_none();
+        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !self.health.take_probe(now_ms))
+    }
+
+    pub(super) fn sending(&mut self, now_ms: u64) {
+        if !self.transport.reports_health() {
+            self.health.asked(now_ms);
+            self.sent = (now_ms, self.health.epoch());
+        }
+    }
+
+    /// Sees the result that a caller has waited for.
+    pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
+        match result {
+            Err(Failure::Error(cause)) if !self.transport.reports_health() => {
+                self.health.key_failed(self.key_hash.unwrap_or(0), self.sent.0);
+                // Requests that were in flight together count as one failure, like those on one lost connection.
+                if self.health.epoch() == self.sent.1 {
+                    self.health.failed(now_ms, cause);
+                }
+            }
+            _ => self.observe_late(result, now_ms),
+        }
+    }
+
+    /// Sees a result without a caller. An error then counts as no failure, because its timeout may have counted already.
+    pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
+        match result {
+            _ if self.transport.reports_health() => {}
+            Ok(_) | Err(Failure::Busy(_)) => self.health.answered(now_ms, false),
+            Err(Failure::Error(cause)) => self.health.note(cause),
+            Err(Failure::Silence(_)) => {}
+        }
+    }
+
+    /// Returns why there is no reply after a whole deadline. Unless the server is only busy, that opens the breaker.
+    pub(super) fn timed_out(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
+        let failure = self.health.explain(began_ms, deadline_ms, now_ms);
+        if !failure.is_busy() {
+            self.health.key_failed(self.key_hash.unwrap_or(0), began_ms);
+        }
+        failure
+    }
+
+    /// Returns why there is no reply for a caller that stops waiting before the deadline.
+    pub(super) fn explain_early_end(&self, deadline_ms: u64, now_ms: u64, otherwise: &str) -> Failure {
+        let busy = || Failure::Busy(self.health.last_error().unwrap_or_else(|| otherwise.into()));
+        self.cause(deadline_ms, now_ms).unwrap_or_else(busy)
+    }
+
+    fn cause(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
+        let concerns_key =
+            || self.transport != Transport::UnknownShards || self.health.concerns(self.key_hash.unwrap_or(0));
+        self.health.skipped(deadline_ms, now_ms).filter(|_| concerns_key())
     }
 }
 
-impl State {
-    fn cause(&self, deadline_ms: u64) -> String {
-        self.last_error.clone().unwrap_or_else(|| format!("no answer after {deadline_ms} ms"))
-    }
-}
-
-impl fmt::Debug for Health {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Health")
+/// Peeks at a key until its server replies, the key has moved to another server, or the limit is closed.
+async fn probe(backend: Weak<dyn Backend>, key: Option<OwnedKey>, probing: Probing, clock: Clock, deadline_ms: u64) {
+    let key = key.as_ref().map(OwnedKey::as_key);
+    let has_failed = |health: Arc<Health>| Arc::ptr_eq(&health, &probing.0) && health.is_troubled();
+    while let Some(backend) = backend.upgrade().filter(|backend| has_failed(backend.health(key))) {
+        let peek = Operation::Decide { key: key.unwrap_or(KeyRef::plain(&[])), cost: 1, take: false };
+        let sent = backend.send(peek, Times { at_ms: None, deadline_ms, send_until_ms: clock.now_ms() + deadline_ms });
+        let (mut deadline, pause) = (backend.sleep(deadline_ms), backend.sleep(PROBE_PAUSE_MS));
+        drop(backend);
+        if let Sent::Later(mut reply) = sent {
+            poll_fn(|context| match reply.as_mut().poll(context) {
+                Poll::Ready(_) => Poll::Ready(()),
+                Poll::Pending => deadline.as_mut().poll(context),
+            })
+            .await;
+        }
+        pause.await;
     }
 }

@@ -82,6 +82,12 @@ impl<T: 'static> Call<T> {
         }
     }
 
+    /// Returns the answer if the call had it from the start, and otherwise the call.
+    #[inline]
+    pub(super) fn into_done(self) -> Result<T, Call<T>> {
+        if let State::Done(answer) = self.0 { Ok(answer) } else { Err(self) }
+    }
+
     /// Passes on the new count that the store's function returned, or why it failed.
     pub fn counted(&mut self, count: Result<u64, String>) {
         if let State::Running(work) = &mut self.0 {

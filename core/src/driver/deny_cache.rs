@@ -1,133 +1,250 @@
-//! The last refusals of a remote store. A key under attack does not ask each time, and stays refused while the store is
-//! busy.
+//! What a process knows about the keys that its store denies: the last denial, and blocks.
+//!
+//! A key under attack costs no round trip for each call, and stays denied in the fallback. The cache only repeats what
+//! the store would answer if no other process had acted. Replies can be read in any order, so each request has a
+//! [`Ticket`], and what it shows counts only if nothing that could outdate it happened while it was in flight.
 
-use crate::decision::{Decision, Kind};
-use crate::key::{KeyRef, LONG, StoredKey};
+mod denial;
+mod observation;
+mod table;
+mod ticket;
+mod unconfirmed;
+
+pub(super) use ticket::Ticket;
+
+use super::operation::{Operation, OwnedKey, Reply};
+use crate::decision::Decision;
+use crate::hash::Seed;
+use crate::key::KeyRef;
 use crate::quota::Limits;
-use alloc::collections::BTreeMap;
+use crate::sync::{AtomicU64, Lock, Ordering};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use denial::StoreClock;
+use observation::Observation;
+use table::{Entry, Id, Table};
+use unconfirmed::Unconfirmed;
 
-/// More keys than this are not remembered.
-const MAX_KEYS: usize = 10_000;
-/// How often room is made, and how old a refusal has to be to give way to a new one.
-const ROOM_MS: u64 = 1_000;
-const GROUPS: usize = 32;
-
-/// A key as it is remembered.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Id([u64; LONG], u64);
-
-impl Id {
-    pub(super) fn new(key: KeyRef<'_>) -> Id {
-        let key = StoredKey::<LONG>::of_any_length(key);
-        Id(key.words, key.tag)
-    }
-
-    fn group(&self) -> usize {
-        self.0.iter().flat_map(|word| word.to_le_bytes()).map(usize::from).sum::<usize>() % GROUPS
-    }
-}
-
-/// How a call was sent: the time, its number among the calls of the limit, and the limits of its view.
-#[derive(Clone, Copy)]
-pub(super) struct Stamp {
-    sent_ms: u64,
-    number: u64,
-    limits: Limits,
-}
+/// More denials than this are not cached.
+const MAX_DENIALS: usize = 10_000;
+/// The most blocks that are cached, and the most that are resent.
+pub(super) const MAX_BLOCKS: usize = 10_000;
+/// How often expired entries are removed, and how old a denial has to be to give way to a new one.
+const SWEEP_MS: u64 = 1_000;
 
 #[derive(Default)]
 pub(super) struct DenyCache {
-    keys: BTreeMap<Id, Refusal>,
-    calls: u64,
-    /// For each group of keys, the last call before permits came back. Its refusal may be out of date.
-    outdated: [u64; GROUPS],
-    room_at_ms: u64,
+    seed: Seed,
+    state: Lock<State>,
+    /// The bit [`Id::bit`] of every key with a block. It is read without the lock.
+    blocked_keys: AtomicU64,
+    /// 1 while a block is unconfirmed. It is read without the lock.
+    has_unconfirmed: AtomicU64,
 }
 
-/// The store decided between `sent` and `received_ms`. The refusal ends by the first time, and its waits count from the
-/// second. So it refuses no call that would pass, and asks nobody to come too early.
-#[derive(Clone, Copy)]
-struct Refusal {
-    decision: Decision,
-    sent: Stamp,
-    received_ms: u64,
+#[derive(Default)]
+struct State {
+    table: Table,
+    unconfirmed: Unconfirmed,
+    /// Numbers the events in the cache: it goes up when a request starts and when its result is observed.
+    sequence: u64,
+    clock: StoreClock,
+    sweep_at_ms: u64,
+}
+
+/// What a result means for the blocks in the fallback.
+pub(super) enum BlockChange {
+    None,
+    /// A block has missed the store. It lasts for so long from now.
+    Missed {
+        for_ms: u64,
+        will_resend: bool,
+    },
+    /// The store has reported a blocked key as unblocked.
+    Lifted,
 }
 
 impl DenyCache {
-    pub(super) fn stamp(&mut self, limits: Limits, now_ms: u64) -> Stamp {
-        self.calls += 1;
-        Stamp { sent_ms: now_ms, number: self.calls, limits }
+    /// Returns a cached denial that is younger than `max_age_ms`, or else tracks the request until its
+    /// [`release`](DenyCache::release). A check that `locks_out` has to ask the store, unless its key is blocked.
+    pub(super) fn lookup(
+        &self,
+        ticket: &mut Ticket,
+        operation: Operation<KeyRef<'_>>,
+        max_age_ms: Option<u64>,
+        locks_out: bool,
+    ) -> Option<Decision> {
+        self.update(|state| {
+            if let (Operation::Decide { cost, take: true, .. }, Some(max_age_ms)) = (operation, max_age_ms) {
+                let denial = ticket.id.and_then(|id| state.table.get(&id)?.denial.as_ref());
+                let cached = denial.and_then(|denial| denial.repeat(ticket.limits, cost, max_age_ms, ticket.sent_ms));
+                if let Some(cached) = cached.filter(|cached| cached.blocked || !locks_out) {
+                    return Some(cached);
+                }
+                ticket.caches_denial = true;
+            }
+            ticket.is_tracked = true;
+            self.begin(state, ticket, operation);
+            None
+        })
     }
 
-    /// Returns the refusal of the same cost, if it is younger than `memory_ms` and all its numbers still hold.
-    pub(super) fn exact(&self, key: &Id, limits: Limits, cost: u32, memory_ms: u64, now_ms: u64) -> Option<Decision> {
-        let refusal = self.get(key, limits).filter(|refusal| refusal.decision.cost == cost && refusal.holds(now_ms))?;
-        // `remaining` changes after `reset_after_ms`.
-        let until_ms = refusal.sent.sent_ms + memory_ms.min(refusal.decision.reset_after_ms);
-        (now_ms < until_ms).then(|| refusal.at(cost, now_ms))
+    /// Starts a request to a store on this machine. It is not tracked, so a check adds nothing to the cache.
+    pub(super) fn lookup_blocks(&self, ticket: &mut Ticket, operation: Operation<KeyRef<'_>>) {
+        self.update(|state| self.begin(state, ticket, operation));
     }
 
-    /// Returns a refusal if the last one shows that this cost cannot pass yet. Its wait can be too short.
-    pub(super) fn last(&self, key: &Id, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
-        let mut refusal = *self.get(key, limits).filter(|refusal| refusal.decision.remaining < cost)?;
-        if cost < refusal.decision.cost {
-            refusal.decision.retry_after_ms = Some(refusal.decision.reset_after_ms);
+    /// Returns false if an operation can neither change nor meet a block. It takes no lock.
+    #[inline]
+    pub(super) fn concerns_blocks(&self, operation: Operation<KeyRef<'_>>) -> bool {
+        let keys = self.blocked_keys.load(Ordering::Relaxed);
+        matches!(operation, Operation::Block { .. })
+            || (keys != 0 && operation.key().is_none_or(|key| keys & Id::new(*key, &self.seed).bit() != 0))
+    }
+
+    /// Sees the reply to a request, or `None` if it has failed. A late reply can follow a failure.
+    pub(super) fn observe(
+        &self,
+        ticket: &Ticket,
+        operation: Operation<KeyRef<'_>>,
+        reply: Option<&Reply>,
+        now_ms: u64,
+    ) -> BlockChange {
+        self.update(|state| {
+            state.sequence += 1;
+            if let Some(Reply::Decision(decision)) = reply {
+                state.clock.observe(decision, ticket.sent_ms, now_ms);
+            }
+            let (sequence, clock) = (state.sequence, state.clock);
+            let Some(id) = ticket.id else {
+                if let Operation::Clear = operation {
+                    state.table.update_all(|entry| entry.end_reset(ticket.number, sequence));
+                }
+                return BlockChange::None;
+            };
+            let (has_room_for_denial, has_room_for_block) =
+                (state.table.denials < MAX_DENIALS, state.table.blocks < MAX_BLOCKS);
+            let change = state.table.update(&id, |entry| {
+                let seen = Observation { ticket, operation, reply, sequence, now_ms, clock };
+                seen.update_denial(entry, has_room_for_denial);
+                seen.update_blocks(entry, has_room_for_block, &mut state.unconfirmed)
+            });
+            if state.table.get(&id).is_some_and(Entry::has_block) {
+                self.blocked_keys.fetch_or(id.bit(), Ordering::Relaxed);
+            }
+            change
+        })
+    }
+
+    /// Ends the tracking of a request.
+    pub(super) fn release(&self, ticket: &Ticket) {
+        if let Some(id) = &ticket.id {
+            self.state.lock().table.update(id, |entry| entry.requests -= 1);
         }
-        refusal.holds(now_ms).then(|| refusal.at(cost, now_ms))
     }
 
-    /// Takes the store's answer to a check. Answers can be read in another order than they were given.
-    pub(super) fn record(&mut self, key: Id, decision: &Decision, sent: Stamp, now_ms: u64) {
-        if self.keys.get(&key).is_some_and(|known| known.sent.number > sent.number) {
+    /// Returns the store's last denial, if it shows that this cost cannot pass yet. Its wait can be too short.
+    pub(super) fn last_denial(&self, key: KeyRef<'_>, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
+        self.state.lock().table.get(&Id::new(key, &self.seed))?.denial.as_ref()?.extrapolate(limits, cost, now_ms)
+    }
+
+    /// Returns how long a block that this process has made or seen still lasts.
+    pub(super) fn blocked_for_ms(&self, key: KeyRef<'_>, now_ms: u64) -> Option<u64> {
+        let until_ms = self.state.lock().table.get(&Id::new(key, &self.seed))?.blocked_until_ms();
+        until_ms.checked_sub(now_ms).filter(|left_ms| *left_ms > 0)
+    }
+
+    /// Decides whether the denial of a tracked check starts a lockout until `until_ms`. Racing denials start only one.
+    ///
+    /// # Errors
+    /// With the end of the lockout that another denial has started, or 0 if a reset has outdated this denial.
+    pub(super) fn claim_lockout(&self, check: &Ticket, until_ms: u64) -> Result<(), u64> {
+        let Some(id) = &check.id else { return Err(0) };
+        self.state.lock().table.update(id, |entry| match entry.lockout {
+            _ if check.number < entry.reset => Err(0),
+            Some((until_ms, settled)) if check.number < settled => Err(until_ms),
+            _ => {
+                entry.lockout = Some((until_ms, u64::MAX));
+                Ok(())
+            }
+        })
+    }
+
+    #[inline]
+    pub(super) fn has_unconfirmed(&self) -> bool {
+        self.has_unconfirmed.load(Ordering::Relaxed) != 0
+    }
+
+    /// Returns up to `count` unconfirmed blocks that are due to be resent, each with its remaining time.
+    pub(super) fn blocks_to_resend(&self, count: usize, now_ms: u64) -> Vec<(OwnedKey, u64)> {
+        self.update(|state| {
+            self.sweep(state, now_ms);
+            let State { table, unconfirmed, .. } = state;
+            let left_ms = |id| table.get(id)?.unconfirmed_until_ms?.checked_sub(now_ms).filter(|left_ms| *left_ms > 0);
+            let due = unconfirmed.next_batch(count, now_ms);
+            due.filter_map(|(id, key)| Some((key.clone(), left_ms(id)?))).collect()
+        })
+    }
+
+    /// See [`Unconfirmed::claim_resender`].
+    pub(super) fn claim_resender(&self, own: Option<Arc<()>>) -> Option<Arc<()>> {
+        self.state.lock().unconfirmed.claim_resender(own)
+    }
+
+    /// Returns whether forgetting the cache could change a decision.
+    pub(super) fn holds_any(&self, now_ms: u64) -> bool {
+        let holds = |entry: &Entry| {
+            now_ms < entry.blocked_until_ms() || entry.denial.as_ref().is_some_and(|it| it.holds(now_ms))
+        };
+        self.state.lock().table.entries().any(holds)
+    }
+
+    /// Changes the state, and then what is read without the lock.
+    fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock();
+        let result = change(&mut state);
+        self.has_unconfirmed.store((!state.unconfirmed.is_empty()).into(), Ordering::Relaxed);
+        result
+    }
+
+    fn begin(&self, state: &mut State, ticket: &mut Ticket, operation: Operation<KeyRef<'_>>) {
+        self.sweep(state, ticket.sent_ms);
+        state.sequence += 1;
+        ticket.number = state.sequence;
+        match (&ticket.id, operation) {
+            (Some(id), _) => state.table.update(id, |entry| {
+                entry.requests += u32::from(ticket.is_tracked);
+                if let Operation::Reset(_) = operation {
+                    entry.unconfirmed_until_ms.inspect(|_| state.unconfirmed.remove(id));
+                    entry.begin_reset(ticket.number);
+                }
+                let is_read = matches!(operation, Operation::Decide { .. } | Operation::Remaining(_));
+                let applies = |until_ms: &u64| is_read && ticket.has_fallback && ticket.sent_ms < *until_ms;
+                ticket.blocked_until_ms = entry.unconfirmed_until_ms.filter(applies);
+            }),
+            (None, Operation::Clear) => {
+                state.unconfirmed.retain(|_| false);
+                state.table.update_all(|entry| entry.begin_reset(ticket.number));
+            }
+            (None, _) => {}
+        }
+    }
+
+    fn sweep(&self, state: &mut State, now_ms: u64) {
+        if now_ms < state.sweep_at_ms {
             return;
         }
-        self.keys.remove(&key);
-        if decision.kind == Kind::Denied && sent.number > self.outdated[key.group()] && self.make_room(now_ms) {
-            self.keys.insert(key, Refusal { decision: *decision, sent, received_ms: now_ms });
-        }
-    }
-
-    pub(super) fn forget(&mut self, key: &Id) {
-        self.keys.remove(key);
-        self.outdated[key.group()] = self.calls;
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.keys.clear();
-        self.outdated = [self.calls; GROUPS];
-    }
-
-    pub(super) fn holds_any(&self, now_ms: u64) -> bool {
-        self.keys.values().any(|refusal| refusal.holds(now_ms))
-    }
-
-    fn get(&self, key: &Id, limits: Limits) -> Option<&Refusal> {
-        self.keys.get(key).filter(|refusal| refusal.sent.limits == limits)
-    }
-
-    fn make_room(&mut self, now_ms: u64) -> bool {
-        if now_ms >= self.room_at_ms {
-            self.room_at_ms = now_ms + ROOM_MS;
-            self.keys.retain(|_, refusal| refusal.holds(now_ms));
-            if self.keys.len() >= MAX_KEYS {
-                self.keys.retain(|_, refusal| now_ms < refusal.received_ms + ROOM_MS);
-            }
-        }
-        self.keys.len() < MAX_KEYS
-    }
-}
-
-impl Refusal {
-    fn holds(&self, now_ms: u64) -> bool {
-        now_ms.checked_sub(self.sent.sent_ms).is_some_and(|age_ms| Some(age_ms) < self.decision.retry_after_ms)
-    }
-
-    fn at(&self, cost: u32, now_ms: u64) -> Decision {
-        let (mut decision, elapsed_ms) = (self.decision, now_ms.saturating_sub(self.received_ms));
-        decision.cost = cost;
-        decision.at_ms += if decision.blocked { 0 } else { elapsed_ms };
-        decision.reset_after_ms = decision.reset_after_ms.saturating_sub(elapsed_ms);
-        decision.retry_after_ms = decision.retry_after_ms.map(|wait_ms| wait_ms.saturating_sub(elapsed_ms).max(1));
-        decision
+        state.sweep_at_ms = now_ms + SWEEP_MS;
+        let (is_full, mut blocked_keys) = (state.table.denials >= MAX_DENIALS, 0);
+        state.table.update_all(|entry| {
+            entry
+                .denial
+                .take_if(|denial| !denial.holds(now_ms) || (is_full && denial.received_ms + SWEEP_MS <= now_ms));
+            entry.block.take_if(|block| block.until_ms <= now_ms);
+            entry.unconfirmed_until_ms.take_if(|until_ms| *until_ms <= now_ms);
+            blocked_keys |= if entry.has_block() { entry.id.bit() } else { 0 };
+        });
+        self.blocked_keys.store(blocked_keys, Ordering::Relaxed);
+        state.unconfirmed.retain(|id| state.table.get(id).is_some_and(|entry| entry.unconfirmed_until_ms.is_some()));
     }
 }

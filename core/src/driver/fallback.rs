@@ -1,137 +1,150 @@
-//! Who answers a call that its store did not answer, and what the operator reads about it.
+//! Who answers when the store does not, and the local fallback: a limiter in this process.
 
 use super::backend::apply_in_memory;
-use super::breaker::Health;
-use super::deny_cache::Id;
+use super::deny_cache::{BlockChange, Ticket};
+use super::health::Health;
+use super::mode::Mode;
 use super::operation::{Failure, Operation, Reply};
-use super::request::{Outcome, Purpose};
+use super::request::Outcome;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
+use super::warnings::Topic;
 use crate::decision::{DecidedBy, Decision, Kind};
-use crate::error::write_quoted;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
-use crate::sync::{AtomicU64, Lock, Ordering};
-use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 
-/// The wait of a check that `deny` refuses.
+/// The wait of a check that fails closed.
 const DENIED_MS: u64 = 1_000;
 /// The pause of a call that waits for its store.
 pub(super) const PAUSE_MS: u64 = 50;
-/// How often a warning is repeated.
-const WARNING_MS: u64 = 1_000;
 
-/// What the operator has been told about a limit.
-#[derive(Default)]
-pub(super) struct Reported {
-    /// When the next warning is due: of a failed store, and of a busy one.
-    due_ms: Lock<[u64; 2]>,
-    /// The server whose failure was reported last, until its recovery is reported.
-    failed: Lock<Option<Arc<Health>>>,
-    /// 1 while there is such a server. It is read without the lock.
-    has_failed: AtomicU64,
+/// Returns who answers an operation that has failed: nobody (`Allow` fails open, `Deny` fails closed), or the fallback.
+fn choose<K>(operation: &Operation<K>, mode: Mode, failure: &Failure, on_store_error: OnFailure) -> OnFailure {
+    let waits = matches!(mode, Mode::Waiting { .. });
+    match (operation, on_store_error) {
+        // A block holds and is resent under every option, so its caller is told so.
+        (Operation::Block { .. }, _) => OnFailure::Local,
+        (_, OnFailure::Deny) => OnFailure::Deny,
+        (Operation::Charge { .. }, _) => OnFailure::Local,
+        // The denial makes the call try again after a pause.
+        _ if waits && failure.is_busy() => OnFailure::Deny,
+        (_, OnFailure::Allow) if !waits && !failure.is_busy() => OnFailure::Allow,
+        (_, OnFailure::Allow | OnFailure::Local) => OnFailure::Local,
+    }
 }
 
 impl Supervisor {
-    /// Answers an operation without the store, and warns.
+    /// Answers an operation without the store, and warns. [`observe`](Supervisor::observe) has seen the failure.
     #[cold]
-    pub(super) fn answer_without_store(
+    pub(super) fn fall_back(
         &self,
         operation: Operation<KeyRef<'_>>,
-        at_ms: Option<u64>,
-        purpose: Purpose,
+        now_ms: u64,
+        mode: Mode,
         failure: Failure,
         health: &Arc<Health>,
     ) -> Outcome {
-        let waits = match purpose {
-            Purpose::Internal { .. } => return Outcome { reply: Reply::Done, failure: Some(failure) },
-            Purpose::Wait { .. } => true,
-            Purpose::Call | Purpose::Part => false,
-        };
-        // A call that waits and is denied tries again after a pause.
-        let rule = match (self.settings.on_failure, failure.is_busy(), waits) {
-            (OnFailure::Deny, ..) | (_, true, true) => OnFailure::Deny,
-            (OnFailure::Allow, false, false) => OnFailure::Allow,
-            (OnFailure::Allow | OnFailure::Local, ..) => OnFailure::Local,
-        };
-        let effect = match operation {
-            _ if waits && rule == OnFailure::Deny => "calls wait for it",
-            Operation::Charge { .. } | Operation::Block { .. } if rule != OnFailure::Local => {
-                "charges and blocks may be lost"
-            }
-            _ => rule.effect(),
-        };
-        let decide = |operation, cost| {
-            let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
-            let local = if rule == OnFailure::Local { self.decide_locally(operation, now_ms) } else { None };
-            let mut decision = local.unwrap_or_else(|| Decision {
-                decided_by: DecidedBy::Nobody,
-                ..self.rules().plain_decision(cost, now_ms)
-            });
-            if rule == OnFailure::Deny {
-                let wait_ms = if waits { PAUSE_MS } else { DENIED_MS };
-                (decision.kind, decision.reset_after_ms) = (Kind::Denied, wait_ms);
-                decision.retry_after_ms = Some(wait_ms);
-            }
+        if !mode.has_fallback() {
+            return Outcome { reply: Reply::Done, failure: Some(failure) };
+        }
+        let (rule, waits) =
+            (choose(&operation, mode, &failure, self.settings.on_failure), matches!(mode, Mode::Waiting { .. }));
+        let charged = self.keep_missed_write(operation, now_ms, mode, &failure, health);
+        let decide = |cost, locally: &dyn Fn() -> Option<Decision>| {
+            let uncounted = Decision { decided_by: DecidedBy::Nobody, ..self.rules().plain_decision(cost, now_ms) };
+            let wait_ms = if waits { PAUSE_MS } else { DENIED_MS };
+            let decision = match rule {
+                OnFailure::Allow => uncounted,
+                OnFailure::Deny => {
+                    Decision { kind: Kind::Denied, reset_after_ms: wait_ms, retry_after_ms: Some(wait_ms), ..uncounted }
+                }
+                OnFailure::Local => locally().unwrap_or(uncounted),
+            };
             Reply::Decision(Decision { degraded: true, ..decision })
         };
-        let (reply, lost) = match operation {
-            Operation::Decide { cost, .. } | Operation::Charge { cost, .. } => (decide(operation, cost), None),
-            Operation::Block { .. } => (decide(operation, 1), None),
+        let reply = match operation {
+            Operation::Decide { key, cost, take } => decide(cost, &|| self.decide_locally(key, cost, take, now_ms)),
+            Operation::Charge { cost, .. } => decide(cost, &|| charged),
+            Operation::Block { key, .. } => decide(1, &|| self.decide_locally(key, 1, false, now_ms)),
             Operation::Remaining(key) if rule == OnFailure::Local => {
-                (Reply::Count(decide(Operation::Decide { key, cost: 1, take: false }, 1).count()), None)
+                Reply::Count(decide(1, &|| self.decide_locally(key, 1, false, now_ms)).count())
             }
+            Operation::Clear => Reply::Done,
             Operation::Remaining(_)
             | Operation::Refund { .. }
             | Operation::Release { .. }
+            | Operation::Reset(_)
             | Operation::Sweep
-            | Operation::Len => (Reply::Count(0), None),
-            Operation::Reset(_) => (Reply::Count(0), Some("reset may have done nothing")),
-            Operation::Clear => (Reply::Done, Some("clear may have done nothing")),
+            | Operation::Len => Reply::Count(0),
         };
-        if lost.is_some() || self.is_warning_due(&failure) {
-            self.report_failure(&failure, lost.unwrap_or(effect), health);
+        if Topic::of_write(&operation).is_none() {
+            let effect = if waits && rule == OnFailure::Deny { "calls wait for it" } else { rule.effect() };
+            self.queue_warning(Topic::of_read(&failure), effect, &failure, health);
         }
+        self.emit_warnings();
         Outcome { reply, failure: Some(failure) }
     }
 
-    /// Reports once that a store that had failed answers again.
-    #[inline]
-    pub(super) fn report_recovery(&self) {
-        let reported = &self.limit.reported;
-        if reported.has_failed.load(Ordering::Relaxed) == 0 {
-            return;
-        }
-        let mut failed = reported.failed.lock();
-        // A server that only this value refers to is no longer one of the store.
-        if failed.take_if(|health| !health.is_troubled() || Arc::strong_count(health) == 1).is_some() {
-            reported.has_failed.store(0, Ordering::Relaxed);
-            drop(failed);
-            (self.settings.warn)(&self.message("works again"));
-        }
+    /// Names a write that may be lost in a warning. A charge also goes to the fallback, which paces waiting calls under
+    /// `allow` too; its decision is returned.
+    pub(super) fn keep_missed_write(
+        &self,
+        operation: Operation<KeyRef<'_>>,
+        now_ms: u64,
+        mode: Mode,
+        failure: &Failure,
+        health: &Arc<Health>,
+    ) -> Option<Decision> {
+        let (topic, effect) = Topic::of_write(&operation).filter(|_| mode.has_fallback())?;
+        self.queue_warning(topic, effect, failure, health);
+        matches!(operation, Operation::Charge { .. }).then(|| self.run_locally(operation, now_ms))?
     }
 
-    /// Returns a sentence about the store of this limit.
-    pub(super) fn message(&self, state: &str) -> String {
-        let mut name = String::new();
-        let _ = write_quoted(&mut name, &self.limit.name);
-        format!("the store of the limit {name} ({}) {state}", self.backend.describe())
+    /// Passes a reply, or the lack of one, to the deny cache, and keeps the fallback's blocks in step with it.
+    pub(super) fn observe(
+        self: &Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        ticket: &Ticket,
+        reply: Option<&Reply>,
+        now_ms: u64,
+    ) {
+        match (self.limit.deny_cache.observe(ticket, operation, reply, now_ms), operation.key().copied()) {
+            (BlockChange::Missed { for_ms, will_resend }, Some(key)) => {
+                self.run_locally(Operation::Block { key, for_ms }, now_ms);
+                if will_resend { self.resend_in_background() } else { self.queue_overflow_warning() }
+            }
+            (BlockChange::Lifted, Some(key)) => {
+                // Only a reset ends a block early, so another process has reset the key.
+                let peek = Operation::Decide { key, cost: 1, take: false };
+                if let Some(local) = self.limit.used_local()
+                    && self.apply_locally(local, peek, now_ms).is_some_and(|reply| reply.decision().blocked)
+                {
+                    local.reset(key);
+                }
+                self.limit.queue.wake(key);
+            }
+            _ => {}
+        }
+        self.wake_waiters(operation);
     }
 
-    /// Answers an operation that has a decision, by what this process knows.
-    pub(super) fn decide_locally(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Decision> {
-        if let Operation::Decide { key, cost, .. } = operation
-            && let Some(refusal) = self.limit.deny_cache.lock().last(&Id::new(key), self.rules().limits, cost, now_ms)
-        {
-            return Some(refusal);
-        }
+    /// Decides by what this process knows: its blocks, the store's last denial, and the fallback's counters.
+    fn decide_locally(&self, key: KeyRef<'_>, cost: u32, take: bool, now_ms: u64) -> Option<Decision> {
+        let cache = &self.limit.deny_cache;
+        let blocked_ms = cache.blocked_for_ms(key, now_ms);
+        let count = || self.run_locally(Operation::Decide { key, cost, take: take && blocked_ms.is_none() }, now_ms);
+        let decision = cache.last_denial(key, self.rules().limits, cost, now_ms).or_else(count)?;
+        Some(blocked_ms.map_or(decision, |blocked_ms| decision.blocked_for(blocked_ms, now_ms)))
+    }
+
+    /// Runs an operation that has a decision on the fallback, which is created at its first use.
+    fn run_locally(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Decision> {
         let reply = self.apply_locally(self.limit.local(self.settings.max_identities)?, operation, now_ms)?;
         Some(Decision { decided_by: DecidedBy::Local, ..reply.decision() })
     }
 
-    /// Runs an operation on the limiter of this process, under the limits of this handle.
+    /// Runs an operation on the fallback, under the limits of this handle.
     pub(super) fn apply_locally(
         &self,
         local: &Limiter,
@@ -140,24 +153,5 @@ impl Supervisor {
     ) -> Option<Reply> {
         let view = if local.policies() == self.policies() { None } else { local.with_policies(self.policies()).ok() };
         apply_in_memory(view.as_ref().unwrap_or(local), operation, Some(now_ms)).ok()
-    }
-
-    fn is_warning_due(&self, failure: &Failure) -> bool {
-        let now_ms = self.limit.clock.now_ms();
-        let due_ms = &mut self.limit.reported.due_ms.lock()[usize::from(failure.is_busy())];
-        let is_due = now_ms >= *due_ms;
-        if is_due {
-            *due_ms = now_ms + WARNING_MS;
-        }
-        is_due
-    }
-
-    fn report_failure(&self, failure: &Failure, effect: &str, health: &Arc<Health>) {
-        if !failure.is_busy() {
-            *self.limit.reported.failed.lock() = Some(Arc::clone(health));
-            self.limit.reported.has_failed.store(1, Ordering::Relaxed);
-        }
-        let state = if failure.is_busy() { "is busy" } else { "cannot be used" };
-        (self.settings.warn)(&self.message(&format!("{state}, so {effect}: {}", failure.cause())));
     }
 }

@@ -1,10 +1,10 @@
 //! What the handles of one limit share in a process.
 
-use super::backend::Backend;
-use super::breaker::Health;
+use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
-use super::fallback::Reported;
+use super::health::Health;
 use super::operation::{Operation, Reply};
+use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::decision::Decision;
@@ -15,7 +15,7 @@ use crate::policy::Policy;
 use crate::queue::Queue;
 use crate::quota::{Limits, limits_of};
 use crate::records::Records;
-use crate::sync::{Lock, Once};
+use crate::sync::Once;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -28,11 +28,11 @@ pub struct Limit {
     /// The clock of deadlines, and of [`Health`].
     pub(super) clock: Clock,
     pub(super) queue: Arc<Queue>,
-    pub(super) deny_cache: Lock<DenyCache>,
-    /// The state of a store that reports to none of its own.
-    pub(super) health: Arc<Health>,
-    pub(super) reported: Reported,
-    /// Decides while the store does not. It is made at the first need.
+    pub(super) deny_cache: DenyCache,
+    /// The state of each server, unless the store reports its own. With several, a last one is for `clear`.
+    pub(super) shards: Vec<Arc<Health>>,
+    pub(super) warnings: Warnings,
+    /// The local fallback. It is created at its first use.
     local: Once<Option<Limiter>>,
 }
 
@@ -46,14 +46,15 @@ impl Limit {
         max_waiters: u32,
         clock: Clock,
     ) -> Result<Arc<Limit>, Error> {
+        let shards = if let Transport::Shards(count @ 2..) = backend.transport() { count + 1 } else { 1 };
         Ok(Arc::new(Limit {
             name: name.into(),
             rules: ViewRules::new(Records::new(policies)?),
             clock,
             queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
-            deny_cache: Lock::default(),
-            health: Arc::default(),
-            reported: Reported::default(),
+            deny_cache: DenyCache::default(),
+            shards: (0..shards).map(|_| Arc::default()).collect(),
+            warnings: Warnings::default(),
             local: Once::new(),
         }))
     }
@@ -65,7 +66,13 @@ impl Limit {
             local.sweep();
             !local.is_empty()
         };
-        self.used_local().is_some_and(has_keys) || self.deny_cache.lock().holds_any(now_ms)
+        self.used_local().is_some_and(has_keys) || self.deny_cache.holds_any(now_ms)
+    }
+
+    /// Returns the state of the store as a whole.
+    #[inline]
+    pub(super) fn health(&self) -> &Arc<Health> {
+        &self.shards[self.shards.len() - 1]
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {

@@ -2,6 +2,7 @@
 
 use super::call::{Call, Step, Work};
 use super::error::CallError;
+use super::mode::Mode;
 use super::operation::{Operation, OwnedKey, validate_time};
 use super::request::Outcome;
 use super::supervisor::Supervisor;
@@ -40,7 +41,7 @@ impl Supervisor {
                 cost,
                 // A store on this machine decides all keys at one time.
                 at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
-                at_once: if self.backend.health(None).is_some() && self.settings.lockout_ms.is_none() {
+                at_once: if self.transport.keeps_order() && self.settings.lockout_ms.is_none() {
                     keys.len()
                 } else {
                     1
@@ -59,7 +60,7 @@ impl Many {
         let unsent = &self.keys[self.decisions.len() + self.calls.len()..];
         for key in unsent.iter().take(self.at_once - self.calls.len()) {
             let check = Operation::Decide { key: key.as_key(), cost: self.cost, take: true };
-            self.calls.push_back(self.supervisor.call(check, self.at_ms));
+            self.calls.push_back(self.supervisor.call(check, self.at_ms, Mode::Immediate));
         }
     }
 }
@@ -83,8 +84,12 @@ impl Work<Answer> for Many {
 
 impl Drop for Many {
     fn drop(&mut self) {
-        for (key, decision) in self.keys.iter().zip(&self.decisions) {
-            self.supervisor.give_back(key.as_key(), *decision, self.at_ms);
+        // A call that is still in flight rolls itself back.
+        let unread = self.calls.drain(..).map(|call| call.into_done().ok().map(|outcome| outcome.reply.decision()));
+        for (key, decision) in self.keys.iter().zip(self.decisions.iter().copied().map(Some).chain(unread)) {
+            if let Some(decision) = decision {
+                self.supervisor.discard(key.as_key(), decision, self.at_ms);
+            }
         }
     }
 }

@@ -25,22 +25,23 @@ pub trait Member {
     /// Returns whether its store only takes single permits.
     fn only_counts(&self) -> bool;
 
-    /// Returns whether its store has [`Operation::Release`] for a key.
-    fn can_release(&self, key: KeyRef<'_>) -> bool;
-
     fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>>;
 
     fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>>;
 
-    /// Begins to give back all that a decision took. A refund loses the permits that a fast bucket has refilled since, so
-    /// it is used only where the store has nothing else.
-    fn undo(&self, key: KeyRef<'_>, decision: Decision, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
-        let has_release = decision.is_allowed() && self.can_release(key);
-        self.start(
-            if has_release { Operation::Release { key, decision } } else { Operation::Refund { key, decision } },
-            at_ms,
-        )
-    }
+    /// Starts one check or peek that never waits in the queue, fails open or locks out.
+    ///
+    /// `left_ms` is what remains of the call's timeout. It is negative in the overtime, and `i64::MAX` without a timeout.
+    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>>;
+
+    /// Starts to return all that a decision took. It goes on if the call is dropped.
+    fn roll_back(
+        &self,
+        key: KeyRef<'_>,
+        decision: Decision,
+        at_ms: Option<u64>,
+        left_ms: i64,
+    ) -> Call<Result<Reply, CallError>>;
 }
 
 /// A limiter in memory, borrowed or shared.
@@ -79,15 +80,28 @@ impl<L: InMemory> Member for L {
         false
     }
 
-    fn can_release(&self, _: KeyRef<'_>) -> bool {
-        true
-    }
-
     fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
         Call::done(apply_in_memory(self, operation, at_ms).map_err(CallError::from))
     }
 
     fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
         wait_in_memory(&self.to_arc(), key, cost, timeout)
+    }
+
+    fn try_once(&self, operation: Operation<KeyRef<'_>>, _: i64) -> Call<Result<Reply, CallError>> {
+        let Operation::Decide { key, cost, take: true } = operation else { return self.start(operation, None) };
+        let decision = self.attempt(key, self.time_ms(), cost, true);
+        self.count(&decision);
+        Call::done(Ok(Reply::Decision(decision)))
+    }
+
+    fn roll_back(
+        &self,
+        key: KeyRef<'_>,
+        decision: Decision,
+        at_ms: Option<u64>,
+        _: i64,
+    ) -> Call<Result<Reply, CallError>> {
+        self.start(Operation::Release { key, decision }, at_ms)
     }
 }

@@ -1,5 +1,8 @@
 //! What all stores have in common: the operations, and the rules for a store that is slow or has failed.
 //!
+//! Start with `request.rs`, which has the whole path of an operation. Each rule on that path has one owner: `deny_cache`,
+//! `breaker` and `fallback`. `check`, `wait`, `many`, `all` and `ready` compose calls from such requests.
+//!
 //! This module is for stores and bindings. It is no part of the released interface. It does no I/O, starts no timer, and
 //! reads the time from a [`Clock`](crate::Clock) that it is given.
 
@@ -9,31 +12,36 @@ mod all;
 mod backend;
 mod breaker;
 mod call;
+mod check;
 mod deny_cache;
+mod direct;
 mod error;
 mod fallback;
+mod health;
 mod limit;
-mod lockout;
 mod many;
 mod member;
+mod mode;
 mod names;
 mod operation;
 mod ready;
 mod request;
+mod resend;
 mod settings;
 mod stored_key;
 mod supervisor;
 mod wait;
+mod warnings;
 
 pub use crate::quota::{parse_lockout, validate_lockout};
 pub use crate::sync::Shared;
 #[cfg(feature = "std")]
 pub use crate::sync::thread_waker;
 pub use all::{All, Decisions};
-pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, apply_in_memory};
-pub use breaker::{Health, Probing};
+pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, Transport, apply_in_memory};
 pub use call::{Call, Step};
 pub use error::CallError;
+pub use health::Health;
 pub use limit::Limit;
 pub use member::{InMemory, Member};
 pub use names::{hex, identity, plain_letters};

@@ -4,8 +4,9 @@ use super::backend::Capabilities;
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::fallback::PAUSE_MS;
+use super::mode::Mode;
 use super::operation::{Failure, Operation, Reply};
-use super::request::{Outcome, Purpose};
+use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef};
@@ -29,9 +30,9 @@ struct Ready {
 }
 
 impl Supervisor {
-    /// Begins a valid operation that nobody answers in the place of the store.
+    /// Starts a validated operation without fallback: a store failure is returned as an error.
     pub fn start_strict(self: &Arc<Self>, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
-        let call = self.request(operation, None, Purpose::Internal { left_ms: self.settings.deadline_ms });
+        let call = self.request(operation, None, Mode::Strict { timeout_ms: self.settings.deadline_ms });
         call.map(|outcome| match outcome.failure {
             Some(failure) => Err(CallError::NotReady(format!("the store cannot be used: {}", failure.cause()))),
             None => Ok(outcome.reply),
@@ -71,8 +72,9 @@ impl Work<Answer> for Ready {
             let operation =
                 if self.has_taken { Operation::Reset(key) } else { Operation::Decide { key, cost: 1, take: true } };
             let left_ms = if now_ms < self.ends_ms { self.ends_ms - now_ms } else { supervisor.settings.deadline_ms };
-            let call =
-                self.call.get_or_insert_with(|| supervisor.request(operation, None, Purpose::Internal { left_ms }));
+            let call = self
+                .call
+                .get_or_insert_with(|| supervisor.request(operation, None, Mode::Strict { timeout_ms: left_ms }));
             let failure = call.poll(waker).answer()?.failure;
             self.call = None;
             match failure {

@@ -1,9 +1,10 @@
 //! One handle of a limit in a store.
 
-use super::backend::{Backend, Capabilities};
+use super::backend::{Backend, Capabilities, Transport};
 use super::call::Call;
 use super::error::CallError;
 use super::limit::{Limit, ViewRules};
+use super::mode::Mode;
 use super::operation::{Operation, Reply, validate_time};
 use super::settings::Settings;
 use crate::clock::Clock;
@@ -27,6 +28,7 @@ pub struct Supervisor {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) settings: Settings,
     capabilities: Capabilities,
+    pub(super) transport: Transport,
     /// For a view: the handle that has its stats and is closed with it, and its own limits.
     view: Option<(Arc<Supervisor>, ViewRules)>,
     /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
@@ -40,12 +42,13 @@ impl Supervisor {
     /// Makes a handle of a limit that can have others.
     pub fn new(limit: Arc<Limit>, backend: Arc<dyn Backend>, mut settings: Settings) -> Supervisor {
         settings.deadline_ms = settings.deadline_ms.min(LONGEST_MS);
-        let capabilities = backend.capabilities();
+        let (capabilities, transport) = (backend.capabilities(), backend.transport());
         Supervisor {
             limit,
             backend,
             settings,
             capabilities,
+            transport,
             view: None,
             counts: Default::default(),
             closed: AtomicU64::new(0),
@@ -93,7 +96,7 @@ impl Supervisor {
     }
 
     #[inline]
-    fn original(&self) -> &Supervisor {
+    pub(super) fn original(&self) -> &Supervisor {
         self.view.as_ref().map_or(self, |(original, _)| original)
     }
 
@@ -110,7 +113,7 @@ impl Supervisor {
         at_ms: Option<u64>,
     ) -> Call<Result<Reply, CallError>> {
         match self.validate(&operation, at_ms) {
-            Ok(()) => self.call(operation, at_ms).map(|outcome| Ok(outcome.reply)),
+            Ok(()) => self.call(operation, at_ms, Mode::Immediate).map(|outcome| Ok(outcome.reply)),
             Err(error) => Call::done(Err(error)),
         }
     }
@@ -118,7 +121,24 @@ impl Supervisor {
     /// Begins an operation that the store has, and whose numbers are in range.
     #[inline]
     pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
-        self.call(operation, at_ms).map(|outcome| outcome.reply)
+        self.call(operation, at_ms, Mode::Immediate).map(|outcome| outcome.reply)
+    }
+
+    /// Wakes the waiters that an operation may have freed permits or room for.
+    #[inline]
+    pub(super) fn wake_waiters(&self, operation: Operation<KeyRef<'_>>) {
+        match operation {
+            Operation::Refund { key, .. } | Operation::Release { key, .. } | Operation::Reset(key) => {
+                self.limit.queue.wake(key);
+            }
+            Operation::Clear => self.limit.queue.wake_all(),
+            Operation::Sweep => self.limit.queue.wake_for_room(),
+            Operation::Decide { .. }
+            | Operation::Remaining(_)
+            | Operation::Charge { .. }
+            | Operation::Block { .. }
+            | Operation::Len => {}
+        }
     }
 
     /// Ends the waiting calls of this handle, and lets later ones fail at once.

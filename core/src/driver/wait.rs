@@ -1,10 +1,11 @@
 //! A call that waits for permits. The queue says when to try, and this file makes the tries.
 
 use super::call::{Call, Step, Work};
-use super::deny_cache::Id;
 use super::error::CallError;
+use super::mode::Mode;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
-use super::request::{Outcome, Purpose};
+use super::request::Outcome;
+use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
@@ -42,20 +43,25 @@ impl Supervisor {
         })
     }
 
+    /// Starts one check or peek for a call over several limiters that waits, and has `left_ms` of its timeout left.
+    pub fn try_once(
+        self: &Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        left_ms: i64,
+    ) -> Call<Result<Reply, CallError>> {
+        self.call(operation, None, Mode::Waiting { left_ms }).map(|outcome| Ok(outcome.reply))
+    }
+
     /// Makes one try or look for [`Waiting`], in a store that answers at once.
     #[cfg(feature = "std")]
     pub fn attempt(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, now_ms: u64, left_ms: Option<u64>) -> Decision {
-        self.request(operation, Some(now_ms), purpose(left_ms)).wait().reply.decision()
+        self.request_directly(operation, Some(now_ms), Mode::of_try(left_ms)).reply.decision()
     }
 
     /// Counts the last of these.
     pub fn count_attempt(&self, decision: &Decision) {
-        self.count(decision, decision.degraded.then(|| !self.limit.health.is_troubled()));
+        self.count(decision, decision.degraded.then(|| !self.limit.health().is_troubled()));
     }
-}
-
-fn purpose(left_ms: Option<u64>) -> Purpose {
-    left_ms.map_or(Purpose::Part, |left_ms| Purpose::Wait { left_ms })
 }
 
 impl Wait {
@@ -65,6 +71,7 @@ impl Wait {
         let rules = supervisor.rules();
         // A cost above the limit is refused at once.
         let is_remote = supervisor.is_remote() && cost <= rules.max_cost;
+        let terms = (rules.limits, supervisor.settings.on_failure == OnFailure::Deny);
         loop {
             let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
             self.call = None;
@@ -73,7 +80,7 @@ impl Wait {
                 outcome.reply.decision()
             });
             let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
-            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, limits: rules.limits };
+            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, terms };
             let take = match self.caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
                 Next::Look => false,
@@ -87,19 +94,23 @@ impl Wait {
             };
             let key = self.caller.key.as_key();
             self.call = Some(if take || !is_remote {
-                supervisor.request(Operation::Decide { key, cost, take }, None, purpose(self.caller.left_ms(now_ms)))
+                supervisor.request(
+                    Operation::Decide { key, cost, take },
+                    None,
+                    Mode::of_try(self.caller.left_ms(now_ms)),
+                )
             } else {
                 // A look sends nothing, or each caller of a long queue would load the store.
-                let known = limit.deny_cache.lock().last(&Id::new(key), rules.limits, cost, now_ms);
+                let known = limit.deny_cache.last_denial(key, rules.limits, cost, now_ms);
                 let decision = known.unwrap_or_else(|| rules.plain_decision(cost, now_ms));
-                Call::done(Outcome { reply: Reply::Decision(decision), failure: None })
+                Call::done(Reply::Decision(decision).into())
             });
         }
     }
 
     fn leave(&mut self) {
         if let Some(grant) = self.caller.take_kept_grant() {
-            self.supervisor.give_back(self.caller.key.as_key(), grant, None);
+            self.supervisor.discard(self.caller.key.as_key(), grant, None);
         }
         self.caller.leave();
     }
@@ -129,7 +140,7 @@ impl Work<Answer> for Wait {
 impl Drop for Wait {
     fn drop(&mut self) {
         if let Some(Step::Done(Ok(decision))) = self.first {
-            self.supervisor.give_back(self.caller.key.as_key(), decision, None);
+            self.supervisor.discard(self.caller.key.as_key(), decision, None);
         }
         self.leave();
     }

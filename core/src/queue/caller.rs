@@ -2,10 +2,10 @@
 
 use super::error::WaitError;
 use super::line::{Place, Queue, Turn};
+use super::remote::Terms;
 use super::waiting::{retry_at, timed_out};
 use crate::decision::{Decision, Kind};
 use crate::driver::OwnedKey;
-use crate::quota::Limits;
 use alloc::sync::Arc;
 use core::task::Waker;
 
@@ -54,8 +54,7 @@ pub(crate) struct Line<'a> {
     pub(crate) is_closed: bool,
     /// Whether a try takes a round trip. Then several callers of a key can try at the same time.
     pub(crate) is_remote: bool,
-    /// The limits of a remote caller. Its grant can go only to a caller with the same ones.
-    pub(crate) limits: Limits,
+    pub(crate) terms: Terms,
 }
 
 impl Caller {
@@ -108,7 +107,7 @@ impl Caller {
         }
         if line.is_remote {
             // The place comes before the first try, or a later caller could pass this one meanwhile.
-            let (place, may_try) = line.queue.join_remote(&self.key, self.cost, line.limits, self.deadline_ms);
+            let (place, may_try) = line.queue.join_remote(&self.key, self.cost, line.terms, self.deadline_ms);
             self.place = Some(place);
             self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
             return (!may_try).then_some(Next::Look);

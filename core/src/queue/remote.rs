@@ -15,11 +15,15 @@ use alloc::sync::Arc;
 use core::mem;
 use core::task::Waker;
 
+/// The limits of a remote caller, and whether it rejects grants of the local fallback. A grant can pass only between
+/// callers with the same terms.
+pub(crate) type Terms = (Limits, bool);
+
 /// The part of a waiter that only remote limiters use.
 #[derive(Default)]
 pub(super) struct Remote {
     cost: u32,
-    limits: Limits,
+    terms: Terms,
     /// How many waiters can try after this one without its answer. Only the last one that tried has them.
     followers: u32,
     /// Whether its try is under way, or was granted.
@@ -31,7 +35,7 @@ pub(super) struct Remote {
 
 impl Remote {
     fn asks_the_same(&self, other: &Remote) -> bool {
-        (self.cost, self.limits) == (other.cost, other.limits)
+        (self.cost, self.terms) == (other.cost, other.terms)
     }
 }
 
@@ -41,7 +45,7 @@ impl Queue {
         self: &Arc<Queue>,
         key: impl AsKey,
         cost: u32,
-        limits: Limits,
+        terms: Terms,
         deadline_ms: u64,
     ) -> (Place, bool) {
         let key = self.hash(key.as_key());
@@ -49,7 +53,7 @@ impl Queue {
             let at = state.push(key, deadline_ms);
             let is_first = state.first(key) == Some(at);
             if let Some(remote) = state.remote(at) {
-                (remote.cost, remote.limits, remote.is_passing) = (cost, limits, true);
+                (remote.cost, remote.terms, remote.is_passing) = (cost, terms, true);
                 remote.followers = if is_first { u32::MAX } else { 0 };
                 state.passing += 1;
             }

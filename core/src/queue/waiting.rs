@@ -3,6 +3,7 @@
 use super::caller::{Caller, Line, Next};
 use super::error::WaitError;
 use super::line::Queue;
+use super::remote::Terms;
 use crate::decision::{Decision, Kind};
 use crate::driver::OwnedKey;
 use crate::error::Error;
@@ -43,7 +44,7 @@ pub trait Permits {
     /// Counts the answer of a call that waited.
     fn count(&self, decision: &Decision);
 
-    /// Gives back what an allowed decision took, like `refund`.
+    /// Rolls back a grant that its caller never received, like `settle` to a cost of 0. Returns the permits.
     fn give_back(&self, key: KeyRef<'_>, decision: &Decision) -> u32;
 }
 
@@ -109,7 +110,8 @@ impl Waiting {
             return answer.clone().map(Step::Done);
         }
         let (queue, caller, mut decided) = (limiter.queue(), &mut self.caller, None);
-        let line = Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false, limits: [0; 4] };
+        let line =
+            Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false, terms: Terms::default() };
         let answer = loop {
             let take = match caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,

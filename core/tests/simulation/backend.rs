@@ -2,8 +2,10 @@
 
 use crate::network::{Event, Network, key_index};
 use crate::scenario::{Scenario, StoreKind};
-use ratelimit_core::driver::{Backend, Capabilities, Failure, Health, Operation, OwnedKey, Reply, Sent, Task, Times};
-use ratelimit_core::{AsKey, KeyRef, Policy};
+use ratelimit_core::driver::{
+    Backend, Capabilities, Failure, Health, Operation, OwnedKey, Reply, Sent, Task, Times, Transport,
+};
+use ratelimit_core::{KeyRef, Policy};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,26 +30,19 @@ pub(crate) struct SimulatedStore {
     pub(crate) view: usize,
 }
 
-impl SimulatedStore {
-    fn sleep(&self, ms: u64) -> Task<()> {
-        let network = self.network.clone();
-        let until_ms = network.lock().now_ms() + ms;
-        Box::pin(poll_fn(move |context| {
-            let mut network = network.lock();
-            if network.now_ms() >= until_ms {
-                return Poll::Ready(());
-            }
-            network.schedule(until_ms, Event::Wake(context.waker().clone()));
-            Poll::Pending
-        }))
-    }
-}
-
 impl Backend for SimulatedStore {
     fn capabilities(&self) -> Capabilities {
         match self.scenario.store {
             StoreKind::File => Capabilities::Direct { max_identities: self.scenario.store_cap },
             _ => Capabilities::Remote,
+        }
+    }
+
+    fn transport(&self) -> Transport {
+        match self.scenario.store {
+            StoreKind::Connections => Transport::Connections,
+            StoreKind::Client => Transport::UnknownShards,
+            _ => Transport::Shards(self.scenario.shards),
         }
     }
 
@@ -74,24 +69,26 @@ impl Backend for SimulatedStore {
         self.scenario.has_quotas()
     }
 
-    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         let shard = self.scenario.shard(key.and_then(key_index));
-        let health = Arc::clone(&self.network.lock().connections[self.process][shard].health);
-        (self.scenario.store == StoreKind::Connections).then_some(health)
+        Arc::clone(&self.network.lock().connections[self.process][shard].health)
     }
 
-    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
-        let Some(probing) = health.begin_probing() else { return };
-        let (store, key) = (self.clone(), OwnedKey::new(key.unwrap_or(KeyRef::plain(&[]))));
-        let probe = async move {
-            while probing.0.is_troubled() {
-                let send_until_ms = store.network.lock().now_ms() + deadline_ms;
-                let peek = Operation::Decide { key: key.as_key(), cost: 1, take: false };
-                drop(store.send(peek, Times { at_ms: None, deadline_ms, send_until_ms }));
-                store.sleep(250).await;
+    fn shard(&self, key: KeyRef<'_>) -> usize {
+        self.scenario.shard(key_index(key))
+    }
+
+    fn sleep(&self, ms: u64) -> Task<()> {
+        let (network, mut until_ms) = (self.network.clone(), None);
+        Box::pin(poll_fn(move |context| {
+            let mut network = network.lock();
+            let until_ms = *until_ms.get_or_insert(network.now_ms() + ms);
+            if network.now_ms() >= until_ms {
+                return Poll::Ready(());
             }
-        };
-        self.spawn(Box::pin(probe), u64::MAX);
+            network.schedule(until_ms, Event::Wake(context.waker().clone()));
+            Poll::Pending
+        }))
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

@@ -26,7 +26,7 @@ pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<D
         Verb::Block => Operation::Block { key, for_ms: action.ms.unwrap() },
         Verb::Reset => Operation::Reset(key),
         Verb::Clear => Operation::Clear,
-        Verb::RollBack => return Handle(Arc::clone(handle)).undo(key, decision, None).map(of_reply),
+        Verb::RollBack => return handle.roll_back(key, decision, None, i64::MAX).map(of_reply),
         Verb::CheckMany => {
             let call = handle.start_many(&names, cost.into(), None);
             return call.map(|decisions| Ok(decisions?.into_iter().enumerate().collect()));
@@ -72,15 +72,25 @@ impl Member for Handle {
         self.0.capabilities() == Capabilities::OnlyCounts
     }
 
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        self.0.backend().can_release(key)
-    }
-
     fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
         self.0.start(operation, at_ms)
     }
 
     fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
         self.0.wait(key, cost, timeout)
+    }
+
+    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>> {
+        self.0.try_once(operation, left_ms)
+    }
+
+    fn roll_back(
+        &self,
+        key: KeyRef<'_>,
+        decision: Decision,
+        at_ms: Option<u64>,
+        left_ms: i64,
+    ) -> Call<Result<Reply, CallError>> {
+        self.0.roll_back(key, decision, at_ms, left_ms)
     }
 }

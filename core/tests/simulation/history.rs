@@ -136,9 +136,24 @@ impl Request {
         matches!(self.operation, Operation::Decide { take: true, .. })
     }
 
-    /// Returns whether the driver has read the store's reply.
+    /// Returns the length of the block that it asks for.
+    pub(crate) fn block_ms(&self) -> Option<u64> {
+        if let Operation::Block { for_ms, .. } = self.operation { Some(for_ms) } else { None }
+    }
+
+    /// Returns whether its reply has shown the driver that the key is not blocked.
+    pub(crate) fn is_unblocked(&self) -> bool {
+        let has_permits = matches!((self.operation, self.reply), (Operation::Remaining(()), Some(Reply::Count(1..))));
+        self.is_confirmed() && (has_permits || self.decision().is_some_and(|made| !made.blocked))
+    }
+
+    pub(crate) fn is_probe(&self) -> bool {
+        self.is_background && matches!(self.operation, Operation::Decide { .. })
+    }
+
+    /// Returns whether the driver has read the store's reply. A probe only shows that its server is back.
     pub(crate) fn is_confirmed(&self) -> bool {
-        self.read != NEVER && matches!(self.result, Some(Ok(_)))
+        self.read != NEVER && matches!(self.result, Some(Ok(_))) && !self.is_probe()
     }
 }
 

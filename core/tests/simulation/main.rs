@@ -24,7 +24,7 @@ use std::panic::catch_unwind;
 use std::sync::Arc;
 
 /// The number of fixed seeds, which take about 20 s without optimization.
-const FIXED_SEEDS: u64 = 2_000;
+const FIXED_SEEDS: u64 = 4_000;
 const TRACE_LINES: usize = 40;
 
 #[derive(Default)]
@@ -89,18 +89,11 @@ fn coverage(history: &History<'_>) -> Vec<(Verb, Fault)> {
 fn the_invariants_hold() {
     let (first, count) = match (variable("RATELIMIT_SEED"), variable("SEEDS")) {
         (None, None) => (0, FIXED_SEEDS),
-        (None, Some(count)) => (u64::from(ratelimit_testkit::seed()) * 1_000_000, count),
+        (None, Some(count)) => (ratelimit_testkit::seed() * 1_000_000, count),
         (Some(seed), count) => (seed, count.unwrap_or(1)),
     };
     println!("seeds {first} to {}", first + count - 1);
-    let Findings { mut violations, coverage } = explore(first..first + count);
-    // The driver does not keep these invariants yet, and the fixed seeds have to show that.
-    for open in
-        ["2 ", "3 ", "4 ", "5 ", "7 ", "8 ", "9 ", "10 "].iter().filter(|_| variable("RATELIMIT_SEED").is_none())
-    {
-        assert!(violations.keys().any(|rule| rule.starts_with(open)), "nothing violates invariant {open}");
-        violations.retain(|rule, _| !rule.starts_with(open));
-    }
+    let Findings { violations, coverage } = explore(first..first + count);
     for (rule, (seeds, report)) in &violations {
         println!("\ninvariant {rule}\nviolated by {seeds} of {count} seeds, first by {report}");
     }

@@ -36,8 +36,8 @@ struct Caller {
     waker: Waker,
     polls: u64,
     is_paused: bool,
-    /// The request that runs the store's function for it.
-    counting: Option<usize>,
+    /// The request that runs the store's function for it, and when the caller gives up on that.
+    counting: Option<(usize, u64)>,
 }
 
 struct World {
@@ -204,15 +204,18 @@ impl World {
                 network.schedule(at_ms, Event::Cancel(id));
             }
         }
-        // Other calls can be complete when they are created, and then there is nothing left to cancel.
-        if matches!(verb, Verb::Consume | Verb::CheckMany) { self.poll_with_faults(id) } else { self.poll(id) }
+        // Other calls can be complete when they are created, and a function's deadline runs from then on.
+        let can_wait = matches!(verb, Verb::Consume | Verb::CheckMany) && self.scenario.store != StoreKind::Function;
+        if can_wait { self.poll_with_faults(id) } else { self.poll(id) }
     }
 
     fn poll_with_faults(&mut self, id: usize) {
         let mut network = self.network.lock();
-        if network.strikes(Fault::PausedCaller) {
+        // The file store decides a batch at one time, and the simulated store cannot go back to that time.
+        let is_batch = self.scenario.store == StoreKind::File && self.records[id].action.verb == Verb::CheckMany;
+        if !is_batch && network.strikes(Fault::PausedCaller) {
             let longest_ms = network.random.pick(&[20, 3_000]);
-            let pause_ms = network.random.below(longest_ms);
+            let pause_ms = 1 + network.random.below(longest_ms);
             let until_ms = network.now_ms() + pause_ms;
             network.schedule(until_ms, Event::Resume(id));
             self.records[id].paused_ms += pause_ms;
@@ -241,7 +244,7 @@ impl World {
                 let request =
                     network.send([process, limit, 0], Operation::Decide { key, cost: 1, take: true }, u64::MAX);
                 network.wakers.insert(request, caller.waker.clone());
-                caller.counting = Some(request);
+                caller.counting = Some((request, network.now_ms() + sleep_ms));
                 Some(sleep_ms)
             }
         };
@@ -257,10 +260,12 @@ impl World {
     /// Gives the driver the result of the store's function, if it has returned.
     fn pass_on_count(&self, caller: &mut Caller) {
         let mut network = self.network.lock();
-        let Some(id) = caller.counting.take_if(|id| network.requests[*id].result.is_some()) else { return };
+        let has_ended =
+            |(id, until_ms): &mut (usize, u64)| network.requests[*id].result.is_some() || network.now_ms() >= *until_ms;
+        let Some((id, _)) = caller.counting.take_if(has_ended) else { return };
+        let Some(result) = network.requests[id].result.clone() else { return };
         network.requests[id].read = network.stamp();
         let count = |made: Decision| u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed());
-        let result = network.requests[id].result.clone().unwrap();
         caller.call.counted(result.map(Reply::decision).map(count).map_err(|failure| failure.cause().into()));
     }
 

@@ -1,10 +1,9 @@
 //! Deadlines, busy and failed stores, skipping, and late answers.
 
 use crate::world::{World, done, sleeps};
-use ratelimit_core::AsKey;
 use ratelimit_core::DecidedBy::{Local, Nobody, Store};
 use ratelimit_core::driver::OnFailure::{Allow, Deny};
-use ratelimit_core::driver::{Failure, Health, Operation};
+use ratelimit_core::driver::{Failure, Health};
 
 const LIMIT: &str = "sliding 2/hour";
 
@@ -75,21 +74,10 @@ fn five_lost_connections_start_the_skipping_but_no_error_that_is_answered() {
     }
     world.lose_connections(4);
     sleeps(&mut world.check("ada", 1));
-    world.lose_connections(1);
     world.advance(1_000);
+    world.lose_connections(1);
     done(&mut world.check("ada", 1));
     assert_eq!(world.warnings()[1..], ["cannot be used, so calls are allowed: connection refused"]);
-}
-
-#[test]
-fn a_late_grant_is_given_back_if_its_caller_was_refused_or_has_left() {
-    let world = World::new(LIMIT, Deny);
-    let mut refused = world.check("ada", 1);
-    drop(world.check("ada", 1));
-    world.advance(1_000);
-    assert!(!done(&mut refused).is_allowed());
-    world.answer_all();
-    assert_eq!((world.server.counts.stats().allowed, world.server.counts.remaining("ada")), (2, 2));
 }
 
 #[test]
@@ -105,16 +93,6 @@ fn a_refusal_answers_its_own_cost_for_a_second_and_larger_ones_while_the_store_i
     world.advance(60_000);
     let answers = calls.map(|mut call| done(&mut call)).map(|made| (made.is_allowed(), made.decided_by));
     assert_eq!(answers, [(true, Local), (false, Store), (false, Store)]);
-}
-
-#[test]
-fn a_refusal_from_before_a_reset_is_not_remembered() {
-    let world = World::new(LIMIT, Allow);
-    world.checked("ada", 2);
-    let (mut refused, reset) = (world.check("ada", 1), world.handle.start(Operation::Reset("ada".as_key()), None));
-    world.answer_all();
-    reset.wait().unwrap();
-    assert!(!done(&mut refused).is_allowed() && world.checked("ada", 1).is_allowed());
 }
 
 #[test]

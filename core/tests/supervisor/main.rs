@@ -1,8 +1,11 @@
-//! The rules for slow and failed stores. The tests move the time, and say when the store answers.
+//! What the simulation does not judge: exact times, caps and the texts of warnings. The tests move the time, and say when
+//! the store replies.
 
 #![cfg(feature = "std")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod blocks;
+mod breaker;
 mod checks;
 mod waiting;
 mod world;

@@ -2,7 +2,7 @@
 
 use ratelimit_core::driver::{
     Backend, Call, CallError, Capabilities, Failure, Health, Limit, OnFailure, Operation, OwnedKey, Reply, Sent,
-    Settings, Step, Supervisor, Task, Times, apply_in_memory,
+    Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
 use std::future::poll_fn;
@@ -17,6 +17,7 @@ pub(crate) type Check = Call<Result<Decision, CallError>>;
 pub(crate) struct Server {
     pub(crate) counts: Limiter,
     pub(crate) health: Arc<Health>,
+    transport: Transport,
     asked: Mutex<Vec<(Operation<OwnedKey>, Answer)>>,
     tasks: Mutex<Vec<Task<()>>>,
 }
@@ -24,6 +25,10 @@ pub(crate) struct Server {
 impl Backend for Server {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Remote
+    }
+
+    fn transport(&self) -> Transport {
+        self.transport
     }
 
     fn describe(&self) -> String {
@@ -41,8 +46,8 @@ impl Backend for Server {
         })))
     }
 
-    fn health(&self, _: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        Some(Arc::clone(&self.health))
+    fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
+        Arc::clone(&self.health)
     }
 
     fn spawn(&self, task: Task<()>, _: u64) {
@@ -59,10 +64,14 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(limit: &str, on_failure: OnFailure) -> World {
+        World::over(Transport::Connections, limit, on_failure)
+    }
+
+    pub(crate) fn over(transport: Transport, limit: &str, on_failure: OnFailure) -> World {
         let (clock, policies) = (ManualClock::default(), Policy::parse_stack(limit).unwrap());
         let counts = Limiter::from_config(Config::with_clock(&*policies, clock.clone())).unwrap();
         let (health, asked, tasks, warnings) = Default::default();
-        let server = Arc::new(Server { counts, health, asked, tasks });
+        let server = Arc::new(Server { counts, health, transport, asked, tasks });
         let log: Arc<Mutex<Vec<String>>> = Arc::clone(&warnings);
         let settings = Settings { on_failure, ..Settings::new(move |text| log.lock().unwrap().push(text.into())) };
         let limit = Limit::new("api", &policies, &*server, settings.max_waiters, clock.clone().into()).unwrap();
@@ -70,8 +79,11 @@ impl World {
     }
 
     pub(crate) fn check(&self, key: &str, cost: u32) -> Check {
-        let call = self.handle.start(Operation::Decide { key: key.as_key(), cost, take: true }, None);
-        call.map(|reply| reply.map(Reply::decision))
+        self.start(Operation::Decide { key: key.as_key(), cost, take: true })
+    }
+
+    pub(crate) fn start(&self, operation: Operation<KeyRef<'_>>) -> Check {
+        self.handle.start(operation, None).map(|reply| reply.map(Reply::decision))
     }
 
     pub(crate) fn wait(&self, cost: u64, timeout_ms: u64) -> Check {
@@ -108,6 +120,13 @@ impl World {
     pub(crate) fn checked(&self, key: &str, cost: u32) -> Decision {
         let mut call = self.check(key, cost);
         self.answer_all();
+        done(&mut call)
+    }
+
+    /// Starts an operation that fails at once.
+    pub(crate) fn failed(&self, operation: Operation<KeyRef<'_>>, failure: Failure) -> Decision {
+        let mut call = self.start(operation);
+        self.answer(self.open() - 1, Some(failure));
         done(&mut call)
     }
 

@@ -39,7 +39,7 @@ export class RateLimitStore {
 
   /** Answers a limiter. Cloudflare sends the response only after the change is stored. */
   async fetch(request: Request): Promise<Response> {
-    const { key, message } = (await request.json()) as Omit<RecordRequest, "limit">;
+    const { key, message } = (await request.json()) as Pick<RecordRequest, "key" | "message">;
     if (key !== undefined) return new Response(await this.#apply(key, message));
     await this.#storage.deleteAll();
     return new Response();

@@ -193,19 +193,32 @@ impl Member for Handle {
         self.capabilities() == Capabilities::OnlyCounts
     }
 
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        match &self.0 {
-            Kind::Memory(_) => true,
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.backend().can_release(key)),
-        }
-    }
-
     fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
         self.start(operation, at_ms)
     }
 
     fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
         self.wait(key, cost, timeout)
+    }
+
+    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>> {
+        match &self.0 {
+            Kind::Memory(limiter) => limiter.try_once(operation, left_ms),
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.try_once(operation, left_ms)),
+        }
+    }
+
+    fn roll_back(
+        &self,
+        key: KeyRef<'_>,
+        decision: Decision,
+        at_ms: Option<u64>,
+        left_ms: i64,
+    ) -> Call<Result<Reply, CallError>> {
+        match &self.0 {
+            Kind::Memory(limiter) => limiter.roll_back(key, decision, at_ms, left_ms),
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.roll_back(key, decision, at_ms, left_ms)),
+        }
     }
 }
 

@@ -33,7 +33,7 @@ impl Handle {
 
     /// Begins to give back all that a decision took, because another limit has refused its request.
     pub fn start_undo(&self, key: KeyRef<'_>, decision: &Decision, at_ms: Option<u64>) -> Call<Result<u32, CallError>> {
-        self.undo(key, *decision, at_ms).map(|reply| reply.map(Reply::permits))
+        self.roll_back(key, *decision, at_ms, i64::MAX).map(|reply| reply.map(Reply::permits))
     }
 
     pub fn start_check_all(parts: &[Part<'_>], at_ms: Option<u64>) -> Call<Result<Decisions, CallError>> {

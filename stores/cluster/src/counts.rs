@@ -4,7 +4,7 @@ use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
-use ratelimit_core::driver::{self, Backend, Capabilities, Health, Sent, Task};
+use ratelimit_core::driver::{self, Backend, Capabilities, Health, Sent, Task, Transport};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use ratelimit_shared::{Answer, BackendContext, Counts, StoreError, Times, built_in, now_ms};
 use std::future::ready;
@@ -80,6 +80,10 @@ impl Backend for ClusterCounts {
         Capabilities::Remote
     }
 
+    fn transport(&self) -> Transport {
+        Transport::Connections
+    }
+
     fn describe(&self) -> String {
         self.context.describe()
     }
@@ -88,8 +92,8 @@ impl Backend for ClusterCounts {
         self.context.send(|| self.start(operation, times))
     }
 
-    fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        Some(self.cluster.health())
+    fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.cluster.health()
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
@@ -102,8 +106,8 @@ impl Backend for ClusterCounts {
         self.cluster.joined().is_ok_and(|joined| joined.service.hub.has_quotas())
     }
 
-    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
-        self.context.probe(key, health, deadline_ms);
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.context.sleep(ms)
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

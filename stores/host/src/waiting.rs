@@ -5,7 +5,7 @@
 
 use crate::any::AnyLimiter;
 use crate::limiter::HostLimiter;
-use ratelimit_core::driver::Operation;
+use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::queue::{Permits, Queue, Waiting};
 use ratelimit_core::{AsKey, Decision, KeyRef, WaitError};
 use ratelimit_shared::process_id;
@@ -82,7 +82,7 @@ impl Permits for HostLimiter {
     }
 
     fn give_back(&self, key: KeyRef<'_>, decision: &Decision) -> u32 {
-        self.refund(key, decision)
+        self.supervisor.roll_back(key, *decision, None, i64::MAX).wait().map_or(0, Reply::permits)
     }
 }
 

@@ -11,7 +11,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Shared, Task, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Shared, Task, Times, Transport};
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
 /// A client of Redis. It has the connections, and finds the node of a cluster.
@@ -78,6 +78,10 @@ impl Through {
 impl Backend for Through {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Remote
+    }
+
+    fn transport(&self) -> Transport {
+        Transport::UnknownShards
     }
 
     fn describe(&self) -> String {

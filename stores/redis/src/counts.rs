@@ -5,7 +5,7 @@ use crate::call::Call;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task};
+use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task, Transport};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Question, Script, key};
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, now_ms};
@@ -75,6 +75,10 @@ impl Backend for RedisCounts {
         Capabilities::Remote
     }
 
+    fn transport(&self) -> Transport {
+        Transport::Connections
+    }
+
     fn describe(&self) -> String {
         self.context.describe()
     }
@@ -94,12 +98,12 @@ impl Backend for RedisCounts {
         Some(Arc::new(RedisCounts { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
     }
 
-    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        Some(self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key)))))
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key))))
     }
 
-    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
-        self.context.probe(key, health, deadline_ms);
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.context.sleep(ms)
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

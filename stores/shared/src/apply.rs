@@ -110,7 +110,7 @@ impl<A: Apply> Counts for Applied<A> {
 /// Returns what `Store::open` returns for a built-in store. `create` is called again with the context of each limiter.
 #[doc(hidden)]
 pub fn built_in<B: Backend + 'static>(create: impl Fn(BackendContext) -> B + Send + Sync + 'static) -> Arc<dyn Counts> {
-    Arc::new(Applied(BuiltIn { direct: BackendContext::new("", None).attach(&create), create: Some(create) }))
+    Arc::new(Applied(BuiltIn { direct: Arc::new(create(BackendContext::new("", None))), create: Some(create) }))
 }
 
 struct BuiltIn<F> {
@@ -122,7 +122,7 @@ struct BuiltIn<F> {
 
 impl<B: Backend + 'static, F: Fn(BackendContext) -> B + Send + Sync + 'static> Apply for BuiltIn<F> {
     fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
-        Some(context.attach(self.create.as_ref()?))
+        Some(Arc::new(self.create.as_ref()?(context.clone())))
     }
 
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
@@ -134,7 +134,7 @@ impl<B: Backend + 'static, F: Fn(BackendContext) -> B + Send + Sync + 'static> A
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.direct.health(key).unwrap_or_default()
+        self.direct.health(key)
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {

@@ -3,7 +3,7 @@
 use crate::context::{BackendContext, GetRuntime};
 use crate::error::OpenError;
 use crate::store::{Counts, Store};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, Sent, Task, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, Sent, Task, Times, Transport};
 use ratelimit_core::{KeyRef, Policy};
 use std::sync::Arc;
 
@@ -27,13 +27,17 @@ impl Remote {
         runtime: GetRuntime,
     ) -> Result<Arc<dyn Backend>, OpenError> {
         let (counts, context) = (store.open(name, policies)?, BackendContext::new(&store.describe(), runtime));
-        Ok(counts.backend(&context).unwrap_or_else(|| context.attach(|context| Remote { counts, context })))
+        Ok(counts.backend(&context).unwrap_or_else(|| Arc::new(Remote { counts, context })))
     }
 }
 
 impl Backend for Remote {
     fn capabilities(&self) -> Capabilities {
         if self.counts.only_counts() { Capabilities::OnlyCounts } else { Capabilities::Remote }
+    }
+
+    fn transport(&self) -> Transport {
+        if self.counts.health(None).is_some() { Transport::Connections } else { Transport::Shards(1) }
     }
 
     fn describe(&self) -> String {
@@ -56,12 +60,12 @@ impl Backend for Remote {
         self.counts.can_release(key)
     }
 
-    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        self.counts.health(key)
+    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.counts.health(key).unwrap_or_default()
     }
 
-    fn probe(&self, key: Option<KeyRef<'_>>, health: &Arc<Health>, deadline_ms: u64) {
-        self.context.probe(key, health, deadline_ms);
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.context.sleep(ms)
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

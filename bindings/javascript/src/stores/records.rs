@@ -13,9 +13,14 @@ use alloc::boxed::Box;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent, Task, Times, Transport};
 use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
 use ratelimit_redis_script::Client;
+
+/// The shards of one limit. With one for each key, `clear` could not find them, and each key would take a database.
+///
+/// This number, the hash and the names of keys say where stored counters are, so they cannot change.
+const SHARDS: usize = 16;
 
 #[derive(Clone)]
 struct Elsewhere {
@@ -38,6 +43,14 @@ impl Backend for Elsewhere {
         Capabilities::Remote
     }
 
+    fn transport(&self) -> Transport {
+        Transport::Shards(SHARDS)
+    }
+
+    fn shard(&self, key: KeyRef<'_>) -> usize {
+        shard_of(&name_of(key))
+    }
+
     fn describe(&self) -> String {
         self.description.clone()
     }
@@ -56,9 +69,10 @@ impl Backend for Elsewhere {
         };
         let at_ms = times.at_ms.map(decimal).unwrap_or_default();
         let message = [name, &numbers, &at_ms, &self.policies, &self.view].join("\n");
-        // Named as in Redis, with escapes for the bytes that are not printable.
-        let key = operation.key().map(|key| ratelimit_redis_script::key::name("", *key).escape_ascii().to_string());
-        let answer = self.channel.send([message, self.limit.clone()].into_iter().chain(key).collect());
+        let key = operation.key().map(|key| name_of(*key));
+        // Without a key, the request is for this many shards.
+        let shard = decimal(key.as_deref().map_or(SHARDS, shard_of) as u64);
+        let answer = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
         Sent::Later(Box::pin(async move {
             let answer = answer.await.map_err(driver::Failure::Error)?;
             if let Some(cause) = answer.strip_prefix("busy: ") {
@@ -80,6 +94,17 @@ impl Backend for Elsewhere {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         self.channel.spawn(task, at_most_ms);
     }
+}
+
+/// Names a key as in Redis, with escapes for the bytes that are not printable.
+fn name_of(key: KeyRef<'_>) -> String {
+    ratelimit_redis_script::key::name("", key).escape_ascii().to_string()
+}
+
+/// Chooses by the hash FNV-1a, with its halves folded.
+fn shard_of(name: &str) -> usize {
+    let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    (hash ^ (hash >> 16)) as usize % SHARDS
 }
 
 pub(super) fn apply(message: &str, mut record: Vec<u8>, now_ms: f64) -> Result<Vec<String>> {

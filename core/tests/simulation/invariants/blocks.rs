@@ -4,7 +4,6 @@ use super::Violations;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::{MANY_KEYS, StoreKind, Verb};
 use crate::world::RECOVERY_MS;
-use ratelimit_core::driver::Operation;
 use ratelimit_core::{DecidedBy, Kind};
 use std::collections::BTreeSet;
 
@@ -38,10 +37,6 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     }
 }
 
-fn length_ms(request: &Request) -> Option<u64> {
-    if let Operation::Block { for_ms, .. } = request.operation { Some(for_ms) } else { None }
-}
-
 fn lockout_ms(history: &History<'_>, call: &CallRecord, slot: Slot) -> Option<u64> {
     let part = call.action.parts.iter().find(|part| history.slot(**part) == slot && call.can_lock_out())?;
     history.scenario.handles[part.handle].options.lockout_ms
@@ -56,7 +51,7 @@ fn blocks<'a>(history: &'a History<'_>, slot: Slot) -> Vec<Block<'a>> {
         };
         let own = history
             .requests_of(call)
-            .find(|request| request.slot() == Some(slot) && length_ms(request) == Some(for_ms));
+            .find(|request| request.slot() == Some(slot) && request.block_ms() == Some(for_ms));
         let made = history.deliveries_of(call).find(|made| made.slot == slot).map(|made| made.decision);
         let is_unconfirmed = own.is_none_or(|request| !request.is_confirmed());
         let (is_certain, known) = match call.action.verb {
@@ -86,11 +81,8 @@ fn blocks<'a>(history: &'a History<'_>, slot: Slot) -> Vec<Block<'a>> {
             // A reply does not say exactly how long its block lasts.
             latest_end_ms: request.read.ms + decision.reset_after_ms.max(decision.retry_after_ms.unwrap()),
             has_missed: false,
-            // A check in the file store must not allocate, and the reply to a charge has no time left of the block.
-            is_certain: match request.operation {
-                Operation::Decide { .. } => history.scenario.store != StoreKind::File,
-                operation => matches!(operation, Operation::Block { .. }),
-            },
+            // A check in the file store must not allocate, so that store keeps only the blocks that it has made.
+            is_certain: history.scenario.store != StoreKind::File || request.block_ms().is_some(),
         });
     }
     blocks
@@ -106,18 +98,11 @@ fn reset_at(history: &History<'_>, slot: Slot, block: &Block<'_>) -> Stamp {
 /// Returns the time from which the store may have the block.
 fn stored_at(history: &History<'_>, slot: Slot, block: &Block<'_>) -> Stamp {
     let covers = |request: &&Request| {
-        length_ms(request).is_some_and(|for_ms| request.sent.ms + for_ms >= block.earliest_end_ms)
+        request.block_ms().is_some_and(|for_ms| request.sent.ms + for_ms >= block.earliest_end_ms)
             && request.dropped > block.from
     };
     let stored = history.requests_for(slot).filter(covers).filter(|it| it.decision().is_some_and(|made| made.blocked));
     if block.has_missed { stored.map(|request| request.applied).min().unwrap_or(NEVER) } else { block.from }
-}
-
-/// Returns whether a reply shows that the key is not blocked.
-fn is_unblocked(request: &Request) -> bool {
-    let has_permits =
-        matches!(request.operation, Operation::Remaining(())) && request.reply.is_some_and(|it| it.count() > 0);
-    request.is_confirmed() && (has_permits || request.decision().is_some_and(|made| !made.blocked))
 }
 
 fn check_decision(history: &History<'_>, made: Delivery<'_>, blocks: &[Block<'_>], violations: &mut Violations) {
@@ -135,7 +120,7 @@ fn check_decision(history: &History<'_>, made: Delivery<'_>, blocks: &[Block<'_>
             }
             let stored = stored_at(history, slot, block);
             let is_lifted =
-                history.requests_for(slot).any(|it| is_unblocked(it) && it.applied > stored && it.read < call.ended);
+                history.requests_for(slot).any(|it| it.is_unblocked() && it.applied > stored && it.read < call.ended);
             let rule = match (is_local, block.has_missed) {
                 (true, true) => "3 the fallback sees the blocks that missed the store",
                 (true, false) => "4 a block that the process saw holds in the fallback",
@@ -151,7 +136,7 @@ fn check_decision(history: &History<'_>, made: Delivery<'_>, blocks: &[Block<'_>
             let was_lifted = !block.has_missed
                 && history
                     .requests_for(slot)
-                    .any(|it| is_unblocked(it) && it.sent > block.known && it.read < call.started);
+                    .any(|it| it.is_unblocked() && it.sent > block.known && it.read < call.started);
             block.from < call.ended && call.started.ms < block.latest_end_ms && !was_reset && !was_lifted
         };
         violations.require(blocks.iter().any(may_hold), call, "4 the fallback forgets a block that has ended");
@@ -180,7 +165,7 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
         request.is_check() && is_denied && request.is_confirmed() && !request.is_late
     };
     for request in history.requests_for(slot) {
-        let (call, Some(for_ms)) = (&history.calls[request.call], length_ms(request)) else { continue };
+        let (call, Some(for_ms)) = (&history.calls[request.call], request.block_ms()) else { continue };
         let is_wanted = |block: &Block<'_>| {
             let was_reset =
                 history.resets_for(slot).any(|reset| block.known < reset.started && reset.started < request.sent);
@@ -196,6 +181,8 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
         );
         let is_own = |it: &&Request| it.call == call.id && it.read < request.sent && it.read.ms == request.sent.ms;
         let denial = history.requests_for(slot).filter(is_denial).filter(is_own).last();
+        // A second block after the same denial is a resend.
+        let denial = denial.filter(|denial| lockouts.iter().all(|(used, _)| used.sent != denial.sent));
         if let Some(denial) =
             denial.filter(|_| lockout_ms(history, call, slot) == Some(for_ms) && !request.is_background)
         {
@@ -203,9 +190,13 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
                 history.resets_for(slot).any(|reset| earlier.sent < reset.started && reset.started < request.sent)
             };
             let races = |(first_denial, first): &(&Request, &Request)| {
-                denial.sent < first.applied.min(first.dropped)
-                    && request.sent.ms < first.sent.ms + for_ms.min(length_ms(first).unwrap())
+                let caller = &history.calls[first.call];
+                let timed_out = if caller.result.is_some() { caller.ended } else { NEVER };
+                denial.sent < first.applied.min(first.dropped).min(timed_out)
+                    && request.sent.ms < first.sent.ms + for_ms.min(first.block_ms().unwrap())
                     && !is_reset_between(first_denial)
+                    // Within one millisecond, a resend looks like another lockout.
+                    && (first.is_confirmed() || first.sent.ms < request.sent.ms)
             };
             violations.require(!lockouts.iter().any(races), call, "5 conservation: racing denials start one lockout");
             let is_stale =

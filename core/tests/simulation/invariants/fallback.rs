@@ -2,7 +2,7 @@
 //! the charges that missed the store.
 
 use super::Violations;
-use crate::history::{CallRecord, Delivery, History, Slot, Stamp};
+use crate::history::{CallRecord, Delivery, History, Request, Slot, Stamp};
 use crate::scenario::{MANY_KEYS, Verb};
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{DecidedBy, Decision, Kind, Policy, Records};
@@ -67,6 +67,16 @@ fn entries<'a>(history: &'a History<'_>, slot: Slot) -> Vec<Entry<'a>> {
             add(call.started.ms, Step::Return, operation, part.handle);
         }
     }
+    // If the store ends a block early, the key was reset, and the fallback resets it too.
+    for request in history.requests_for(slot).filter(|request| request.is_unblocked()) {
+        let is_lifted =
+            |it: &Request| it.block_ms().is_some_and(|ms| it.sent < request.read && request.read.ms <= it.sent.ms + ms);
+        if history.requests_for(slot).any(is_lifted) {
+            let (call, operation) = (&history.calls[request.call], Operation::Reset(()));
+            let handle = history.scenario.handles.iter().position(|handle| handle.limit == slot.limit).unwrap();
+            entries.push(Entry { ms: request.read.ms, step: Step::Return, operation, call, handle });
+        }
+    }
     entries
 }
 
@@ -96,10 +106,15 @@ fn replay(
     let may_roll_back = |call: &CallRecord| {
         call.is(&[Verb::ConsumeAll]) || !history.deliveries_of(call).any(|made| made.decision.is_allowed())
     };
-    let is_unsure = |ms| {
-        has_bucket
-            && provisional().any(|call| may_roll_back(call) && call.started.ms <= ms && ms <= call.ended.ms + 5_000)
+    // So can releasing permits from before a reset, which then frees those of other calls.
+    let spans_reset = |call: &CallRecord| {
+        let mut resets = entries.iter().filter(|entry| matches!(entry.operation, Operation::Reset(())));
+        resets.any(|reset| (call.started.ms..=call.ended.ms).contains(&reset.ms))
     };
+    let unsure: Vec<_> =
+        provisional().filter(|call| may_roll_back(call) && (has_bucket || spans_reset(call))).collect();
+    let is_unsure =
+        |ms| unsure.iter().any(|call| (call.started.ms..=call.ended.ms + original.period_ms()).contains(&ms));
     // A block moves later charges to its end.
     let has_blocks = history.calls_for(slot).any(|call| {
         call.is(&[Verb::Block])

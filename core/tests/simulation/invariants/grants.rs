@@ -77,5 +77,5 @@ fn may_stay(history: &History<'_>, request: &Request) -> bool {
     };
     let has_timed_out =
         request.read.ms >= request.sent.ms + history.scenario.handles[part.handle].options.deadline_ms.min(1_000);
-    request.is_late && was_allowed && has_timed_out
+    request.is_late && was_allowed && (has_timed_out || call.waits())
 }

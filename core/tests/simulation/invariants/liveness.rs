@@ -1,7 +1,7 @@
 //! Invariants 8 and 10: every call ends in time and in order, the store decides again, and the cost stays bounded.
 
 use super::Violations;
-use crate::history::{CallRecord, History, NEVER};
+use crate::history::{CallRecord, History, NEVER, Request};
 use crate::scenario::{StoreKind, Verb};
 use crate::world::RECOVERY_MS;
 use ratelimit_core::driver::{CallError, Operation};
@@ -26,14 +26,10 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         if call.is(&[Verb::Consume]) && call.waits() {
             check_waiter(history, call, violations);
         }
-        // Probes and resent blocks are limited by time, everything else by the calls.
-        let background = history.requests_of(call).filter(|request| request.is_background);
-        let probes: Vec<_> = background.filter(|it| matches!(it.operation, Operation::Decide { .. })).collect();
+        let probes: Vec<_> = history.requests_of(call).filter(|request| request.is_probe()).collect();
         let is_paced = probes.iter().enumerate().all(|(index, probe)| {
-            let is_close = |it: &&&crate::history::Request| {
-                it.key == probe.key && it.limit == probe.limit && probe.sent.ms < it.sent.ms + 250
-            };
-            !probes[..index].iter().any(|it| is_close(&it))
+            let is_same = |it: &&&Request| (it.limit, it.key) == (probe.limit, probe.key);
+            probes[..index].iter().filter(is_same).all(|earlier| earlier.sent.ms + 250 <= probe.sent.ms)
         });
         violations.require(is_paced, call, "10 bounded cost: probes are paced");
     }
@@ -45,7 +41,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         let causes = history.calls_for(request.slot().unwrap()).filter(|call| {
             (call.is(&[Verb::Block]) || call.can_lock_out())
                 && call.started.ms < request.sent.ms + 1_000
-                && call.ended >= request.sent
+                && call.ended.ms >= request.sent.ms
         });
         let causes: usize = causes.map(|call| call.action.parts.len()).sum();
         violations.require(count <= causes + 1, &history.calls[request.call], "10 bounded cost: resends are paced");

@@ -3,7 +3,7 @@
 use crate::server::{Server, free_port};
 use crate::{open, policies, take, until};
 use futures_util::future::join_all;
-use ratelimit_core::driver::{Operation, Supervisor};
+use ratelimit_core::driver::{Operation, Supervisor, Transport};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, OpenError, Remote, Store, Times, default_settings};
@@ -91,6 +91,6 @@ fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
     let store = Prefixed(Redis::new(&server.url()).unwrap());
     let backend = Remote::open(&store, "plans", &policies("5/day"), None).unwrap();
     let view = backend.with_policies(&policies("9/day")).unwrap();
-    assert!(view.has_quotas() && view.can_release("ada".as_key()) && view.health(None).is_some());
+    assert!(view.has_quotas() && view.can_release("ada".as_key()) && view.transport() == Transport::Connections);
     assert_eq!(view.describe(), "your own store");
 }

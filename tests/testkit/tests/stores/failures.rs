@@ -1,9 +1,10 @@
 //! A store that is paused or dead. The tests of `stores/host` stop and kill the process that has a folder's lock.
 
 use crate::load::all;
-use crate::store::{Kind, MINUTE, Store, open};
+use crate::store::{Kind, MINUTE, Store, open, open_ready};
 use crate::{for_stores, until};
-use ratelimit_any::{CallError, DecidedBy, OnStoreError};
+use ratelimit_any::{AsKey, CallError, DecidedBy, OnStoreError, consume_all};
+use ratelimit_core::ManualClock;
 use std::thread;
 use std::time::Duration;
 
@@ -86,11 +87,37 @@ fn a_refund_goes_to_who_decided() {
     assert_eq!(handle.refund("ada", &taken).wait(), Ok(5));
 }
 
-fn a_caller_that_leaves_takes_nothing(kind: Kind) {
-    let store = Store::start_away(kind, 30);
-    let handle = store.open("sliding 5/hour");
-    drop((handle.consume("ada", 2, None), handle.consume("ada", 2, None)));
-    assert!(handle.check("ada").wait().is_allowed());
-    until(|| handle.remaining("ada").wait() == Ok(4));
+#[test]
+fn consume_all_is_paced_by_every_part_in_an_outage() {
+    let mut store = Store::start(Kind::Redis);
+    let (requests, tokens) = (store.open("bucket 600/hour"), store.open("bucket 60000/day"));
+    store.server = None;
+    let parts = [(&requests, "ada".as_key(), 1), (&tokens, "ada".as_key(), 4_000)];
+    let passes = |_: &u32| consume_all(&parts, Some(Duration::from_secs(1))).wait().unwrap().is_allowed();
+    assert_eq!((0..50).filter(passes).count(), 15);
 }
-for_stores!(a_caller_that_leaves_takes_nothing);
+
+#[test]
+fn lockouts_and_blocks_hold_in_the_fallback() {
+    let mut store = Store::start(Kind::Redis);
+    let handle =
+        open_ready(&store.options().on_store_error(OnStoreError::Local).lockout_ms(3_600_000), "sliding 1/second");
+    until(|| handle.check("ada").wait().blocked);
+    assert!(handle.block("eve", 3_600_000).wait().unwrap().blocked);
+    store.server = None;
+    assert_eq!(["ada", "eve", "bob"].map(|key| handle.check(key).wait().blocked), [true, true, false]);
+}
+
+fn a_cancelled_call_takes_nothing(kind: Kind) {
+    let store = Store::start_away(kind, 30);
+    // The bucket refills the first permits while they travel, so a refund would return nothing.
+    let clock = ManualClock::new(1).unwrap();
+    let handle = open_ready(&store.options().clock(clock.clone()), "bucket 9 + 1/second");
+    let calls = [(); 2].map(|()| handle.consume("ada", 2, None));
+    assert!(handle.check_cost("ada", 4).wait().unwrap().is_allowed());
+    clock.advance(2_000).unwrap();
+    assert!(handle.check("ada").wait().is_allowed());
+    drop(calls);
+    until(|| handle.remaining("ada").wait() == Ok(6));
+}
+for_stores!(a_cancelled_call_takes_nothing);

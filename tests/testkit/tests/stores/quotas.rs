@@ -2,9 +2,10 @@
 
 use crate::load::all;
 use crate::store::{Kind, MINUTE, Store, open, open_ready};
-use crate::{assert_waits, for_stores, soon};
+use crate::{assert_waits, for_stores, soon, until};
 use ratelimit_any::{AsKey, CallError, DecidedBy, OnStoreError, Options};
 use ratelimit_core::ManualClock;
+use std::time::Duration;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -115,23 +116,34 @@ fn without_the_store_the_local_limiter_keeps_views_costs_and_blocks() {
 }
 
 #[test]
-fn without_a_local_limiter_costs_and_blocks_are_lost_with_a_warning() {
+fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_blocks_are_resent() {
     for rule in [OnStoreError::Allow, OnStoreError::Deny] {
         let mut store = Store::start(Kind::Redis);
-        let handle = open(&store.options().on_store_error(rule).lockout_ms(HOUR_MS), "sliding 5/hour");
+        let (handle, fails_open) =
+            (open(&store.options().on_store_error(rule), "sliding 5/hour"), rule == OnStoreError::Allow);
         store.server = None;
-        let lost = [handle.charge("ada", 9), handle.block("ada", HOUR_MS)].map(|call| call.wait().unwrap());
-        assert!(!store.warnings("cannot be used").is_empty());
-        let uncounted = handle.with_limits("sliding 9/hour").unwrap().check_cost("ada", 7).wait().unwrap();
-        assert_eq!((uncounted.is_allowed(), uncounted.limit), (rule == OnStoreError::Allow, 9));
-        for made in [lost[0], lost[1], uncounted] {
-            assert_eq!((made.degraded, made.decided_by, made.blocked), (true, DecidedBy::Nobody, false), "{rule:?}");
+        let [charged, blocked] =
+            [handle.charge("ada", 9), handle.block("eve", HOUR_MS)].map(|call| call.wait().unwrap());
+        assert_eq!(charged.decided_by, if fails_open { DecidedBy::Local } else { DecidedBy::Nobody });
+        assert_eq!((blocked.degraded, blocked.decided_by, blocked.blocked), (true, DecidedBy::Local, true));
+        assert!(!store.warnings("cannot be used, so charges and blocks may be lost").is_empty());
+        for key in ["ada", "eve"] {
+            assert!(
+                handle.consume(key, 1, Some(Duration::from_millis(20))).wait().unwrap().timed_out,
+                "{rule:?} {key}"
+            );
         }
-        assert_eq!(handle.settle("ada", &uncounted, 9).wait(), Ok(0));
+        let uncounted = handle.with_limits("sliding 9/hour").unwrap().check_cost("eve", 7).wait().unwrap();
+        assert_eq!((uncounted.is_allowed(), uncounted.limit, uncounted.decided_by), (fails_open, 9, DecidedBy::Nobody));
+
         store.start_server();
-        handle.ready(MINUTE).wait().unwrap();
+        // Another spelling of the URL shares nothing with the first handle, which makes no further call.
+        let options = store.options().name(handle.name()).address(&format!("{}/0", store.address));
+        let other = open(&options, "sliding 5/hour");
+        until(|| other.peek("eve").wait().unwrap().blocked);
+        assert!(other.peek("eve").wait().unwrap().retry_after_ms < Some(HOUR_MS));
         assert_eq!(handle.settle("ada", &uncounted, 2).wait(), Ok(2), "nobody had counted the estimate");
-        assert_eq!(handle.remaining("ada").wait(), Ok(3));
+        assert_eq!(handle.remaining("ada").wait(), Ok(3), "a charge is not resent");
     }
 }
 

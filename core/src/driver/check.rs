@@ -1,0 +1,152 @@
+//! A check as its caller sees it: the request, then the block of a lockout, and one count in the stats.
+
+use super::call::{Call, Step, Work};
+use super::deny_cache::Ticket;
+use super::mode::Mode;
+use super::operation::{Failure, Operation, OwnedKey, Reply};
+use super::request::Outcome;
+use super::supervisor::Supervisor;
+use crate::decision::{DecidedBy, Decision};
+use crate::key::{AsKey, KeyRef};
+use alloc::string::String;
+use alloc::sync::Arc;
+use core::task::Waker;
+
+/// A check in a remote store.
+struct Check {
+    supervisor: Arc<Supervisor>,
+    /// The check, and after its denial the block.
+    call: Call<Outcome>,
+    lockout: Option<Lockout>,
+    denial: Option<Decision>,
+}
+
+/// The lockout that a denial would start.
+struct Lockout {
+    key: OwnedKey,
+    for_ms: u64,
+    at_ms: Option<u64>,
+    /// Lets the deny cache tell which lockouts and resets have raced with the check.
+    ticket: Ticket,
+}
+
+impl Supervisor {
+    /// Starts a validated operation for a caller.
+    #[inline]
+    pub(super) fn call(
+        self: &Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+        mode: Mode,
+    ) -> Call<Outcome> {
+        let Operation::Decide { key, take: true, .. } = operation else { return self.request(operation, at_ms, mode) };
+        let lockout_ms = self.settings.lockout_ms.filter(|_| mode == Mode::Immediate);
+        if self.is_remote() {
+            return Check::start(self, operation, at_ms, mode, lockout_ms.map(|for_ms| (key, for_ms)));
+        }
+        let mut outcome = self.request_directly(operation, at_ms, mode);
+        if let Some(for_ms) = lockout_ms.filter(|_| outcome.starts_lockout()) {
+            let (denial, block) = (outcome.reply.decision(), self.lock_out(key, for_ms, at_ms, outcome));
+            outcome =
+                block.into_done().unwrap_or_else(|_| unreachable!("a direct store answers at once")).after(denial);
+        }
+        Call::done(self.counted(outcome))
+    }
+
+    /// Blocks the key of a denied check.
+    #[cold]
+    fn lock_out(self: &Arc<Self>, key: KeyRef<'_>, for_ms: u64, at_ms: Option<u64>, denied: Outcome) -> Call<Outcome> {
+        let block = Operation::Block { key, for_ms };
+        let Some(failure) = denied.failure else { return self.request(block, at_ms, Mode::Immediate) };
+        // The store has just failed, and would cost a second deadline. The block is sent when it is back.
+        let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
+        let mut ticket = self.ticket(block, now_ms, Mode::Immediate);
+        self.limit.deny_cache.lookup_blocks(&mut ticket, block);
+        self.observe(block, &ticket, None, now_ms);
+        let breaker = self.breaker(Some(key), ticket.key_hash());
+        Call::done(self.fall_back(block, now_ms, Mode::Immediate, failure, breaker.health()))
+    }
+
+    #[inline]
+    fn counted(&self, outcome: Outcome) -> Outcome {
+        self.count(&outcome.reply.decision(), outcome.failure.as_ref().map(Failure::is_busy));
+        outcome
+    }
+}
+
+impl Outcome {
+    /// A denial that the fallback repeats from the deny cache may be out of date, so it starts none.
+    fn starts_lockout(&self) -> bool {
+        let decision = self.reply.decision();
+        decision.locks_out() && (self.failure.is_none() || decision.decided_by == DecidedBy::Local)
+    }
+
+    /// Turns the outcome of a lockout's block into that of its check.
+    fn after(self, denial: Decision) -> Outcome {
+        Outcome { reply: Reply::Decision(denial.locked_out(&self.reply.decision())), ..self }
+    }
+}
+
+impl Check {
+    fn start(
+        supervisor: &Arc<Supervisor>,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+        mode: Mode,
+        lockout: Option<(KeyRef<'_>, u64)>,
+    ) -> Call<Outcome> {
+        let lockout = lockout.map(|(key, for_ms)| {
+            let mut ticket = supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), mode);
+            supervisor.limit.deny_cache.lookup(&mut ticket, operation, None, true);
+            Lockout { key: OwnedKey::new(key), for_ms, at_ms, ticket }
+        });
+        let new = |call, lockout| Check { supervisor: Arc::clone(supervisor), call, lockout, denial: None };
+        match supervisor.request(operation, at_ms, mode).into_done() {
+            Err(call) => Call::running(new(call, lockout)),
+            Ok(outcome) if lockout.is_none() => Call::done(supervisor.counted(outcome)),
+            // The store was not asked, so a lockout will not ask it either.
+            Ok(outcome) => {
+                let mut check = new(Call::done(outcome), lockout);
+                check.poll(Waker::noop()).map_or_else(|_| Call::running(check), Call::done)
+            }
+        }
+    }
+}
+
+impl Work<Outcome> for Check {
+    fn poll(&mut self, waker: &Waker) -> Result<Outcome, Step<Outcome>> {
+        let (supervisor, mut outcome) = (&self.supervisor, self.call.poll(waker).answer()?);
+        if let (Some(Lockout { key, for_ms, at_ms, ticket }), None) = (&self.lockout, self.denial)
+            && outcome.starts_lockout()
+        {
+            let (denial, now_ms) = (outcome.reply.decision(), at_ms.unwrap_or_else(|| supervisor.time_ms()));
+            match supervisor.limit.deny_cache.claim_lockout(ticket, now_ms + for_ms) {
+                Ok(()) => {
+                    (self.denial, self.call) =
+                        (Some(denial), supervisor.lock_out(key.as_key(), *for_ms, *at_ms, outcome));
+                    outcome = self.call.poll(waker).answer()?;
+                }
+                Err(until_ms) if until_ms > now_ms => {
+                    outcome.reply = Reply::Decision(denial.blocked_for(until_ms - now_ms, denial.at_ms));
+                }
+                Err(_) => {}
+            }
+        }
+        Ok(supervisor.counted(match self.denial {
+            Some(denial) => outcome.after(denial),
+            None => outcome,
+        }))
+    }
+
+    fn counted(&mut self, count: Result<u64, String>) {
+        self.call.counted(count);
+    }
+}
+
+impl Drop for Check {
+    fn drop(&mut self) {
+        if let Some(lockout) = &self.lockout {
+            self.supervisor.limit.deny_cache.release(&lockout.ticket);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! What the deny cache notes about a request when it starts.
+
+use super::table::Id;
+use crate::decision::{DecidedBy, Decision};
+use crate::driver::mode::Mode;
+use crate::driver::operation::{Failure, Operation, Reply};
+use crate::driver::request::Outcome;
+use crate::driver::supervisor::Supervisor;
+use crate::key::KeyRef;
+use crate::quota::Limits;
+use alloc::string::String;
+
+pub(in crate::driver) struct Ticket {
+    /// `None` for an operation on all keys.
+    pub(super) id: Option<Id>,
+    pub(super) limits: Limits,
+    pub(super) sent_ms: u64,
+    /// Its place in the sequence of the cache.
+    pub(super) number: u64,
+    pub(super) has_fallback: bool,
+    pub(super) is_tracked: bool,
+    pub(super) caches_denial: bool,
+    /// For a check or peek: the end of a block that the store may not have yet.
+    pub(super) blocked_until_ms: Option<u64>,
+}
+
+impl Supervisor {
+    /// Returns the ticket for a lookup.
+    pub(in crate::driver) fn ticket(&self, operation: Operation<KeyRef<'_>>, now_ms: u64, mode: Mode) -> Ticket {
+        Ticket {
+            id: operation.key().map(|key| Id::new(*key, &self.limit.deny_cache.seed)),
+            limits: self.rules().limits,
+            sent_ms: now_ms,
+            number: 0,
+            has_fallback: mode.has_fallback(),
+            is_tracked: false,
+            caches_denial: false,
+            blocked_until_ms: None,
+        }
+    }
+}
+
+impl Ticket {
+    pub(in crate::driver) fn key_hash(&self) -> Option<u64> {
+        self.id.map(|id| id.hash)
+    }
+
+    /// Under an unconfirmed block a check will be denied, so it only peeks. It is still sent: if the store has failed,
+    /// it fails open as every check does.
+    pub(in crate::driver) fn to_send<K>(&self, operation: Operation<K>) -> Operation<K> {
+        match operation {
+            Operation::Decide { key, cost, take } => {
+                Operation::Decide { key, cost, take: take && self.blocked_until_ms.is_none() }
+            }
+            operation => operation,
+        }
+    }
+
+    /// Adds an unconfirmed block to the store's reply.
+    pub(in crate::driver) fn to_return(&self, reply: Reply, now_ms: u64) -> Outcome {
+        let Some(left_ms) = self.blocked_until_ms.map(|until_ms| until_ms.saturating_sub(now_ms).max(1)) else {
+            return reply.into();
+        };
+        let reply = match reply {
+            Reply::Decision(decision) if decision.blocked && decision.retry_after_ms >= Some(left_ms) => {
+                return reply.into();
+            }
+            Reply::Decision(decision) => {
+                let decision = decision.blocked_for(left_ms, now_ms);
+                Reply::Decision(Decision { decided_by: DecidedBy::Local, degraded: true, ..decision })
+            }
+            Reply::Count(_) | Reply::Done => Reply::Count(0),
+        };
+        // The store works, so the decision counts as busy.
+        Outcome { reply, failure: Some(Failure::Busy(String::new())) }
+    }
+}

@@ -1,0 +1,191 @@
+//! The evidence about one server: its replies, failures and timeouts. It tells a busy server from a failed one.
+
+use super::operation::Failure;
+use crate::sync::{AtomicU64, Lock, Ordering};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use core::{fmt, mem};
+
+/// After so many consecutive failures a server has failed.
+const MAX_FAILURES: u32 = 5;
+/// How often a call may probe a server that has failed.
+const PROBE_MS: u64 = 1_000;
+/// A timer that is later than this shows that the process itself had no time.
+const LATE_MS: u64 = 100;
+
+/// The state behind the circuit breaker of one server or shard. A store with connections of its own reports to it.
+/// For other stores the driver does.
+///
+/// All times are milliseconds of one clock.
+#[derive(Default)]
+pub struct Health {
+    state: Lock<State>,
+    /// 1 if something has failed since the last answer. It is read without the lock.
+    is_troubled: AtomicU64,
+}
+
+#[derive(Default)]
+struct State {
+    answered_ms: u64,
+    /// The oldest write or connect after which nothing was answered.
+    silent_since_ms: Option<u64>,
+    /// The longest deadline that has passed in this silence. The time alone does not show a failure, because this
+    /// process may have been stopped.
+    missed_ms: Option<u64>,
+    /// Consecutive failures.
+    failures: u32,
+    /// All failures so far. Requests that were sent at the same count were in flight together.
+    epoch: u64,
+    /// The hash of the key that failed last, if nothing was answered since.
+    failed_key: Option<u64>,
+    /// Whether different keys have failed, after a second without any reply.
+    fails_all_keys: bool,
+    is_busy: bool,
+    is_probed: bool,
+    probe_at_ms: u64,
+    last_error: Option<String>,
+}
+
+impl Health {
+    /// Reports that a write or a connect begins.
+    pub fn asked(&self, now_ms: u64) {
+        self.state.lock().silent_since_ms.get_or_insert(now_ms);
+    }
+
+    /// Reports an answer, also a late one. `expects_more` says whether other writes are still unanswered.
+    pub fn answered(&self, now_ms: u64, expects_more: bool) {
+        let mut state = self.state.lock();
+        (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
+        (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
+        (state.failed_key, state.fails_all_keys) = (None, false);
+        self.is_troubled.store(0, Ordering::Relaxed);
+    }
+
+    /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
+    pub fn failed(&self, now_ms: u64, cause: &dyn fmt::Display) {
+        let cause = cause.to_string();
+        let mut state = self.state.lock();
+        (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
+        (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
+        if state.missed_ms.is_none() {
+            state.silent_since_ms = None;
+        }
+        self.is_troubled.store(1, Ordering::Relaxed);
+    }
+
+    /// Reports whether the store works on something that holds up all calls, as a cluster that elects a leader.
+    pub fn set_busy(&self, is_busy: bool) {
+        self.state.lock().is_busy = is_busy;
+    }
+
+    /// Reports that the store was silent for a whole deadline.
+    pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
+        let mut state = self.state.lock();
+        if state.missed_ms.is_none() {
+            state.probe_at_ms = now_ms + PROBE_MS;
+        }
+        state.missed_ms = state.missed_ms.max(Some(deadline_ms));
+        self.is_troubled.store(1, Ordering::Relaxed);
+    }
+
+    /// Returns whether something has failed since the last answer. It takes no lock.
+    #[inline]
+    pub fn is_troubled(&self) -> bool {
+        self.is_troubled.load(Ordering::Relaxed) != 0
+    }
+
+    /// Returns why a call that began at `began_ms` has no answer after its deadline.
+    pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
+        let state = self.state.lock();
+        // A call is written a moment after it begins.
+        let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
+        let busy = if state.is_busy {
+            "the store prepares its counts"
+        } else if state.answered_ms > began_ms {
+            "other calls were answered"
+        } else if now_ms > began_ms.saturating_add(deadline_ms).saturating_add(LATE_MS) {
+            "this process had no time"
+        } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
+            "the call waited in this process"
+        } else {
+            let failure = Failure::Silence(state.cause(deadline_ms));
+            drop(state);
+            self.missed(now_ms, deadline_ms);
+            return failure;
+        };
+        Failure::Busy(format!("no answer after {deadline_ms} ms; {busy}"))
+    }
+
+    /// Returns the failure, if the circuit breaker is open for a limiter with this deadline.
+    pub fn skipped(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
+        let state = self.is_troubled().then(|| self.state.lock())?;
+        let silence_ms = state.silent_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms));
+        let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(silence_ms) >= deadline_ms);
+        let has_failed = is_silent || state.failures >= MAX_FAILURES;
+        (has_failed && !state.is_busy).then(|| Failure::Error(state.cause(deadline_ms)))
+    }
+
+    /// Returns true to one caller a second, which then probes the server. While a background task probes, none does.
+    pub fn take_probe(&self, now_ms: u64) -> bool {
+        let mut state = self.state.lock();
+        let is_due = now_ms >= state.probe_at_ms && !state.is_probed;
+        if is_due {
+            state.probe_at_ms = now_ms + PROBE_MS;
+        }
+        is_due
+    }
+
+    /// Returns the right to probe the server in the background, unless another task has it.
+    pub(super) fn begin_probing(self: &Arc<Health>) -> Option<Probing> {
+        let is_probed = mem::replace(&mut self.state.lock().is_probed, true);
+        (!is_probed).then(|| Probing(Arc::clone(self)))
+    }
+
+    /// Keeps an error for the next warning, and counts no failure.
+    pub fn note(&self, cause: &str) {
+        self.state.lock().last_error = Some(cause.into());
+    }
+
+    pub(super) fn last_error(&self) -> Option<String> {
+        self.state.lock().last_error.clone()
+    }
+
+    pub(super) fn epoch(&self) -> u64 {
+        self.state.lock().epoch
+    }
+
+    /// Notes which key a failure concerned. Its request was sent at `sent_ms`.
+    pub(super) fn key_failed(&self, key_hash: u64, sent_ms: u64) {
+        let mut state = self.state.lock();
+        let is_other_key = state.failed_key.replace(key_hash).is_some_and(|last| last != key_hash);
+        state.fails_all_keys |= is_other_key && sent_ms >= state.answered_ms + PROBE_MS;
+    }
+
+    /// Returns whether the failures so far say anything about a key.
+    pub(super) fn concerns(&self, key_hash: u64) -> bool {
+        let state = self.state.lock();
+        state.fails_all_keys || state.failed_key == Some(key_hash)
+    }
+}
+
+/// The right to probe a server in the background. It ends when this value is dropped.
+pub(super) struct Probing(pub(super) Arc<Health>);
+
+impl Drop for Probing {
+    fn drop(&mut self) {
+        self.0.state.lock().is_probed = false;
+    }
+}
+
+impl State {
+    fn cause(&self, deadline_ms: u64) -> String {
+        self.last_error.clone().unwrap_or_else(|| format!("no answer after {deadline_ms} ms"))
+    }
+}
+
+impl fmt::Debug for Health {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Health")
+    }
+}

@@ -1,0 +1,43 @@
+//! Who sends a request. That decides how long it may take, and what happens if the store fails.
+
+/// How long a request may go on after the timeout of its call, unless the deadline is shorter.
+const OVERTIME_MS: u64 = 1_000;
+
+/// `left_ms` is what remains of the timeout of a call. It is negative in the overtime.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// A call that does not wait for permits. Only this mode can fail open or start a lockout, and it ends by the
+    /// deadline.
+    Immediate,
+    /// One try of a call that waits. It outlasts the deadline while the store is only busy.
+    Waiting { left_ms: i64 },
+    /// A call that tests the store. It bypasses the circuit breaker and the fallback, and returns a failure.
+    Strict { timeout_ms: u64 },
+    /// The rollback of a grant. It is sent even while the circuit breaker is open, but then nobody waits for it.
+    Rollback { left_ms: i64 },
+    /// Another attempt to store a block that the store has not confirmed.
+    Resend,
+}
+
+impl Mode {
+    /// A try of a call with `left_ms` of its timeout left. Without a timeout to wait for, that call is a plain check.
+    pub(super) fn of_try(left_ms: Option<u64>) -> Mode {
+        left_ms.map_or(Mode::Immediate, |left_ms| Mode::Waiting { left_ms: left_ms.try_into().unwrap_or(i64::MAX) })
+    }
+
+    /// Returns how long the caller waits for a reply at most.
+    pub(super) fn timeout_ms(self, deadline_ms: u64) -> u64 {
+        let with_overtime = |left_ms| OVERTIME_MS.min(deadline_ms).saturating_add_signed(left_ms);
+        match self {
+            Mode::Immediate | Mode::Resend => deadline_ms,
+            Mode::Waiting { left_ms } => with_overtime(left_ms),
+            Mode::Strict { timeout_ms } => timeout_ms,
+            Mode::Rollback { left_ms } => with_overtime(left_ms).min(deadline_ms),
+        }
+    }
+
+    /// Returns whether the fallback and the deny cache may answer in the place of the store.
+    pub(super) fn has_fallback(self) -> bool {
+        matches!(self, Mode::Immediate | Mode::Waiting { .. } | Mode::Rollback { .. })
+    }
+}

@@ -1,0 +1,125 @@
+//! What the operator reads about a store.
+//!
+//! Warnings go through a queue, because a background task must not call the user's function. The next call emits them.
+
+use super::deny_cache::MAX_BLOCKS;
+use super::health::Health;
+use super::operation::{Failure, Operation};
+use super::supervisor::Supervisor;
+use crate::error::write_quoted;
+use crate::sync::{AtomicU64, Lock, Ordering};
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+
+/// How often a warning about one topic is repeated.
+const REPEAT_MS: u64 = 1_000;
+
+/// Each topic has its own rate, so that the warnings of checks cannot hide that of a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Topic {
+    Failed,
+    Busy,
+    Charge,
+    Refund,
+    Reset,
+    Clear,
+    TooManyBlocks,
+}
+
+impl Topic {
+    pub(super) fn of_read(failure: &Failure) -> Topic {
+        if failure.is_busy() { Topic::Busy } else { Topic::Failed }
+    }
+
+    /// Returns the topic and the effect of a write that the store did not confirm.
+    pub(super) fn of_write<K>(operation: &Operation<K>) -> Option<(Topic, &'static str)> {
+        match operation {
+            Operation::Charge { .. } | Operation::Block { .. } => {
+                Some((Topic::Charge, "charges and blocks may be lost"))
+            }
+            Operation::Refund { .. } | Operation::Release { .. } => Some((Topic::Refund, "refunds may be lost")),
+            Operation::Reset(_) => Some((Topic::Reset, "reset may have done nothing")),
+            Operation::Clear => Some((Topic::Clear, "clear may have done nothing")),
+            Operation::Decide { .. } | Operation::Remaining(_) | Operation::Sweep | Operation::Len => None,
+        }
+    }
+}
+
+/// The warnings of one limit.
+#[derive(Default)]
+pub(super) struct Warnings {
+    state: Lock<State>,
+    /// 1 while something is queued, or a recovery is still to be reported. It is read without the lock.
+    is_pending: AtomicU64,
+}
+
+#[derive(Default)]
+struct State {
+    /// By topic, when its next warning is due.
+    due_ms: [u64; 7],
+    /// At most one for each topic.
+    queue: Vec<(Topic, String)>,
+    /// The server whose failure was reported last, until its recovery is reported.
+    failed: Option<Arc<Health>>,
+}
+
+impl Supervisor {
+    /// Queues the warning that a failure has an effect.
+    pub(super) fn queue_warning(&self, topic: Topic, effect: &str, failure: &Failure, health: &Arc<Health>) {
+        let state = if failure.is_busy() { "is busy" } else { "cannot be used" };
+        let failed = Some(health).filter(|_| !failure.is_busy());
+        self.queue_text(topic, failed, &|| format!("{state}, so {effect}: {}", failure.cause()));
+    }
+
+    pub(super) fn queue_overflow_warning(&self) {
+        let text = || format!("has not confirmed {MAX_BLOCKS} blocks, so further blocks hold only in this process");
+        self.queue_text(Topic::TooManyBlocks, None, &text);
+    }
+
+    /// Passes the queued warnings to the user's function.
+    pub(super) fn emit_warnings(&self) {
+        let queue = mem::take(&mut self.limit.warnings.state.lock().queue);
+        queue.iter().for_each(|(_, text)| (self.settings.warn)(&self.message(text)));
+    }
+
+    /// Emits the queued warnings after a reply, and reports once that a server that had failed works again.
+    #[inline]
+    pub(super) fn report_recovery(&self) {
+        let warnings = &self.limit.warnings;
+        if warnings.is_pending.load(Ordering::Relaxed) == 0 {
+            return;
+        }
+        let mut state = warnings.state.lock();
+        // A server that only this value refers to has left the store.
+        let recovered = state.failed.take_if(|health| !health.is_troubled() || Arc::strong_count(health) == 1);
+        warnings.is_pending.store(state.failed.is_some().into(), Ordering::Relaxed);
+        drop(state);
+        self.emit_warnings();
+        if recovered.is_some() {
+            (self.settings.warn)(&self.message("works again"));
+        }
+    }
+
+    /// Returns a sentence about the store of this limit.
+    pub(super) fn message(&self, state: &str) -> String {
+        let mut name = String::new();
+        let _ = write_quoted(&mut name, &self.limit.name);
+        format!("the store of the limit {name} ({}) {state}", self.backend.describe())
+    }
+
+    fn queue_text(&self, topic: Topic, failed: Option<&Arc<Health>>, text: &dyn Fn() -> String) {
+        let (warnings, now_ms) = (&self.limit.warnings, self.limit.clock.now_ms());
+        let mut state = warnings.state.lock();
+        // These two return no sign of their failure, so each one warns.
+        let is_due = now_ms >= state.due_ms[topic as usize] || matches!(topic, Topic::Reset | Topic::Clear);
+        if is_due && state.queue.iter().all(|(queued, _)| *queued != topic) {
+            state.due_ms[topic as usize] = now_ms + REPEAT_MS;
+            state.queue.push((topic, text()));
+            state.failed = failed.cloned().or(state.failed.take());
+            warnings.is_pending.store(1, Ordering::Relaxed);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! How many blocks a process keeps, and how fast it resends them.
+
+use crate::world::{World, done};
+use ratelimit_core::driver::OnFailure::{Allow, Local};
+use ratelimit_core::driver::{Failure, Operation, Transport};
+use ratelimit_core::{AsKey, DecidedBy};
+
+const HOUR_MS: u64 = 3_600_000;
+
+fn block(key: &str) -> Operation<ratelimit_core::KeyRef<'_>> {
+    Operation::Block { key: key.as_key(), for_ms: HOUR_MS }
+}
+
+fn busy() -> Failure {
+    Failure::Busy("out of memory".into())
+}
+
+#[test]
+fn the_fallback_holds_ten_thousand_blocks_of_the_store() {
+    let world = World::new("5/second", Local);
+    let keys: Vec<_> = (0..10_001).map(|key| key.to_string()).collect();
+    for key in &keys {
+        let mut call = world.start(block(key));
+        world.answer_all();
+        done(&mut call);
+    }
+    world.advance(HOUR_MS - 1);
+    world.lose_connections(5);
+    assert_eq!(keys.iter().filter(|key| done(&mut world.check(key, 1)).blocked).count(), 10_000);
+}
+
+#[test]
+fn ten_thousand_blocks_are_resent_and_further_ones_hold_locally_with_a_warning() {
+    let world = World::over(Transport::Shards(1), "999/second", Allow);
+    (0..10_000).for_each(|key| assert!(world.failed(block(&key.to_string()), busy()).blocked));
+    assert_eq!(world.warnings(), ["is busy, so charges and blocks may be lost: out of memory"]);
+    assert!(world.failed(block("eve"), busy()).blocked);
+    assert_eq!(world.warnings()[1..], ["has not confirmed 10000 blocks, so further blocks hold only in this process"]);
+    for sent in (32..10_000).step_by(32).chain([10_000, 10_000]) {
+        world.checked("ada", 1);
+        world.answer_all();
+        assert_eq!(world.server.counts.len(), 1 + sent);
+    }
+}
+
+#[test]
+fn an_unconfirmed_block_denies_for_its_remaining_time_and_takes_nothing() {
+    let world = World::over(Transport::Shards(1), "sliding 5/day", Allow);
+    world.checked("eve", 2);
+    world.failed(block("eve"), busy());
+    world.advance(600_000);
+    let denied = world.checked("eve", 1);
+    let waits = (denied.retry_after_ms, denied.reset_after_ms, denied.at_ms);
+    assert_eq!((denied.blocked, denied.remaining, denied.decided_by), (true, 0, DecidedBy::Local));
+    assert_eq!((waits, world.handle.stats().busy), ((Some(3_000_000), 3_000_000, HOUR_MS), 1));
+    world.answer_all();
+    assert_eq!(world.checked("eve", 1).decided_by, DecidedBy::Store);
+    world.advance(3_000_000);
+    assert_eq!(world.checked("eve", 1).remaining, 2);
+}

@@ -1,0 +1,75 @@
+//! When the circuit breaker opens for a store that reports no health of its own.
+
+use crate::world::{World, done, sleeps};
+use ratelimit_core::AsKey;
+use ratelimit_core::driver::OnFailure::Allow;
+use ratelimit_core::driver::{Failure, Operation, Transport};
+
+const LIMIT: &str = "1000/hour";
+
+fn error() -> Failure {
+    Failure::Error("connection refused".into())
+}
+
+fn fail(world: &World, key: &str, times: u32) {
+    (0..times).for_each(|_| _ = world.failed(Operation::Decide { key: key.as_key(), cost: 1, take: true }, error()));
+}
+
+/// Returns whether a check is sent. It stays unanswered.
+fn is_sent(world: &World, key: &str) -> bool {
+    let before = world.open();
+    drop(world.check(key, 1));
+    world.open() > before
+}
+
+#[test]
+fn five_errors_open_it_and_one_call_a_second_probes() {
+    let world = World::over(Transport::Shards(1), LIMIT, Allow);
+    fail(&world, "ada", 5);
+    world.advance(999);
+    assert!(!is_sent(&world, "bob"));
+    world.advance(1);
+    assert!(is_sent(&world, "bob") && !is_sent(&world, "bob"));
+    world.advance(999);
+    assert!(!is_sent(&world, "bob"));
+    world.answer_all();
+    assert!(is_sent(&world, "bob"));
+}
+
+#[test]
+fn calls_that_were_in_flight_together_count_as_one_failure() {
+    let world = World::over(Transport::Shards(1), LIMIT, Allow);
+    let mut calls: Vec<_> = (0..20).map(|_| world.check("ada", 1)).collect();
+    for call in &mut calls {
+        world.answer(0, Some(error()));
+        done(call);
+    }
+    fail(&world, "ada", 4);
+    assert!(!is_sent(&world, "ada"));
+}
+
+#[test]
+fn with_unknown_shards_one_failing_key_opens_it_only_for_itself() {
+    let world = World::over(Transport::UnknownShards, LIMIT, Allow);
+    world.advance(5_000);
+    fail(&world, "eve", 5);
+    assert!(!is_sent(&world, "eve") && is_sent(&world, "ada"));
+
+    world.answer_all();
+    let mut silent = world.check("eve", 1);
+    world.advance(sleeps(&mut silent));
+    done(&mut silent);
+    assert!(!is_sent(&world, "eve") && is_sent(&world, "ada"));
+}
+
+#[test]
+fn with_unknown_shards_it_opens_for_all_keys_only_a_second_after_the_last_reply() {
+    let world = World::over(Transport::UnknownShards, LIMIT, Allow);
+    world.advance(5_000);
+    world.checked("ada", 1);
+    world.advance(999);
+    (0..20).for_each(|key| fail(&world, &key.to_string(), 1));
+    world.advance(1);
+    fail(&world, "bob", 1);
+    assert!(!is_sent(&world, "ada"));
+}
