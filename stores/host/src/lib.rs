@@ -14,7 +14,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `docs/reference/folder.md` says how to choose the folder, and what happens when a process dies or is stopped.
+//! `docs/reference/file-store.md` says how to choose the folder, and what happens when a process dies or is stopped.
 //! Only Linux is supported. On other systems `open` returns an error.
 
 mod any;
