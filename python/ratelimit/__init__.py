@@ -80,5 +80,5 @@ for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, RedisThrough
     _public.__module__ = __name__
 
 _process.count_forks()
-_process.keep_threads_away_from_the_end()
-_process.look_for_the_older_package()
+_process.register_exit_hooks()
+_process.warn_of_package_conflict()

@@ -44,15 +44,15 @@ def check_all(*parts: Part) -> AllDecisions:
     >>> bool(got), got.index, requests.remaining("ada")
     (False, 1, 9)
     """
-    asked = Parts(parts)
-    asked.need_plain("check_all")
-    return AllDecisions(**finish(_check_all(asked.parts), asked))
+    request = Parts(parts)
+    request.require_sync("check_all")
+    return AllDecisions(**finish(_check_all(request.parts), request))
 
 
 async def acheck_all(*parts: Part) -> AllDecisions:
     """Does the same as `check_all`, while the event loop goes on. A task that is cancelled takes nothing."""
-    asked = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_check_all(asked.parts), asked))
+    request = Parts(parts)
+    return AllDecisions(**await finish_in_loop(_check_all(request.parts), request))
 
 
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -64,32 +64,32 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     >>> [consume_all((requests, "ada"), (tokens, "ada", 4000), timeout=5).allowed for _ in range(2)]
     [True, True]
     """
-    asked = Parts(parts)
-    asked.need_plain("consume_all")
-    return AllDecisions(**finish(_consume_all(asked.parts, timeout), asked))
+    request = Parts(parts)
+    request.require_sync("consume_all")
+    return AllDecisions(**finish(_consume_all(request.parts, timeout), request))
 
 
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """Does the same as `consume_all`, while the event loop goes on. A task that is cancelled takes nothing."""
-    asked = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_consume_all(asked.parts, timeout), asked))
+    request = Parts(parts)
+    return AllDecisions(**await finish_in_loop(_consume_all(request.parts, timeout), request))
 
 
 class Parts:
     """The parts of one call, each with its cost, and what the caller has to run for their stores."""
 
     def __init__(self, given: tuple[Part, ...]) -> None:
-        self.parts = [read(index, part) for index, part in enumerate(given)]
+        self.parts = [parse_part(index, part) for index, part in enumerate(given)]
         # A function can only be the store of the last part.
         self._function = self.parts[-1][0]._function if given else None
         self._clients = tuple(client for limiter, _, _ in self.parts for client in limiter._clients)
 
-    def need_plain(self, name: str) -> None:
+    def require_sync(self, name: str) -> None:
         if self._function is not None and self._function.is_async:
             raise TypeError(f"the store is an async function, so {name} cannot call it: write await a{name}(...)")
 
 
-def read(index: int, part: Any) -> tuple[Handle, Key, int]:
+def parse_part(index: int, part: Any) -> tuple[Handle, Key, int]:
     match part:
         case (Handle() as limiter, key):
             return limiter, key, 1

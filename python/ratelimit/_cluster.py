@@ -54,11 +54,11 @@ class Cluster(_ratelimit.Cluster):
         >>> limiter.check("ada").remaining, cluster.leave()
         (1, True)
         """
-        texts = {"listen": listen, "name": name, "announce": announce}
-        proofs = {"secret": secret, "cert": cert, "key": key, "ca": ca}
+        strings = {"listen": listen, "name": name, "announce": announce}
+        credentials = {"secret": secret, "cert": cert, "key": key, "ca": ca}
         files = {"secret_file": secret_file, "cert_file": cert_file, "key_file": key_file, "ca_file": ca_file}
         paths = {option: os.fspath(path) if isinstance(path, os.PathLike) else path for option, path in files.items()}
-        return cls(addresses, {**texts, **proofs, **paths}, insecure, max_identities)
+        return cls(addresses, {**strings, **credentials, **paths}, insecure, max_identities)
 
     def leave(self, *, timeout: float = 5) -> bool:
         """Gives the counts of this process to the others, and closes its connections. A normal exit does it too.

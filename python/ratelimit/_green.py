@@ -14,15 +14,15 @@ class Group:
 
     def __init__(self) -> None:
         self.notifier = _Notifier()
-        self.sleepers: WeakValueDictionary[int, Sleeper] = WeakValueDictionary()
-        self.asleep: dict[Sleeper, None] = {}
+        self.waiters: WeakValueDictionary[int, GreenWaiter] = WeakValueDictionary()
+        self.asleep: dict[GreenWaiter, None] = {}
         self.is_watched = False
 
 
 groups: WeakValueDictionary[int, Group] = WeakValueDictionary()
 
 
-class Sleeper:
+class GreenWaiter:
     """The green thread of a call."""
 
     def __init__(self, call: "_Call[Any]") -> None:
@@ -30,7 +30,7 @@ class Sleeper:
         self._group = groups.get(thread) or groups.setdefault(thread, Group())
         # gevent can be told to leave `threading` as it is.
         self._event = sys.modules.get("gevent.event", threading).Event()
-        self._group.sleepers[id(self)] = self
+        self._group.waiters[id(self)] = self
         call.notify(self._group.notifier, id(self))
 
     def sleep(self, seconds: float) -> None:
@@ -56,6 +56,6 @@ class Sleeper:
             wait_for(group.notifier, seconds)
         finally:
             group.is_watched = False
-        for number in group.notifier.take():
-            if sleeper := group.sleepers.get(number):
-                sleeper._event.set()
+        for token in group.notifier.take():
+            if waiter := group.waiters.get(token):
+                waiter._event.set()

@@ -128,30 +128,30 @@ def decorate(
         chosen = limiter(*args, **options) if callable(limiter) else limiter
         if not isinstance(chosen, _Handle):
             raise TypeError(f"policies returned {type(chosen).__name__}, must return a limiter: api.with_limits(text)")
-        asked = given(*args, **options) if callable(given) else given
-        return chosen, asked, cost(*args, **options) if callable(cost) else cost
+        call_key = given(*args, **options) if callable(given) else given
+        return chosen, call_key, cost(*args, **options) if callable(cost) else cost
 
     if inspect.iscoroutinefunction(function):
 
         @functools.wraps(function)
         async def limited_coroutine(*args: P.args, **options: P.kwargs) -> Any:
-            chosen, asked, permits = read(args, options)
-            require(await chosen.acheck(asked, permits), asked)
+            chosen, call_key, permits = read(args, options)
+            require(await chosen.acheck(call_key, permits), call_key)
             return await function(*args, **options)
 
         return cast(Callable[P, R], limited_coroutine)
 
     @functools.wraps(function)
     def limited(*args: P.args, **options: P.kwargs) -> R:
-        chosen, asked, permits = read(args, options)
-        require(chosen.check(asked, permits), asked)
+        chosen, call_key, permits = read(args, options)
+        require(chosen.check(call_key, permits), call_key)
         return function(*args, **options)
 
     return limited
 
 
 # By the name of a function, where each function of that name begins: its file and line.
-named: dict[str, list[tuple[str, int]]] = {}
+definitions: dict[str, list[tuple[str, int]]] = {}
 
 
 def name_of(function: Callable[..., Any]) -> str:
@@ -161,9 +161,9 @@ def name_of(function: Callable[..., Any]) -> str:
     except AttributeError:
         raise TypeError(f"key is left out, must be given: {type(function).__name__} has no name to count by") from None
     code = getattr(inspect.unwrap(function), "__code__", None)
-    place = (code.co_filename, code.co_firstlineno) if code else ("", 0)
-    places = named.setdefault(name, [])
-    if place not in places:
-        places.append(place)
-    number = places.index(place) + 1
+    location = (code.co_filename, code.co_firstlineno) if code else ("", 0)
+    locations = definitions.setdefault(name, [])
+    if location not in locations:
+        locations.append(location)
+    number = locations.index(location) + 1
     return name if number == 1 else f"{name}-{number}"

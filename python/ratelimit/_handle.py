@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, Supports
 
 from ._guard import Guard, decorate
 from ._ratelimit import Decision, Decisions, _Handle
-from ._sleep import finish, finish_in_loop, is_answer
+from ._sleep import finish, finish_in_loop, is_ready
 
 if TYPE_CHECKING:
-    from ._store import Function
+    from ._store import StoreFunction
     from ._through import RedisThrough
 
 P = ParamSpec("P")
@@ -44,7 +44,7 @@ class Handle(_Handle):
 
     __slots__ = ()
 
-    _function: "Function | None" = None
+    _function: "StoreFunction | None" = None
     _clients: "tuple[RedisThrough, ...]" = ()
     _original: Any = None
     """For a view, the limiter that has the counts."""
@@ -56,13 +56,13 @@ class Handle(_Handle):
     def check(self, key: Key, cost: int = 1) -> Decision:
         """Decides now, and takes `cost` permits if the answer is yes."""
         if self._function is not None:
-            self._function.need_plain("check", "acheck(key)")
+            self._function.require_sync("check", "acheck(key)")
         return finish(self._check(key, cost), self)
 
     async def acheck(self, key: Key, cost: int = 1) -> Decision:
         """Does the same as `check`, while the event loop goes on."""
         call = self._check(key, cost)
-        return call if is_answer(call) and not self._clients else await finish_in_loop(call, self)
+        return call if is_ready(call) and not self._clients else await finish_in_loop(call, self)
 
     async def acheck_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Does the same as `check_many`, while the event loop goes on."""
@@ -143,7 +143,7 @@ class Handle(_Handle):
         >>> shared("1/day", name="login", store="memory://").ready(timeout=5)
         """
         if self._function is not None:
-            self._function.need_plain("ready", "aready()")
+            self._function.require_sync("ready", "aready()")
         finish(self._ready(timeout), self)
 
     async def aready(self, timeout: float | None = 5) -> None:
@@ -175,7 +175,7 @@ class Handle(_Handle):
         [True, True, True]
         """
         if self._function is not None:
-            self._function.need_plain("consume", "aconsume(key, timeout=5)")
+            self._function.require_sync("consume", "aconsume(key, timeout=5)")
         return finish(self._consume(key, cost, timeout), self)
 
     async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
@@ -188,7 +188,7 @@ class Handle(_Handle):
         0
         """
         call = self._consume(key, cost, timeout)
-        return call if is_answer(call) and not self._clients else await finish_in_loop(call, self)
+        return call if is_ready(call) and not self._clients else await finish_in_loop(call, self)
 
     def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
         """Guards a block like `guard`, but waits for the permits as `consume` does. The block itself may take longer.

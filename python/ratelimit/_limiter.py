@@ -35,7 +35,7 @@ class Restored(NamedTuple):
     """The policies that start again, because no saved policy is equal to them."""
 
 
-class Missing:
+class MissingMethod:
     """Says what to write instead of a method that other limiters have."""
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -129,7 +129,7 @@ class Limiter(_ratelimit.Limiter, Handle):
 
     if not TYPE_CHECKING:
         # Not by `__getattr__`, with which Python finds every method more slowly.
-        acquire, hit, try_acquire, wait = Missing(), Missing(), Missing(), Missing()
+        acquire, hit, try_acquire, wait = MissingMethod(), MissingMethod(), MissingMethod(), MissingMethod()
 
 
 class View(Limiter):

@@ -16,14 +16,14 @@ def count_forks() -> None:
         os.register_at_fork(after_in_child=_forked)
 
 
-def keep_threads_away_from_the_end() -> None:
+def register_exit_hooks() -> None:
     """Has the process leave its clusters, and their threads leave the interpreter, before it ends."""
     atexit.register(_detach)
     # This runs first, so its warnings are still logged.
     atexit.register(Cluster._leave_all, 5)
 
 
-def look_for_the_older_package(site: Path = Path(__file__).parents[1]) -> None:
+def warn_of_package_conflict(site: Path = Path(__file__).parents[1]) -> None:
     """Warns if the older package `ratelimit` is installed too: both use the same folder."""
     if any(site.glob("ratelimit-*.dist-info")) or any(site.glob("ratelimit-*.egg-info")):
         logger.warning(

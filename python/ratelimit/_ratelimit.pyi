@@ -267,13 +267,13 @@ class _Call(Generic[_T]):
         """
     def sleep(self, seconds: float) -> None:
         """Lets the thread that polls the call sleep until it is woken, at most for so long."""
-    def notify(self, notifier: _Notifier, number: int) -> None:
+    def notify(self, notifier: _Notifier, token: int) -> None:
         """Has the call wake a notifier with this number, instead of its thread."""
     def count(self, count: int) -> None:
         """Passes on the new count that the store's function returned."""
     def fail(self, reason: str) -> None:
         """Passes on why the store's function failed."""
-    def leave(self) -> None:
+    def cancel(self) -> None:
         """Ends the call. Without an answer it has taken nothing."""
 
 @final
@@ -289,11 +289,11 @@ class _Command:
     """A command of Redis that waits for its answer. Only the first `answer` or `fail` counts."""
 
     @property
-    def words(self) -> list[str]: ...
+    def args(self) -> list[str]: ...
     @property
     def seconds(self) -> float:
         """How long an answer is of use."""
-    def answer(self, text: str) -> None: ...
+    def reply(self, text: str) -> None: ...
     def fail(self, reason: str) -> None: ...
 
 @final

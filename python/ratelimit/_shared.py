@@ -7,7 +7,7 @@ from ._cluster import Cluster
 from ._handle import Handle, Key
 from ._ratelimit import DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, Decision, Decisions, Policy
 from ._sleep import finish
-from ._store import Function
+from ._store import StoreFunction
 from ._through import RedisThrough
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ class SharedLimiter(Handle):
         if isinstance(store, RedisThrough):
             limiter._clients = (store,)
         elif callable(store):
-            limiter._function = Function(store)
+            limiter._function = StoreFunction(store)
         return limiter
 
     @property
@@ -64,7 +64,7 @@ class SharedLimiter(Handle):
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Checks keys in their order. A key that is there twice is checked twice."""
         if self._function is not None:
-            self._function.need_plain("check_many", "acheck_many(keys)")
+            self._function.require_sync("check_many", "acheck_many(keys)")
         return finish(self._check_many(keys, cost), self)
 
     def peek(self, key: Key, cost: int = 1) -> Decision:

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Protocol, TypeGuard, TypeVar, cast
 from ._ratelimit import _Call, _Command, _Notifier
 
 if TYPE_CHECKING:
-    from ._store import Function
+    from ._store import StoreFunction
     from ._through import RedisThrough
 
 T = TypeVar("T")
 
-LONGEST_S = 86_400.0
+MAX_SLEEP_S = 86_400.0
 """A longer sleep is interrupted once a day, because timers have limits."""
-SIGNALS_S = 0.05
+SIGNAL_CHECK_S = 0.05
 """How often the main thread looks for signals, such as Ctrl-C."""
 POLL_S = 0.005
 """How often a notifier is polled while there is no file descriptor or thread to watch it."""
@@ -26,48 +26,48 @@ POLL_S = 0.005
 class Stores(Protocol):
     """The code of the user's that a caller has to run for the stores of its call."""
 
-    _function: "Function | None"
+    _function: "StoreFunction | None"
     _clients: "tuple[RedisThrough, ...]"
 
 
 def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Blocks until a call has an answer, and returns it. An exception, as by Ctrl-C, ends the call."""
     if type(call) is not _Call:
-        run_errands(stores)
+        run_jobs(stores)
         return call
     try:
         sleep = call.sleep
-        longest = SIGNALS_S if threading.get_ident() == threading.main_thread().ident else LONGEST_S
+        max_sleep_s = SIGNAL_CHECK_S if threading.get_ident() == threading.main_thread().ident else MAX_SLEEP_S
         # gevent and eventlet replace this function.
         if not isinstance(select.select, BuiltinFunctionType):
-            from ._green import Sleeper
+            from ._green import GreenWaiter
 
-            sleep, longest = Sleeper(call).sleep, LONGEST_S
+            sleep, max_sleep_s = GreenWaiter(call).sleep, MAX_SLEEP_S
         while True:
             step = call.poll()
             if type(step) is float:
-                if not run_errands(stores):
-                    sleep(min(step, longest))
+                if not run_jobs(stores):
+                    sleep(min(step, max_sleep_s))
             elif type(step) is tuple and stores and stores._function:
                 stores._function.count(call, step[1:])
             else:
                 return cast(T, step)
     finally:
-        call.leave()
-        run_errands(stores)
+        call.cancel()
+        run_jobs(stores)
 
 
-def run_errands(stores: Stores | None) -> bool:
+def run_jobs(stores: Stores | None) -> bool:
     """Does what calls have left for the user's clients of Redis. Returns whether there was anything."""
-    was_any = False
+    has_run = False
     for client in stores._clients if stores else ():
-        while errand := client._outbox.take():
-            was_any = True
-            if isinstance(errand, _Command):
-                client._run(errand)
+        while job := client._outbox.take():
+            has_run = True
+            if isinstance(job, _Command):
+                client._run(job)
             else:
-                finish(errand, stores)
-    return was_any
+                finish(job, stores)
+    return has_run
 
 
 def wait_for(notifier: _Notifier, seconds: float) -> None:
@@ -84,7 +84,7 @@ def wait_for(notifier: _Notifier, seconds: float) -> None:
         time.sleep(min(seconds, POLL_S))
 
 
-def is_answer(call: "T | _Call[T]") -> TypeGuard[T]:
+def is_ready(call: "T | _Call[T]") -> TypeGuard[T]:
     """Says whether a call has its answer already. In trio a task lets others run nevertheless."""
     return type(call) is not _Call and "trio" not in sys.modules
 

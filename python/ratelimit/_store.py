@@ -13,22 +13,22 @@ NEEDS_AWAIT = (
 )
 
 
-class Function:
+class StoreFunction:
     """Calls the function of a store for the module in Rust, and passes on the new count, or why there is none."""
 
     def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
         self.is_async = is_async(function)
 
-    def need_plain(self, method: str, other: str) -> None:
+    def require_sync(self, method: str, other: str) -> None:
         """Raises a TypeError if the function is async. It says which other method to await."""
         if self.is_async:
             raise TypeError(f"the store is an async function, so {method} cannot call it: write await limiter.{other}")
 
-    def count(self, call: "_Call[Any]", hit: tuple[Any, ...]) -> None:
+    def count(self, call: "_Call[Any]", args: tuple[Any, ...]) -> None:
         """Calls the function in this thread, where its database connection can be."""
         try:
-            count = self.function(*hit)
+            count = self.function(*args)
         except Exception as error:
             call.fail(describe(error))
             return
@@ -37,22 +37,22 @@ class Function:
             if iscoroutine(count):
                 count.close()
             raise TypeError(NEEDS_AWAIT.format("the function of the store"))
-        give(call, count)
+        report_count(call, count)
 
-    async def count_async(self, call: "_Call[Any]", seconds: float, hit: tuple[Any, ...]) -> None:
+    async def count_async(self, call: "_Call[Any]", seconds: float, args: tuple[Any, ...]) -> None:
         """Calls the function while the event loop goes on: a plain one runs in a thread."""
         from ._tasks import current
 
         # The call itself finds out what a missing answer means.
         with suppress(TimeoutError):
-            await current().limit_time(seconds, self._run(call, hit))
+            await current().with_timeout(seconds, self._run(call, args))
 
-    async def _run(self, call: "_Call[Any]", hit: tuple[Any, ...]) -> None:
+    async def _run(self, call: "_Call[Any]", args: tuple[Any, ...]) -> None:
         from ._tasks import current
 
         try:
-            count = self.function(*hit) if self.is_async else await current().run_in_thread(self.function, *hit)
-            give(call, await count if isawaitable(count) else count)
+            count = self.function(*args) if self.is_async else await current().run_in_thread(self.function, *args)
+            report_count(call, await count if isawaitable(count) else count)
         except Exception as error:
             call.fail(describe(error))
 
@@ -62,7 +62,7 @@ def is_async(function: object) -> bool:
     return iscoroutinefunction(function) or iscoroutinefunction(getattr(function, "__call__", None))  # noqa: B004
 
 
-def give(call: "_Call[Any]", count: object) -> None:
+def report_count(call: "_Call[Any]", count: object) -> None:
     if isinstance(count, int) and not isinstance(count, bool) and 0 < count < 2**63:
         call.count(count)
     else:

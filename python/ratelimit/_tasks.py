@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._lazy import LazyModule
 from ._ratelimit import _Call, _Command, _Notifier
-from ._sleep import LONGEST_S, POLL_S, Stores, wait_for
+from ._sleep import MAX_SLEEP_S, POLL_S, Stores, wait_for
 
 if TYPE_CHECKING:
     import asyncio
@@ -22,20 +22,20 @@ else:
 
 T = TypeVar("T")
 
-FEW = 64
+MAX_STALE_TIMERS = 64
 """So many alarms of tasks that do not sleep any more can be kept."""
 
 
-class Alarms(ABC):
+class Scheduler(ABC):
     """The tasks of one event loop that sleep. One timer and one notifier wake them all."""
 
     def __init__(self, loop: Any) -> None:
         self.loop = loop
         self.notifier = _Notifier()
-        self.sleepers: dict[int, Sleeper] = {}
+        self.waiters: dict[int, TaskWaiter] = {}
         # Lists of time, number and sleeper; without the sleeper if it has been woken.
-        self._alarms: list[list[Any]] = []
-        self._numbers = itertools.count()
+        self._timers: list[list[Any]] = []
+        self._sequence = itertools.count()
         self._count = 0
 
     @abstractmethod
@@ -59,7 +59,7 @@ class Alarms(ABC):
         """Waits for an event."""
 
     @abstractmethod
-    async def limit_time(self, seconds: float, steps: Coroutine[Any, Any, T]) -> T:
+    async def with_timeout(self, seconds: float, coroutine: Coroutine[Any, Any, T]) -> T:
         """Runs a coroutine, or raises a TimeoutError."""
 
     @abstractmethod
@@ -70,43 +70,43 @@ class Alarms(ABC):
     def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
         """Starts a task that goes on if the one that runs now is cancelled."""
 
-    def wake(self, numbers: list[int]) -> None:
+    def wake(self, tokens: list[int]) -> None:
         """Wakes the tasks that the notifier names."""
-        for number in numbers:
-            if sleeper := self.sleepers.get(number):
-                sleeper.wake()
+        for token in tokens:
+            if waiter := self.waiters.get(token):
+                waiter.wake()
 
     def close(self) -> None:
         """Frees the notifier's sockets now, and not when the garbage is collected."""
         del self.notifier
 
-    def ring(self) -> None:
+    def fire_timers(self) -> None:
         """Wakes the tasks whose time has come."""
         now = self.now()
-        while self._alarms and (self._alarms[0][0] <= now or self._alarms[0][2] is None):
-            sleeper = heapq.heappop(self._alarms)[2]
-            if sleeper is not None:
-                sleeper.wake()
-        if self._alarms:
-            self.set_timer(self._alarms[0][0])
+        while self._timers and (self._timers[0][0] <= now or self._timers[0][2] is None):
+            waiter = heapq.heappop(self._timers)[2]
+            if waiter is not None:
+                waiter.wake()
+        if self._timers:
+            self.set_timer(self._timers[0][0])
 
-    def add(self, sleeper: "Sleeper", seconds: float) -> list[Any]:
-        alarm: list[Any] = [self.now() + min(seconds, LONGEST_S), next(self._numbers), sleeper]
-        heapq.heappush(self._alarms, alarm)
+    def add(self, waiter: "TaskWaiter", seconds: float) -> list[Any]:
+        timer: list[Any] = [self.now() + min(seconds, MAX_SLEEP_S), next(self._sequence), waiter]
+        heapq.heappush(self._timers, timer)
         self._count += 1
-        if self._alarms[0] is alarm:
-            self.set_timer(alarm[0])
-        return alarm
+        if self._timers[0] is timer:
+            self.set_timer(timer[0])
+        return timer
 
-    def remove(self, alarm: list[Any]) -> None:
-        alarm[2] = None
+    def remove(self, timer: list[Any]) -> None:
+        timer[2] = None
         self._count -= 1
-        if len(self._alarms) > 2 * self._count + FEW:
-            self._alarms = [alarm for alarm in self._alarms if alarm[2] is not None]
-            heapq.heapify(self._alarms)
+        if len(self._timers) > 2 * self._count + MAX_STALE_TIMERS:
+            self._timers = [timer for timer in self._timers if timer[2] is not None]
+            heapq.heapify(self._timers)
 
 
-class AsyncioAlarms(Alarms):
+class AsyncioScheduler(Scheduler):
     """The sleeping tasks of an event loop of asyncio."""
 
     _timer: "asyncio.TimerHandle | None" = None
@@ -123,7 +123,7 @@ class AsyncioAlarms(Alarms):
     def set_timer(self, at: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self.loop.call_at(at, self.ring)
+        self._timer = self.loop.call_at(at, self.fire_timers)
 
     def make_event(self) -> "asyncio.Future[None]":
         event: asyncio.Future[None] = self.loop.create_future()
@@ -136,9 +136,9 @@ class AsyncioAlarms(Alarms):
     async def wait(self, event: "asyncio.Future[None]") -> None:
         await event
 
-    async def limit_time(self, seconds: float, steps: Coroutine[Any, Any, T]) -> T:
+    async def with_timeout(self, seconds: float, coroutine: Coroutine[Any, Any, T]) -> T:
         try:
-            return await asyncio.wait_for(steps, seconds)
+            return await asyncio.wait_for(coroutine, seconds)
         except asyncio.TimeoutError as error:  # A class of its own before 3.11.
             raise TimeoutError from error
 
@@ -155,15 +155,15 @@ class AsyncioAlarms(Alarms):
 class Watcher:
     """Reads the notifier. Only the event loop keeps this object, so it ends when the loop is closed."""
 
-    def __init__(self, alarms: Alarms) -> None:
-        self._alarms = alarms
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
 
     def start(self) -> None:
         """Has the event loop watch the notifier. Polls it as long as a file descriptor or thread is lacking."""
-        loop = self._alarms.loop
+        loop = self._scheduler.loop
         try:
             try:
-                loop.add_reader(self._alarms.notifier.fileno(), self.read)
+                loop.add_reader(self._scheduler.notifier.fileno(), self.read)
             except NotImplementedError:
                 threading.Thread(target=self.read_in_thread, name="ratelimit", daemon=True).start()
         except (OSError, RuntimeError):
@@ -171,71 +171,71 @@ class Watcher:
             loop.call_later(POLL_S, self.start)
 
     def read(self) -> None:
-        self._alarms.wake(self._alarms.notifier.take())
+        self._scheduler.wake(self._scheduler.notifier.take())
 
     def read_in_thread(self) -> None:
         """Does the same for an event loop that cannot watch a socket, as the default one on Windows."""
-        alarms = self._alarms
+        scheduler = self._scheduler
         # The error of an event loop that is closed.
         with suppress(RuntimeError):
-            while not alarms.loop.is_closed():
-                wait_for(alarms.notifier, 0.2)
-                if numbers := alarms.notifier.take():
-                    alarms.loop.call_soon_threadsafe(alarms.wake, numbers)
+            while not scheduler.loop.is_closed():
+                wait_for(scheduler.notifier, 0.2)
+                if tokens := scheduler.notifier.take():
+                    scheduler.loop.call_soon_threadsafe(scheduler.wake, tokens)
 
     def __del__(self) -> None:
         # Tasks that are left never run again, so they must not hold up others.
-        for sleeper in list(self._alarms.sleepers.values()):
-            sleeper.call.leave()
-        self._alarms.close()
+        for waiter in list(self._scheduler.waiters.values()):
+            waiter.call.cancel()
+        self._scheduler.close()
 
 
-class Sleeper:
+class TaskWaiter:
     """A task that sleeps until something wakes it, or the time is over."""
 
-    __slots__ = ("_alarms", "_event", "call")
+    __slots__ = ("_event", "_scheduler", "call")
 
-    def __init__(self, alarms: Alarms, call: "_Call[Any]") -> None:
-        self._alarms = alarms
-        self._event = alarms.make_event()
+    def __init__(self, scheduler: Scheduler, call: "_Call[Any]") -> None:
+        self._scheduler = scheduler
+        self._event = scheduler.make_event()
         self.call = call
-        alarms.sleepers[id(self)] = self
-        call.notify(alarms.notifier, id(self))
+        scheduler.waiters[id(self)] = self
+        call.notify(scheduler.notifier, id(self))
 
     def end(self) -> None:
-        del self._alarms.sleepers[id(self)]
-        self.call.leave()
+        del self._scheduler.waiters[id(self)]
+        self.call.cancel()
 
     def wake(self) -> None:
         """Ends the sleep, or the next one if the task does not sleep."""
-        self._alarms.set_event(self._event)
+        self._scheduler.set_event(self._event)
 
     async def sleep(self, seconds: float) -> None:
-        alarm = self._alarms.add(self, seconds)
+        timer = self._scheduler.add(self, seconds)
         try:
-            await self._alarms.wait(self._event)
+            await self._scheduler.wait(self._event)
         finally:
-            self._alarms.remove(alarm)
-        self._event = self._alarms.make_event()
+            self._scheduler.remove(timer)
+        self._event = self._scheduler.make_event()
 
 
-known: weakref.WeakValueDictionary[int, Alarms] = weakref.WeakValueDictionary()
+schedulers: weakref.WeakValueDictionary[int, Scheduler] = weakref.WeakValueDictionary()
 """The alarms of each event loop. They keep it, so no other one gets its `id`."""
 
 
-def current() -> Alarms:
+def current() -> Scheduler:
     """Returns the alarms of the running event loop."""
     loop = running()
-    alarms = known.get(id(loop))
-    if alarms is None or alarms.notifier.is_inherited():
+    scheduler = schedulers.get(id(loop))
+    if scheduler is None or scheduler.notifier.is_inherited():
         if "asyncio" in sys.modules and isinstance(loop, asyncio.AbstractEventLoop):
-            alarms = AsyncioAlarms(loop)
+            scheduler = AsyncioScheduler(loop)
         else:
-            from ._trio import TrioAlarms
+            from ._trio import TrioScheduler
 
-            alarms = TrioAlarms(loop)
-        known[id(loop)] = alarms
-    return alarms
+            scheduler = TrioScheduler(loop)
+        schedulers[id(loop)] = scheduler
+    return scheduler
 
 
 def running() -> Any:
@@ -250,37 +250,37 @@ def running() -> Any:
 async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Waits until a call has an answer, and returns it. A task that is cancelled ends the call."""
     if type(call) is not _Call:
-        start_errands(stores)
+        start_jobs(stores)
         trio = sys.modules.get("trio")
         if trio is not None and isinstance(running(), trio.lowlevel.TrioToken):
             await trio.lowlevel.cancel_shielded_checkpoint()
         return call
-    sleeper = Sleeper(current(), call)
+    waiter = TaskWaiter(current(), call)
     try:
         while True:
             step = call.poll()
             if type(step) is float:
-                start_errands(stores)
-                await sleeper.sleep(step)
+                start_jobs(stores)
+                await waiter.sleep(step)
             elif type(step) is tuple and stores and stores._function:
                 await stores._function.count_async(call, step[0], step[1:])
             else:
                 return cast(T, step)
     finally:
-        sleeper.end()
-        start_errands(stores)
+        waiter.end()
+        start_jobs(stores)
 
 
-def start_errands(stores: Stores | None) -> None:
+def start_jobs(stores: Stores | None) -> None:
     """Starts what calls have left for the user's clients of Redis.
 
-    Each errand is a task, so the answer to a call that was cancelled still arrives, and its permits are given back.
+    Each job is a task, so the answer to a call that was cancelled still arrives, and its permits are given back.
     """
     for client in stores._clients if stores else ():
         # No event loop runs if the task of a closed one is collected.
-        while running() is not None and (errand := client._outbox.take()):
-            alarms = current()
-            if isinstance(errand, _Command):
-                alarms.start(client._run_async, errand, alarms)
+        while running() is not None and (job := client._outbox.take()):
+            scheduler = current()
+            if isinstance(job, _Command):
+                scheduler.start(client._run_async, job, scheduler)
             else:
-                alarms.start(finish, errand, stores)
+                scheduler.start(finish, job, stores)

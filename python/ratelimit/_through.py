@@ -9,7 +9,7 @@ from ._ratelimit import _Command, _Outbox
 from ._store import NEEDS_AWAIT, describe, is_async
 
 if TYPE_CHECKING:
-    from ._tasks import Alarms
+    from ._tasks import Scheduler
 
 MAX_CONCURRENCY = 65_535
 
@@ -29,36 +29,36 @@ class RedisThrough:
 
     def _run(self, command: _Command) -> None:
         """Sends a command in this thread."""
-        with ending(command):
-            answer = self._send(*command.words)
-            if not isawaitable(answer):
-                give(command, answer)
+        with fail_unless_replied(command):
+            reply = self._send(*command.args)
+            if not isawaitable(reply):
+                report_reply(command, reply)
                 return
             self._is_async = True
-            if iscoroutine(answer):
-                answer.close()
+            if iscoroutine(reply):
+                reply.close()
         # A mistake of the program. As a failure of the store it would let every call pass.
         if self._is_async:
             raise TypeError(NEEDS_AWAIT.format("the client of redis_through"))
 
-    async def _run_async(self, command: _Command, alarms: "Alarms") -> None:
+    async def _run_async(self, command: _Command, scheduler: "Scheduler") -> None:
         """Sends a command while the event loop goes on: a plain function runs in a thread."""
 
         async def run() -> None:
-            with ending(command):
-                words = command.words
-                answer = self._send(*words) if self._is_async else await alarms.run_in_thread(self._send, *words)
-                if isawaitable(answer):
+            with fail_unless_replied(command):
+                args = command.args
+                reply = self._send(*args) if self._is_async else await scheduler.run_in_thread(self._send, *args)
+                if isawaitable(reply):
                     self._is_async = True
-                    answer = await answer
-                give(command, answer)
+                    reply = await reply
+                report_reply(command, reply)
 
         with suppress(TimeoutError):
-            await alarms.limit_time(command.seconds, run())
+            await scheduler.with_timeout(command.seconds, run())
 
 
 @contextmanager
-def ending(command: _Command) -> Iterator[None]:
+def fail_unless_replied(command: _Command) -> Iterator[None]:
     """Lets a command fail unless the block answers it."""
     try:
         yield
@@ -68,11 +68,11 @@ def ending(command: _Command) -> Iterator[None]:
         command.fail("the command was cancelled before the client answered")
 
 
-def give(command: _Command, answer: object) -> None:
-    if isinstance(answer, (str, bytes)):
-        command.answer(answer if isinstance(answer, str) else answer.decode(errors="replace"))
+def report_reply(command: _Command, reply: object) -> None:
+    if isinstance(reply, (str, bytes)):
+        command.reply(reply if isinstance(reply, str) else reply.decode(errors="replace"))
     else:
-        command.fail(f"the function returned {type(answer).__name__}, must return the client's answer")
+        command.fail(f"the function returned {type(reply).__name__}, must return the client's answer")
 
 
 def redis_through(send: Callable[..., Any], /, *, max_concurrency: int = 16) -> RedisThrough:

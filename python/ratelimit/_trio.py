@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._lazy import LazyModule
 from ._sleep import POLL_S
-from ._tasks import Alarms
+from ._tasks import Scheduler
 
 if TYPE_CHECKING:
     import trio
@@ -17,7 +17,7 @@ else:
 T = TypeVar("T")
 
 
-class TrioAlarms(Alarms):
+class TrioScheduler(Scheduler):
     """The sleeping tasks of an event loop of trio."""
 
     def __init__(self, loop: "trio.lowlevel.TrioToken") -> None:
@@ -41,9 +41,9 @@ class TrioAlarms(Alarms):
     async def wait(self, event: "trio.Event") -> None:
         await event.wait()
 
-    async def limit_time(self, seconds: float, steps: Coroutine[Any, Any, T]) -> T:
+    async def with_timeout(self, seconds: float, coroutine: Coroutine[Any, Any, T]) -> T:
         with trio.move_on_after(seconds):
-            return await steps
+            return await coroutine
         raise TimeoutError
 
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
@@ -67,4 +67,4 @@ class TrioAlarms(Alarms):
             with self._timer:
                 await trio.sleep_forever()
             self._timer = trio.CancelScope()
-            self.ring()
+            self.fire_timers()

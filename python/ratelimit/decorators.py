@@ -57,7 +57,7 @@ class RateLimitDecorator:
         self._limiter = Limiter(Policy.fixed_window(self.clamped_calls, window_ms=WHOLE_TIME_MS), max_identities=1)
         self._lock = threading.RLock()
         self.last_reset = clock()
-        made.add(self)
+        instances.add(self)
 
     def __call__(self, func: Callable[P, R]) -> Callable[P, R]:
         """Returns a function that counts its calls and then calls `func`; it is async if `func` is."""
@@ -118,17 +118,17 @@ def sleep_and_retry(func: Callable[P, R]) -> Callable[P, R]:
     return wrapper
 
 
-made: "weakref.WeakSet[RateLimitDecorator]" = weakref.WeakSet()
+instances: "weakref.WeakSet[RateLimitDecorator]" = weakref.WeakSet()
 
 
-def make_locks() -> None:
+def reset_locks() -> None:
     """Gives each decorator a new lock in a child: when the process forked, another thread may have held the old one."""
-    for decorator in made:
+    for decorator in instances:
         decorator._lock = threading.RLock()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=make_locks)
+    os.register_at_fork(after_in_child=reset_locks)
 
 limits = RateLimitDecorator
 rate_limited = RateLimitDecorator

@@ -188,10 +188,10 @@ def test_an_installation_of_the_older_package_causes_a_warning(
 ) -> None:
     with caplog.at_level(logging.WARNING, "ratelimit"):
         (tmp_path / "ratelimit_rs-0.1.0.dist-info").mkdir()
-        _process.look_for_the_older_package(tmp_path)
+        _process.warn_of_package_conflict(tmp_path)
         assert caplog.records == []
         (tmp_path / "ratelimit-2.2.1.dist-info").mkdir()
-        _process.look_for_the_older_package(tmp_path)
+        _process.warn_of_package_conflict(tmp_path)
     [record] = caplog.records
     assert (record.name, vars(record)["ratelimit_warning"]) == ("ratelimit", "two_packages")
     assert "uninstall both, then install ratelimit-rs" in record.getMessage()

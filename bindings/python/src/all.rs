@@ -1,9 +1,9 @@
 //! Calls that take permits from several limiters, or from none.
 
-use crate::call::Call;
+use crate::call::PendingCall;
 use crate::decision::Decision;
 use crate::decisions::Decisions;
-use crate::handle::{Begun, Handle};
+use crate::handle::{Handle, ResultOrPending};
 use crate::key::{GivenKey, warn_of_empty_key};
 use crate::number::{self, integer};
 use pyo3::prelude::*;
@@ -16,7 +16,7 @@ type Part<'a> = (&'a ratelimit_any::Handle, KeyRef<'a>, u64);
 
 /// The fields of `ratelimit.AllDecisions`. It becomes a dict.
 #[derive(IntoPyObject)]
-struct Answer {
+struct AllDecisionsFields {
     decisions: Decisions,
     refusal: Option<Decision>,
     index: Option<usize>,
@@ -24,13 +24,13 @@ struct Answer {
 
 #[pyfunction]
 #[pyo3(name = "_check_all")]
-pub(crate) fn check_all(py: Python<'_>, parts: Vec<GivenPart<'_>>) -> Begun {
+pub(crate) fn check_all(py: Python<'_>, parts: Vec<GivenPart<'_>>) -> ResultOrPending {
     begin(py, &parts, |parts| ratelimit_any::Handle::start_check_all(parts, None))
 }
 
 #[pyfunction]
 #[pyo3(name = "_consume_all")]
-pub(crate) fn consume_all(py: Python<'_>, parts: Vec<GivenPart<'_>>, timeout: &Bound<'_, PyAny>) -> Begun {
+pub(crate) fn consume_all(py: Python<'_>, parts: Vec<GivenPart<'_>>, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
     let timeout = number::timeout(timeout)?;
     begin(py, &parts, |parts| ratelimit_any::Handle::start_consume_all(parts, timeout))
 }
@@ -39,19 +39,19 @@ fn begin(
     py: Python<'_>,
     given: &[GivenPart<'_>],
     start: impl FnOnce(&[Part<'_>]) -> driver::Call<Result<ratelimit_core::Decisions, CallError>>,
-) -> Begun {
+) -> ResultOrPending {
     let keys = given.iter().map(|(_, key, _)| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
     let mut parts = Vec::with_capacity(given.len());
     for ((limiter, _, cost), key) in given.iter().zip(&keys) {
-        limiter.get().warner.look(py);
+        limiter.get().warner.warn_if_forked(py);
         if key.as_key().bytes().is_empty() {
             warn_of_empty_key(py);
         }
         parts.push((&limiter.get().handle, key.as_key(), integer(cost, Field::Cost)?));
     }
-    Call::begin(py, start(&parts), |made| Answer {
-        decisions: Decisions(made.decisions),
-        refusal: made.refusal.map(Decision),
-        index: made.index,
+    PendingCall::begin(py, start(&parts), |result| AllDecisionsFields {
+        decisions: Decisions(result.decisions),
+        refusal: result.refusal.map(Decision),
+        index: result.index,
     })
 }

@@ -79,7 +79,7 @@ impl<'py> KeyArray<'py> {
             )));
         }
         // Neither copies an array that is in one piece and has the byte order of a key.
-        let ordered = if padded { array.clone() } else { in_order(array)? };
+        let ordered = if padded { array.clone() } else { little_endian(array)? };
         let whole = numpy.call_method1("ascontiguousarray", (ordered,))?;
         let bytes = whole.call_method1("view", ("u1",))?.cast_into::<PyArray1<u8>>()?;
         Ok(KeyArray { bytes: bytes.try_readonly()?, length, padded })
@@ -119,7 +119,7 @@ pub(crate) fn as_array<'py>(given: &Bound<'py, PyAny>) -> PyResult<Option<Array<
 }
 
 /// Returns the numbers with their lowest byte first.
-fn in_order<'py>(given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+fn little_endian<'py>(given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let options = PyDict::new(given.py());
     options.set_item("copy", false)?;
     given.call_method("astype", ("<u8",), Some(&options))
@@ -129,22 +129,22 @@ fn in_order<'py>(given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
 pub(crate) fn check_many(limiter: &Handle, array: &KeyArray<'_>, cost: u64) -> PyResult<DecisionArrays> {
     let py = array.bytes.py();
     let keys: Vec<KeyRef<'_>> = array.keys()?.collect();
-    let made = limiter.check_many(&keys, cost).wait().map_err(|error| raise_call(py, &error))?;
+    let decisions = limiter.check_many(&keys, cost).wait().map_err(|error| raise_call(py, &error))?;
     macro_rules! column {
         ($value:expr) => {
-            made.iter().map($value).collect::<Vec<_>>().into_pyarray(py).unbind()
+            decisions.iter().map($value).collect::<Vec<_>>().into_pyarray(py).unbind()
         };
     }
     Ok(DecisionArrays {
-        allowed: column!(|one| one.is_allowed()),
-        blocked: column!(|one| one.blocked),
-        kind: column!(|one| one.kind as u8),
-        policy: column!(|one| one.policy),
-        limit: column!(|one| one.limit),
-        remaining: column!(|one| one.remaining),
-        reset_after_ms: column!(|one| one.reset_after_ms),
-        retry_after_ms: column!(|one| one.retry_after_ms.unwrap_or(NEVER)),
-        at_ms: column!(|one| one.at_ms),
+        allowed: column!(|decision| decision.is_allowed()),
+        blocked: column!(|decision| decision.blocked),
+        kind: column!(|decision| decision.kind as u8),
+        policy: column!(|decision| decision.policy),
+        limit: column!(|decision| decision.limit),
+        remaining: column!(|decision| decision.remaining),
+        reset_after_ms: column!(|decision| decision.reset_after_ms),
+        retry_after_ms: column!(|decision| decision.retry_after_ms.unwrap_or(NEVER)),
+        at_ms: column!(|decision| decision.at_ms),
         cost,
     })
 }

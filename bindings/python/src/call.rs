@@ -13,7 +13,7 @@ use std::time::Duration;
 use std::{mem, thread};
 
 /// A call of core with any kind of answer. The answer is no `float` and no `tuple`.
-pub(crate) trait Work: Send {
+pub(crate) trait PollCall: Send {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>>;
 
     fn counted(&mut self, _count: Result<u64, String>) {}
@@ -22,10 +22,10 @@ pub(crate) trait Work: Send {
 /// A call, and how its answer becomes a value of Python.
 struct Converted<T, U>(driver::Call<Result<T, CallError>>, fn(T) -> U);
 
-impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> Work for Converted<T, U> {
+impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> PollCall for Converted<T, U> {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>> {
         match self.0.poll(waker).answer() {
-            Ok(answer) => self.1(answer.map_err(|error| raise_call(py, &error))?).into_py_any(py).map(Step::Done),
+            Ok(result) => self.1(result.map_err(|error| raise_call(py, &error))?).into_py_any(py).map(Step::Done),
             Err(step) => Ok(step),
         }
     }
@@ -37,18 +37,18 @@ impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> Work for Converted<T, U> 
 
 /// A call that has no answer yet. Its thread or task polls it, and sleeps until it is woken.
 #[pyclass(frozen, name = "_Call", module = "ratelimit._ratelimit")]
-pub(crate) struct Call(Mutex<State>);
+pub(crate) struct PendingCall(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    work: Option<Box<dyn Work>>,
+    work: Option<Box<dyn PollCall>>,
     /// What `begin` found that the store's function has to count.
     first: Option<Step<Py<PyAny>>>,
     waker: Option<Waker>,
     process: u32,
 }
 
-impl Call {
+impl PendingCall {
     /// Returns the answer of a call if it is known at once, else a `Call`.
     pub(crate) fn begin<T: Send + 'static, U: for<'py> IntoPyObject<'py> + 'static>(
         py: Python<'_>,
@@ -58,15 +58,15 @@ impl Call {
         let mut work = Converted(call, convert);
         // A wake-up between this and the next `poll` is not lost, because that one looks again.
         let first = match work.poll(py, Waker::noop())? {
-            Step::Done(answer) => return Ok(answer),
+            Step::Done(result) => return Ok(result),
             Step::Sleep(_) => None,
             count @ Step::Count(..) => Some(count),
         };
-        Call::of(work, first).into_py_any(py)
+        PendingCall::of(work, first).into_py_any(py)
     }
 
-    pub(crate) fn of(work: impl Work + 'static, first: Option<Step<Py<PyAny>>>) -> Call {
-        Call(Mutex::new(State { work: Some(Box::new(work)), first, waker: None, process: process_id() }))
+    pub(crate) fn of(work: impl PollCall + 'static, first: Option<Step<Py<PyAny>>>) -> PendingCall {
+        PendingCall(Mutex::new(State { work: Some(Box::new(work)), first, waker: None, process: process_id() }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -81,14 +81,14 @@ impl Call {
 }
 
 #[pymethods]
-impl Call {
+impl PendingCall {
     /// Moves the call on. Returns its answer, or a float: the seconds to sleep at most. Or a tuple: the seconds that
     /// the store's function has, and its arguments.
     fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let mut state = self.lock();
         let State { work: Some(work), first, waker, .. } = &mut *state else { return Ok(py.None()) };
         match first.take().map_or_else(|| work.poll(py, waker.get_or_insert_with(thread_waker)), Ok)? {
-            Step::Done(answer) => Ok(answer),
+            Step::Done(result) => Ok(result),
             Step::Sleep(at_most_ms) => at_most_ms.map_or(f64::INFINITY, seconds).into_py_any(py),
             Step::Count(hit, at_most_ms) => {
                 (seconds(at_most_ms), hit.key, hit.window, hit.expires_at_ms).into_py_any(py)
@@ -102,8 +102,8 @@ impl Call {
     }
 
     /// Has the call wake a notifier with this number, instead of its thread.
-    fn notify(&self, notifier: &Notifier, number: u64) {
-        self.lock().waker = Some(notifier.waker(number));
+    fn notify(&self, notifier: &Notifier, token: u64) {
+        self.lock().waker = Some(notifier.waker(token));
     }
 
     /// Passes on the new count that the store's function returned.
@@ -117,7 +117,7 @@ impl Call {
     }
 
     /// Ends the call. Without an answer it has taken nothing.
-    fn leave(&self) {
+    fn cancel(&self) {
         // Dropped without the lock, because it can wake others.
         let state = mem::take(&mut *self.lock());
         drop(state);

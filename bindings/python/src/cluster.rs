@@ -1,6 +1,6 @@
 //! A cluster of connected processes, as a store.
 
-use crate::call::Call;
+use crate::call::PendingCall;
 use crate::failure::{items, wrong_type};
 use crate::number;
 use crate::options::{self, failed};
@@ -12,7 +12,7 @@ use ratelimit_core::driver;
 use std::time::Duration;
 
 /// The timeout of a call that waits for ever: a year. A timer cannot have more.
-const LONGEST: Duration = Duration::from_secs(31_536_000);
+const MAX_TIMEOUT: Duration = Duration::from_secs(31_536_000);
 
 /// The cluster in Rust. `ratelimit.Cluster` is the public class.
 #[pyclass(frozen, subclass, module = "ratelimit._ratelimit")]
@@ -54,8 +54,12 @@ impl Cluster {
     /// Begins to leave.
     fn _leave(&self, timeout: &Bound<'_, PyAny>) -> PyResult<Py<PyAny>> {
         let (py, joined) = (timeout.py(), self.joined.clone());
-        let timeout = number::timeout(timeout)?.unwrap_or(LONGEST);
-        Call::begin(py, driver::Call::of_task(Box::pin(async move { Ok(joined.leave(timeout).await) })), |left| left)
+        let timeout = number::timeout(timeout)?.unwrap_or(MAX_TIMEOUT);
+        PendingCall::begin(
+            py,
+            driver::Call::of_task(Box::pin(async move { Ok(joined.leave(timeout).await) })),
+            |left| left,
+        )
     }
 
     /// Leaves every cluster of this process, and returns when that is done.

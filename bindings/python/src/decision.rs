@@ -56,27 +56,27 @@ impl Decision {
     ) -> PyResult<Decision> {
         let number = |given, name| below::<u32>(given, name, u32::MAX.into());
         let ms = |given, name| below::<u64>(given, name, u64::MAX);
-        let mut made = ratelimit_core::Decision::default();
-        made.kind = read_kind(kind)?;
-        made.policy = below(policy, "policy", LAST_POLICY)?;
-        made.limit = number(limit, "limit")?;
-        made.remaining = number(remaining, "remaining")?;
-        made.cost = number(cost, "cost")?;
-        made.reset_after_ms = ms(reset_after_ms, "reset_after_ms")?;
-        made.retry_after_ms = retry_after_ms.map(|given| ms(given, "retry_after_ms")).transpose()?;
-        made.at_ms = ms(at_ms, "at_ms")?;
-        made.degraded = degraded;
-        made.timed_out = timed_out;
-        made.blocked = blocked;
+        let mut decision = ratelimit_core::Decision::default();
+        decision.kind = read_kind(kind)?;
+        decision.policy = below(policy, "policy", LAST_POLICY)?;
+        decision.limit = number(limit, "limit")?;
+        decision.remaining = number(remaining, "remaining")?;
+        decision.cost = number(cost, "cost")?;
+        decision.reset_after_ms = ms(reset_after_ms, "reset_after_ms")?;
+        decision.retry_after_ms = retry_after_ms.map(|given| ms(given, "retry_after_ms")).transpose()?;
+        decision.at_ms = ms(at_ms, "at_ms")?;
+        decision.degraded = degraded;
+        decision.timed_out = timed_out;
+        decision.blocked = blocked;
         let wrong = || PyValueError::new_err(format!("decided_by is '{decided_by}', must be store, local or nobody"));
-        made.decided_by = DecidedBy::ALL.into_iter().find(|who| who.as_str() == decided_by).ok_or_else(wrong)?;
-        Ok(Decision(made))
+        decision.decided_by = DecidedBy::ALL.into_iter().find(|who| who.as_str() == decided_by).ok_or_else(wrong)?;
+        Ok(Decision(decision))
     }
 
     /// The kind of answer: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
     #[getter]
     fn kind<'py>(&self, py: Python<'py>) -> &Bound<'py, PyString> {
-        kind_word(py, self.0.kind)
+        kind_name(py, self.0.kind)
     }
 
     /// Whether the permits were taken; for `peek`, whether they could be taken.
@@ -177,19 +177,25 @@ impl Decision {
     }
 
     fn __repr__(&self) -> String {
-        let made = &self.0;
-        let retry_after_ms = made.retry_after_ms.map_or_else(|| "None".to_owned(), |ms| ms.to_string());
-        let degraded = if made.degraded { ", degraded=True" } else { "" };
-        let timed_out = if made.timed_out { ", timed_out=True" } else { "" };
-        let blocked = if made.blocked { ", blocked=True" } else { "" };
-        let decided_by = match made.decided_by {
+        let decision = &self.0;
+        let retry_after_ms = decision.retry_after_ms.map_or_else(|| "None".to_owned(), |ms| ms.to_string());
+        let degraded = if decision.degraded { ", degraded=True" } else { "" };
+        let timed_out = if decision.timed_out { ", timed_out=True" } else { "" };
+        let blocked = if decision.blocked { ", blocked=True" } else { "" };
+        let decided_by = match decision.decided_by {
             DecidedBy::Store => String::new(),
             other => format!(", decided_by='{}'", other.as_str()),
         };
         format!(
             "Decision(kind='{}', policy={}, limit={}, remaining={}, cost={}, reset_after_ms={}, \
              retry_after_ms={retry_after_ms}, at_ms={}{degraded}{timed_out}{decided_by}{blocked})",
-            made.kind, made.policy, made.limit, made.remaining, made.cost, made.reset_after_ms, made.at_ms
+            decision.kind,
+            decision.policy,
+            decision.limit,
+            decision.remaining,
+            decision.cost,
+            decision.reset_after_ms,
+            decision.at_ms
         )
     }
 
@@ -228,8 +234,8 @@ impl Decision {
     /// Makes the object of a decision directly. Moving the decision first, into a result, would make the processor wait
     /// until it is written.
     #[inline]
-    pub(crate) fn object(py: Python<'_>, made: ratelimit_core::Decision) -> PyResult<Bound<'_, Decision>> {
-        Bound::new(py, Decision(made))
+    pub(crate) fn object(py: Python<'_>, decision: ratelimit_core::Decision) -> PyResult<Bound<'_, Decision>> {
+        Bound::new(py, Decision(decision))
     }
 }
 
@@ -239,7 +245,7 @@ pub(crate) fn seconds(ms: u64) -> f64 {
     ms as f64 / 1000.0
 }
 
-fn kind_word(py: Python<'_>, kind: Kind) -> &Bound<'_, PyString> {
+fn kind_name(py: Python<'_>, kind: Kind) -> &Bound<'_, PyString> {
     match kind {
         Kind::Allowed => intern!(py, "allowed"),
         Kind::Denied => intern!(py, "denied"),

@@ -27,9 +27,10 @@ impl Decisions {
             return self.list(index.py())?.as_any().get_item(index);
         };
         let from_end = if at < 0 { self.0.len() } else { 0 };
-        let made = from_end.checked_add_signed(at).and_then(|at| self.0.get(at));
-        let made = made.ok_or_else(|| PyIndexError::new_err(format!("{at} is beyond {} decisions", self.0.len())))?;
-        Ok(Decision::object(index.py(), *made)?.into_any())
+        let decision = from_end.checked_add_signed(at).and_then(|at| self.0.get(at));
+        let decision =
+            decision.ok_or_else(|| PyIndexError::new_err(format!("{at} is beyond {} decisions", self.0.len())))?;
+        Ok(Decision::object(index.py(), *decision)?.into_any())
     }
 
     fn __iter__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyIterator>> {

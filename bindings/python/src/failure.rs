@@ -15,7 +15,7 @@ pub(crate) fn raise(py: Python<'_>, error: &Error) -> PyErr {
         Error::NotAnInteger { .. } => PyTypeError::new_err(message),
         _ => PyValueError::new_err(message),
     };
-    match tell(raised.value(py), error) {
+    match set_attributes(raised.value(py), error) {
         Ok(()) => raised,
         Err(failed) => failed,
     }
@@ -41,19 +41,19 @@ pub(crate) fn raise_call(py: Python<'_>, error: &CallError) -> PyErr {
 
 fn with_code(py: Python<'_>, raised: PyErr, code: u16, name: &str) -> PyErr {
     let value = raised.value(py);
-    let tell = || {
+    let set_attributes = || {
         value.setattr("code", code)?;
         value.setattr("name", name)?;
         value.setattr("field", py.None())?;
         value.setattr("offset", py.None())
     };
-    match tell() {
+    match set_attributes() {
         Ok(()) => raised,
         Err(failed) => failed,
     }
 }
 
-fn tell(raised: &Bound<'_, PyAny>, error: &Error) -> PyResult<()> {
+fn set_attributes(raised: &Bound<'_, PyAny>, error: &Error) -> PyResult<()> {
     raised.setattr("code", error.code())?;
     raised.setattr("name", error.name())?;
     raised.setattr("field", error.field().name())?;

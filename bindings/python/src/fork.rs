@@ -24,32 +24,32 @@ fn forks() -> u64 {
 
 /// Warns once in each child process that uses a limiter from before the fork, unless the limiter is shared.
 #[derive(Debug)]
-pub(crate) struct Warner {
+pub(crate) struct ForkWarner {
     forks: AtomicU64,
     is_shared: bool,
 }
 
-impl Warner {
-    pub(crate) fn new(is_shared: bool) -> Warner {
-        Warner { forks: AtomicU64::new(forks()), is_shared }
+impl ForkWarner {
+    pub(crate) fn new(is_shared: bool) -> ForkWarner {
+        ForkWarner { forks: AtomicU64::new(forks()), is_shared }
     }
 
     /// Warns before a call, if there is a reason.
     #[inline]
-    pub(crate) fn look(&self, py: Python<'_>) {
-        if self.has_news() {
-            self.tell(py, forks());
+    pub(crate) fn warn_if_forked(&self, py: Python<'_>) {
+        if self.has_forked() {
+            self.warn(py, forks());
         }
     }
 
     /// Returns whether the process has forked since the last look.
     #[inline]
-    pub(crate) fn has_news(&self) -> bool {
+    pub(crate) fn has_forked(&self) -> bool {
         self.forks.load(Ordering::Relaxed) != forks()
     }
 
     #[cold]
-    fn tell(&self, py: Python<'_>, forks: u64) {
+    fn warn(&self, py: Python<'_>, forks: u64) {
         // If several threads see it, only one warns.
         if self.forks.swap(forks, Ordering::Relaxed) == forks || self.is_shared {
             return;

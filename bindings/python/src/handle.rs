@@ -1,10 +1,10 @@
 //! What the limiters of all stores have in common.
 
-use crate::call::Call;
+use crate::call::PendingCall;
 use crate::decision::Decision;
 use crate::decisions::Decisions;
 use crate::failure::raise_call;
-use crate::fork::Warner;
+use crate::fork::ForkWarner;
 use crate::key::{self, GivenKey};
 use crate::number::{self, Cost};
 use crate::options;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct Handle {
     pub(crate) handle: ratelimit_any::Handle,
-    pub(crate) warner: Arc<Warner>,
+    pub(crate) warner: Arc<ForkWarner>,
     /// The options that open the same limiter in another process, or why there are none.
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
     #[pyo3(get, name = "_lockout_ms")]
@@ -32,7 +32,7 @@ pub(crate) struct Handle {
     fails_open: bool,
 }
 
-pub(crate) type Begun = PyResult<Py<PyAny>>;
+pub(crate) type ResultOrPending = PyResult<Py<PyAny>>;
 
 #[pymethods]
 impl Handle {
@@ -40,7 +40,7 @@ impl Handle {
     pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
         // What `_view` returned becomes an object of a public class.
         if let Ok(view) = policies.cast_exact::<Handle>() {
-            return Ok(view.get().around(policies.py(), view.get().handle.clone()));
+            return Ok(view.get().with_handle(policies.py(), view.get().handle.clone()));
         }
         let policies = policy::stack(policies)?;
         let handle = options::read(options)?.open(&policies).map_err(|error| options::failed(options.py(), &error))?;
@@ -48,46 +48,50 @@ impl Handle {
         let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
         let is_shared = handle.is_shared();
         let fails_open = is_shared && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
-        Ok(Handle { warner: Arc::new(Warner::new(is_shared)), handle, portable, lockout_ms, fails_open })
+        Ok(Handle { warner: Arc::new(ForkWarner::new(is_shared)), handle, portable, lockout_ms, fails_open })
     }
 
     fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
         let view = self.handle.with_policies(&policy::stack(policies)?);
-        Ok(self.around(policies.py(), view.map_err(|error| raise_call(policies.py(), &error))?))
+        Ok(self.with_handle(policies.py(), view.map_err(|error| raise_call(policies.py(), &error))?))
     }
 
-    fn _check(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
-        self.with(key, |given| Call::begin(key.py(), self.handle.decide(given, cost.read()?, true, None), Decision))
+    fn _check(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
+        self.with(key, |given| {
+            PendingCall::begin(key.py(), self.handle.decide(given, cost.read()?, true, None), Decision)
+        })
     }
 
-    fn _peek(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
-        self.with(key, |given| Call::begin(key.py(), self.handle.decide(given, cost.read()?, false, None), Decision))
+    fn _peek(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
+        self.with(key, |given| {
+            PendingCall::begin(key.py(), self.handle.decide(given, cost.read()?, false, None), Decision)
+        })
     }
 
-    fn _check_many(&self, keys: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> Begun {
-        self.warner.look(keys.py());
+    fn _check_many(&self, keys: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
+        self.warner.warn_if_forked(keys.py());
         let items = key::many(keys)?;
         let given = items.iter().map(GivenKey::read).collect::<PyResult<Vec<_>>>()?;
-        Call::begin(keys.py(), self.handle.start_many(&given, cost.read()?, None), Decisions)
+        PendingCall::begin(keys.py(), self.handle.start_many(&given, cost.read()?, None), Decisions)
     }
 
-    fn _consume(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, timeout: &Bound<'_, PyAny>) -> Begun {
+    fn _consume(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
         let (cost, timeout) = (cost.read()?, number::timeout(timeout)?);
-        self.with(key, |given| Call::begin(key.py(), self.handle.wait(given, cost, timeout), Decision))
+        self.with(key, |given| PendingCall::begin(key.py(), self.handle.wait(given, cost, timeout), Decision))
     }
 
-    fn _remaining(&self, key: &Bound<'_, PyAny>) -> Begun {
+    fn _remaining(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
         self.with(key, |given| self.count(key.py(), Operation::Remaining(given)))
     }
 
-    fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> Begun {
+    fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> ResultOrPending {
         self.with(key, |given| self.count(key.py(), refund(given, decision)?))
     }
 
     #[pyo3(signature = (key, cost, *now_ms))]
-    fn _charge(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, now_ms: &Bound<'_, PyTuple>) -> Begun {
+    fn _charge(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, now_ms: &Bound<'_, PyTuple>) -> ResultOrPending {
         let (at_ms, cost) = (time(now_ms)?, cost.read()?);
-        self.with(key, |given| Call::begin(key.py(), self.handle.start_charge(given, cost, at_ms), Decision))
+        self.with(key, |given| PendingCall::begin(key.py(), self.handle.start_charge(given, cost, at_ms), Decision))
     }
 
     #[pyo3(signature = (key, decision, cost, *now_ms))]
@@ -97,10 +101,12 @@ impl Handle {
         decision: &Bound<'_, PyAny>,
         cost: &Bound<'_, PyAny>,
         now_ms: &Bound<'_, PyTuple>,
-    ) -> Begun {
+    ) -> ResultOrPending {
         let (at_ms, decision) = (time(now_ms)?, Decision::read(decision)?);
         let cost = number::integer_by_rule(cost, Field::Cost, "from 0 to 4294967295")?;
-        self.with(key, |given| Call::begin(key.py(), self.handle.start_settle(given, decision, cost, at_ms), identity))
+        self.with(key, |given| {
+            PendingCall::begin(key.py(), self.handle.start_settle(given, decision, cost, at_ms), identity)
+        })
     }
 
     #[pyo3(signature = (key, seconds, ms, *now_ms))]
@@ -110,27 +116,29 @@ impl Handle {
         seconds: Option<&Bound<'_, PyAny>>,
         ms: Option<&Bound<'_, PyAny>>,
         now_ms: &Bound<'_, PyTuple>,
-    ) -> Begun {
+    ) -> ResultOrPending {
         let (at_ms, ms) = (time(now_ms)?, number::block_ms(seconds, ms)?);
-        self.with(key, |given| Call::begin(key.py(), self.handle.start_block(given, ms, at_ms), Decision))
+        self.with(key, |given| PendingCall::begin(key.py(), self.handle.start_block(given, ms, at_ms), Decision))
     }
 
-    fn _undo(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> Begun {
+    fn _undo(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> ResultOrPending {
         let decision = Decision::read(decision)?;
-        self.with(key, |given| Call::begin(key.py(), self.handle.start_undo(given, decision, None), identity))
+        self.with(key, |given| PendingCall::begin(key.py(), self.handle.start_undo(given, decision, None), identity))
     }
 
-    fn _reset(&self, key: &Bound<'_, PyAny>) -> Begun {
+    fn _reset(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
         let was_stored = |reply: Reply| reply.count() > 0;
-        self.with(key, |given| Call::begin(key.py(), self.handle.start(Operation::Reset(given), None), was_stored))
+        self.with(key, |given| {
+            PendingCall::begin(key.py(), self.handle.start(Operation::Reset(given), None), was_stored)
+        })
     }
 
-    fn _clear(&self, py: Python<'_>) -> Begun {
-        Call::begin(py, self.handle.start(Operation::Clear, None), |_| None::<bool>)
+    fn _clear(&self, py: Python<'_>) -> ResultOrPending {
+        PendingCall::begin(py, self.handle.start(Operation::Clear, None), |_| None::<bool>)
     }
 
-    fn _ready(&self, timeout: &Bound<'_, PyAny>) -> Begun {
-        Call::begin(timeout.py(), self.handle.start_ready(number::timeout(timeout)?), |()| None::<bool>)
+    fn _ready(&self, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
+        PendingCall::begin(timeout.py(), self.handle.start_ready(number::timeout(timeout)?), |()| None::<bool>)
     }
 
     /// Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on.
@@ -169,25 +177,25 @@ impl Handle {
 
     fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
         let advice = "Make it in each process, or use a folder or Redis";
-        let refuse = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
-        Ok(((self.policies(py)?,), self.portable.as_ref().map_err(refuse)?.bind(py).copy()?))
+        let reject = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
+        Ok(((self.policies(py)?,), self.portable.as_ref().map_err(reject)?.bind(py).copy()?))
     }
 }
 
 impl Handle {
     /// Returns the same limiter with another handle of its counts.
-    fn around(&self, py: Python<'_>, handle: ratelimit_any::Handle) -> Handle {
+    fn with_handle(&self, py: Python<'_>, handle: ratelimit_any::Handle) -> Handle {
         let portable = self.portable.as_ref().map(|options| options.clone_ref(py)).map_err(|why| *why);
         Handle { handle, warner: Arc::clone(&self.warner), portable, ..*self }
     }
 
-    fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> Begun) -> Begun {
-        self.warner.look(key.py());
+    fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> ResultOrPending) -> ResultOrPending {
+        self.warner.warn_if_forked(key.py());
         key::with(key, run)
     }
 
-    fn count(&self, py: Python<'_>, operation: Operation<KeyRef<'_>>) -> Begun {
-        Call::begin(py, self.handle.start(operation, None), Reply::count)
+    fn count(&self, py: Python<'_>, operation: Operation<KeyRef<'_>>) -> ResultOrPending {
+        PendingCall::begin(py, self.handle.start(operation, None), Reply::count)
     }
 }
 

@@ -88,9 +88,9 @@ impl Statuses {
 }
 
 /// The fields of a response as pairs of bytes, the refusal if there is one, and a text for the log.
-type Response<'py> = (Vec<(Bound<'py, PyBytes>, Bound<'py, PyBytes>)>, Option<Refused<'py>>, Option<String>);
+type Response<'py> = (Vec<(Bound<'py, PyBytes>, Bound<'py, PyBytes>)>, Option<DenialParts<'py>>, Option<String>);
 /// Status, content type and body.
-type Refused<'py> = (u16, &'static str, Bound<'py, PyBytes>);
+type DenialParts<'py> = (u16, &'static str, Bound<'py, PyBytes>);
 
 /// Returns what a response contains because of its limits, and a text for the log, to be written once.
 ///
@@ -114,7 +114,7 @@ pub(crate) fn respond<'py>(
     let ResponseParts { fields, refusal, warning } = ratelimit_core::http::respond(&limits, &borrowed(&accept));
     let fields =
         fields.iter().map(|(name, value)| (PyBytes::new(py, name.as_bytes()), PyBytes::new(py, value.as_bytes())));
-    (fields.collect(), refusal.map(|refusal| written(py, &refusal)), warning)
+    (fields.collect(), refusal.map(|refusal| denial_parts(py, &refusal)), warning)
 }
 
 /// Returns the key that the values of a header are, None if they are missing or blank.
@@ -141,11 +141,11 @@ pub(crate) fn denies_missing_key(py: Python<'_>, on_missing_key: &str) -> PyResu
 /// Returns status, content type and body of the refusal of a request that has no key.
 #[pyfunction]
 #[pyo3(name = "_missing_key_refusal")]
-pub(crate) fn missing_key_refusal<'py>(py: Python<'py>, accept: Vec<Bound<'py, PyBytes>>) -> Refused<'py> {
-    written(py, &Refusal::missing_key(&borrowed(&accept)))
+pub(crate) fn missing_key_refusal<'py>(py: Python<'py>, accept: Vec<Bound<'py, PyBytes>>) -> DenialParts<'py> {
+    denial_parts(py, &Refusal::missing_key(&borrowed(&accept)))
 }
 
-fn written<'py>(py: Python<'py>, refusal: &Refusal) -> Refused<'py> {
+fn denial_parts<'py>(py: Python<'py>, refusal: &Refusal) -> DenialParts<'py> {
     (refusal.status, refusal.content_type, PyBytes::new(py, refusal.body.as_bytes()))
 }
 

@@ -37,8 +37,8 @@ pub(crate) fn with<R>(given: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> PyRe
 /// Warns once in a process: often a header or a user is missing.
 #[cold]
 pub(crate) fn warn_of_empty_key(py: Python<'_>) {
-    static IS_TOLD: AtomicBool = AtomicBool::new(false);
-    if !IS_TOLD.swap(true, Ordering::Relaxed) {
+    static HAS_WARNED: AtomicBool = AtomicBool::new(false);
+    if !HAS_WARNED.swap(true, Ordering::Relaxed) {
         warning::log(py, "empty_key", "the key is empty; all requests with an empty key share one limit");
     }
 }
@@ -72,7 +72,7 @@ impl<'a> GivenKey<'a> {
         let read = |part| bytes(part)?.ok_or_else(|| wrong_type("a part of key", part, PART));
         let parts = parts.iter().map(read).collect::<PyResult<Vec<_>>>()?;
         // Twice, because the joined key can grow once more while it is written.
-        room(parts.iter().fold(0_usize, |sum, part| sum.saturating_add(part.len())).saturating_mul(2))?;
+        ensure_memory(parts.iter().fold(0_usize, |sum, part| sum.saturating_add(part.len())).saturating_mul(2))?;
         Ok(GivenKey::Parts(Key::parts(&parts)))
     }
 }
@@ -89,14 +89,14 @@ impl AsKey for GivenKey<'_> {
 
 /// Returns the items of a list of keys.
 pub(crate) fn many<'py>(keys: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
-    if is_one(keys) {
+    if is_single_key(keys) {
         return Err(wrong_type("keys", keys, "a list of keys"));
     }
     items("keys", keys, "a list of keys")?.collect()
 }
 
 /// Returns whether a value is one key, although it could also be read as a list of keys.
-fn is_one(given: &Bound<'_, PyAny>) -> bool {
+fn is_single_key(given: &Bound<'_, PyAny>) -> bool {
     given.is_instance_of::<PyString>()
         || given.is_instance_of::<PyBytes>()
         || given.is_instance_of::<PyByteArray>()
@@ -112,7 +112,7 @@ fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
         return Ok(Some(Cow::Borrowed(bytes.as_bytes())));
     }
     if let Ok(bytes) = given.cast::<PyByteArray>() {
-        room(bytes.len())?;
+        ensure_memory(bytes.len())?;
         return Ok(Some(Cow::Owned(bytes.to_vec())));
     }
     if given.is_instance_of::<PyMemoryView>() {
@@ -149,15 +149,15 @@ fn utf8<'a>(text: &'a Bound<'_, PyString>) -> PyResult<Cow<'a, [u8]>> {
 /// Copies the bytes of a temporary object.
 fn copied<'a>(given: &Bound<'_, PyAny>) -> PyResult<Cow<'a, [u8]>> {
     let bytes = given.cast::<PyBytes>()?.as_bytes();
-    room(bytes.len())?;
+    ensure_memory(bytes.len())?;
     Ok(Cow::Owned(bytes.to_vec()))
 }
 
 /// Raises a `MemoryError` if there is no memory for so many bytes. Otherwise the allocation would end the process.
-fn room(bytes: usize) -> PyResult<()> {
-    let mut room = Vec::<u8>::new();
-    let made = if bytes > SMALL { room.try_reserve_exact(bytes) } else { Ok(()) };
+fn ensure_memory(bytes: usize) -> PyResult<()> {
+    let mut probe = Vec::<u8>::new();
+    let reserved = if bytes > SMALL { probe.try_reserve_exact(bytes) } else { Ok(()) };
     // Otherwise the compiler removes the allocation, because nothing is written to it.
-    black_box(&room);
-    made.map_err(|_| PyMemoryError::new_err("no memory for a key of this length"))
+    black_box(&probe);
+    reserved.map_err(|_| PyMemoryError::new_err("no memory for a key of this length"))
 }

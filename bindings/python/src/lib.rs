@@ -35,7 +35,7 @@ mod _ratelimit {
     #[pymodule_export]
     use super::arrays::{DecisionArrays, address_of};
     #[pymodule_export]
-    use super::call::Call;
+    use super::call::PendingCall;
     #[pymodule_export]
     use super::clock::ManualClock;
     #[pymodule_export]

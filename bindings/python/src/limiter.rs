@@ -4,7 +4,7 @@ use crate::arrays::{self, KeyArray};
 use crate::decision::Decision;
 use crate::decisions::Decisions;
 use crate::failure::{self, OrRaise, raise_call, wrong_type};
-use crate::fork::Warner;
+use crate::fork::ForkWarner;
 use crate::handle::{Handle, refund};
 use crate::key::{self, GivenKey};
 use crate::number::{Cost, integer, time};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub(crate) struct Limiter {
     /// The same as in the base class. It is in memory or in a folder, so it answers at once.
     limiter: ratelimit_any::Handle,
-    warner: Arc<Warner>,
+    warner: Arc<ForkWarner>,
 }
 
 #[pymethods]
@@ -39,7 +39,7 @@ impl Limiter {
         options: Option<&Bound<'py, PyDict>>,
     ) -> PyResult<PyClassInitializer<Limiter>> {
         let options = options::of_limiter(policies.py(), options)?;
-        options::refuse_others(policies, more)?;
+        options::reject_positional(policies, more)?;
         let base = Handle::new(policies, &options)?;
         let limiter = Limiter { limiter: base.handle.clone(), warner: Arc::clone(&base.warner) };
         Ok(PyClassInitializer::from(base).add_subclass(limiter))
@@ -59,8 +59,8 @@ impl Limiter {
         let Some(limiter) = self.limiter.memory() else {
             return Decision::object(key.py(), self.decide(key, None, &cost, true)?);
         };
-        self.warner.look(key.py());
-        key::with(key, |given| match cost.is_left_out() {
+        self.warner.warn_if_forked(key.py());
+        key::with(key, |given| match cost.is_omitted() {
             true => Decision::object(key.py(), limiter.check(given)),
             false => Decision::object(key.py(), limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
         })
@@ -90,13 +90,13 @@ impl Limiter {
     /// (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
-        self.warner.look(key.py());
-        match (self.limiter.memory(), cost.is_left_out()) {
+        self.warner.warn_if_forked(key.py());
+        match (self.limiter.memory(), cost.is_omitted()) {
             (Some(limiter), true) => key::with(key, |given| Ok(limiter.allow(given))),
             (Some(limiter), false) => key::with(key, |given| {
-                limiter.check_cost(given, cost.read()?).map(|made| made.is_allowed()).or_raise(key.py())
+                limiter.check_cost(given, cost.read()?).map(|decision| decision.is_allowed()).or_raise(key.py())
             }),
-            (None, _) => self.allow_in_folder(key, cost),
+            (None, _) => self.allow_in_file_store(key, cost),
         }
     }
 
@@ -112,7 +112,7 @@ impl Limiter {
     #[pyo3(signature = (keys, cost = Cost(None)), text_signature = "($self, keys, cost=1)")]
     fn check_many<'py>(&self, keys: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
         let py = keys.py();
-        self.warner.look(py);
+        self.warner.warn_if_forked(py);
         if let Ok(list) = keys.cast::<PyList>() {
             return self.check_list(&list.to_tuple(), &cost);
         }
@@ -231,14 +231,14 @@ impl Limiter {
     /// >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
     /// (1, 1)
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
-        self.warner.look(py);
+        self.warner.warn_if_forked(py);
         Ok(PyBytes::new(py, &self.in_memory()?.save()))
     }
 
     /// Restores saved bytes; returns how many keys there are now, and how many policies start again.
     #[pyo3(signature = (data, now_ms = None))]
     fn _restore(&self, data: &Bound<'_, PyAny>, now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<(u64, usize)> {
-        self.warner.look(data.py());
+        self.warner.warn_if_forked(data.py());
         let limiter = self.in_memory()?;
         let bytes = data.cast::<PyBytes>().map_err(|_| wrong_type("data", data, "bytes"))?.as_bytes();
         let restored = match now_ms {
@@ -278,13 +278,13 @@ impl Limiter {
     /// Returns the limiter if it is in memory, and has no fork to warn of.
     #[inline(always)]
     pub(crate) fn plain(&self) -> Option<&ratelimit_core::Limiter> {
-        self.limiter.memory().filter(|_| !self.warner.has_news())
+        self.limiter.memory().filter(|_| !self.warner.has_forked())
     }
 
     /// A function of its own, so that `allow` in memory does not copy its result.
     #[cold]
     #[inline(never)]
-    fn allow_in_folder(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
+    fn allow_in_file_store(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
         Ok(self.decide(key, None, &cost, true)?.is_allowed())
     }
 
@@ -296,7 +296,7 @@ impl Limiter {
         cost: &Cost<'_, '_>,
         take: bool,
     ) -> PyResult<ratelimit_core::Decision> {
-        self.warner.look(key.py());
+        self.warner.warn_if_forked(key.py());
         key::with(key, |given| {
             let at_ms = time(now_ms)?;
             self.limiter.decide(given, cost.read()?, take, at_ms).wait().map_err(|error| raise_call(key.py(), &error))
@@ -309,7 +309,7 @@ impl Limiter {
         operation: Operation<KeyRef<'_>>,
         now_ms: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Reply> {
-        self.warner.look(py);
+        self.warner.warn_if_forked(py);
         self.limiter.start(operation, time(now_ms)?).wait().map_err(|error| raise_call(py, &error))
     }
 

@@ -22,7 +22,7 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Cost<'a, 'py> {
 impl Cost<'_, '_> {
     /// Returns whether the cost is left out. The functions of core without a cost cannot fail and are faster.
     #[inline]
-    pub(crate) fn is_left_out(&self) -> bool {
+    pub(crate) fn is_omitted(&self) -> bool {
         self.0.is_none()
     }
 

@@ -63,7 +63,7 @@ fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyRe
     // `read` reports a wrong one.
     let deadline_ms = given.get_item("deadline_ms")?.and_then(|ms| ms.extract().ok()).unwrap_or(DEFAULT_DEADLINE_MS);
     let client = Arc::new(Client { outbox: outbox.clone(), deadline: Duration::from_millis(deadline_ms) });
-    let identity = format!("{}/{deadline_ms}", outbox.number);
+    let identity = format!("{}/{deadline_ms}", outbox.id);
     Ok(options
         .backend(&identity, move |name, policies| Ok(ratelimit_redis_script::through(client.clone(), name, policies)?)))
 }
@@ -121,7 +121,7 @@ pub(crate) fn failed(py: Python<'_>, error: &OpenError) -> PyErr {
 }
 
 /// Raises a `TypeError` for arguments that a limiter does not have, and says what to write.
-pub(crate) fn refuse_others(policies: &Bound<'_, PyAny>, more: &Bound<'_, PyTuple>) -> PyResult<()> {
+pub(crate) fn reject_positional(policies: &Bound<'_, PyAny>, more: &Bound<'_, PyTuple>) -> PyResult<()> {
     if more.is_empty() {
         return Ok(());
     }

@@ -74,12 +74,12 @@ unsafe extern "C" fn call<const WHICH: usize>(
 
 #[inline(always)]
 fn decide<const WHICH: usize>(py: Python<'_>, limiter: &ratelimit_core::Limiter, key: KeyRef<'_>) -> *mut PyObject {
-    let answer = || match WHICH {
+    let run = || match WHICH {
         ALLOW => PyBool::new(py, limiter.allow(key)).to_owned().into_ptr(),
         _ => Decision::object(py, limiter.check(key)).map_or_else(raise, Bound::into_ptr),
     };
     // The panic has printed its message.
-    catch_unwind(AssertUnwindSafe(answer)).unwrap_or_else(|_| raise(PanicException::new_err("panic in a check")))
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| raise(PanicException::new_err("panic in a check")))
 }
 
 /// Borrows a key that is a `str` with UTF-8, and not empty.

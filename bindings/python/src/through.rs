@@ -1,7 +1,7 @@
 //! Redis through a client of the user's. A call leaves its commands in an outbox, and its own thread takes them out and
 //! runs them in Python.
 
-use crate::call::{Call, Work};
+use crate::call::{PendingCall, PollCall};
 use pyo3::prelude::*;
 use ratelimit_any::process_id;
 use ratelimit_core::driver::{Step, Task};
@@ -18,14 +18,14 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 /// How long a command may go on after the deadline, so that a late grant can be given back.
-const LATE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 thread_local! {
-    /// Whether this thread polls a [`Leftover`] now.
-    static HAS_NO_CALLER: Cell<bool> = const { Cell::new(false) };
+    /// Whether this thread polls a [`BackgroundTask`] now.
+    static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
 }
 
-type Answer = Result<String, String>;
+type CommandReply = Result<String, String>;
 
 /// What the calls through one client of Redis have left for their threads to do.
 #[pyclass(frozen, skip_from_py_object, name = "_Outbox", module = "ratelimit._ratelimit")]
@@ -34,21 +34,21 @@ pub(crate) struct Outbox {
     state: Arc<Mutex<State>>,
     max_concurrency: u16,
     /// It is unique in this process.
-    pub(crate) number: u64,
+    pub(crate) id: u64,
 }
 
 struct State {
-    errands: Vec<(ThreadId, Errand)>,
+    jobs: Vec<(ThreadId, Job)>,
     /// One for each command that may be under way. A client without a free connection fails, which would turn the limit
     /// off in a burst.
-    turns: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     process: u32,
 }
 
 #[derive(IntoPyObject)]
-enum Errand {
+enum Job {
     Send(Command),
-    Finish(Call),
+    Finish(PendingCall),
 }
 
 #[pymethods]
@@ -56,15 +56,15 @@ impl Outbox {
     #[new]
     fn new(max_concurrency: u16) -> Outbox {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, number }
+        let id = NEXT.fetch_add(1, Ordering::Relaxed);
+        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
     }
 
     /// Returns the next errand of this thread: a command to send, or a call to finish that has no caller.
-    fn take(&self) -> Option<Errand> {
+    fn take(&self) -> Option<Job> {
         let (mut state, here) = (self.lock(), thread::current().id());
-        let at = state.errands.iter().position(|(thread, _)| *thread == here)?;
-        Some(state.errands.remove(at).1)
+        let at = state.jobs.iter().position(|(thread, _)| *thread == here)?;
+        Some(state.jobs.remove(at).1)
     }
 }
 
@@ -78,14 +78,14 @@ impl Outbox {
         state
     }
 
-    fn post(&self, errand: Errand) {
-        self.lock().errands.push((thread::current().id(), errand));
+    fn post(&self, job: Job) {
+        self.lock().jobs.push((thread::current().id(), job));
     }
 }
 
 impl State {
     fn new(max_concurrency: u16) -> State {
-        State { errands: Vec::new(), turns: Arc::new(Semaphore::new(max_concurrency.into())), process: process_id() }
+        State { jobs: Vec::new(), slots: Arc::new(Semaphore::new(max_concurrency.into())), process: process_id() }
     }
 }
 
@@ -96,34 +96,34 @@ pub(crate) struct Client {
 }
 
 impl ratelimit_redis_script::Client for Client {
-    fn send(&self, words: Vec<String>) -> Task<Answer> {
+    fn send(&self, args: Vec<String>) -> Task<CommandReply> {
         let (outbox, deadline) = (self.outbox.clone(), self.deadline);
-        let turns = Arc::clone(&outbox.lock().turns);
+        let slots = Arc::clone(&outbox.lock().slots);
         Box::pin(async move {
-            let turn = wait_for_turn(turns, deadline).await.ok_or("the client has not answered earlier commands")?;
-            let (sender, answer) = oneshot::channel();
-            let seconds = (deadline + LATE).as_secs_f64();
-            outbox.post(Errand::Send(Command { words, seconds, reply: Mutex::new(Some((sender, turn))) }));
-            answer.await.unwrap_or_else(|_| Err("the command was not run".into()))
+            let slot = acquire_slot(slots, deadline).await.ok_or("the client has not answered earlier commands")?;
+            let (sender, reply) = oneshot::channel();
+            let seconds = (deadline + GRACE_PERIOD).as_secs_f64();
+            outbox.post(Job::Send(Command { args, seconds, pending: Mutex::new(Some((sender, slot))) }));
+            reply.await.unwrap_or_else(|_| Err("the command was not run".into()))
         })
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        let leftover = Leftover { task, began: Instant::now(), at_most: Duration::from_millis(at_most_ms) };
-        self.outbox.post(Errand::Finish(Call::of(leftover, None)));
+        let background = BackgroundTask { task, started: Instant::now(), timeout: Duration::from_millis(at_most_ms) };
+        self.outbox.post(Job::Finish(PendingCall::of(background, None)));
     }
 }
 
 /// Waits until a command may be sent. An old one without a caller is given up, so that it holds up no newer ones.
-async fn wait_for_turn(turns: Arc<Semaphore>, deadline: Duration) -> Option<OwnedSemaphorePermit> {
-    let (mut turn, mut began) = (pin!(turns.acquire_owned()), None::<Instant>);
+async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration) -> Option<OwnedSemaphorePermit> {
+    let (mut slot, mut started) = (pin!(slots.acquire_owned()), None::<Instant>);
     poll_fn(|context| {
         // Half, because the caller's deadline began earlier.
-        if HAS_NO_CALLER.get() && began.is_some_and(|began| began.elapsed() >= deadline / 2) {
+        if IS_BACKGROUND.get() && started.is_some_and(|started| started.elapsed() >= deadline / 2) {
             return Poll::Ready(None);
         }
-        began.get_or_insert_with(Instant::now);
-        turn.as_mut().poll(context).map(Result::ok)
+        started.get_or_insert_with(Instant::now);
+        slot.as_mut().poll(context).map(Result::ok)
     })
     .await
 }
@@ -132,16 +132,16 @@ async fn wait_for_turn(turns: Arc<Semaphore>, deadline: Duration) -> Option<Owne
 #[pyclass(frozen, name = "_Command", module = "ratelimit._ratelimit")]
 pub(crate) struct Command {
     #[pyo3(get)]
-    words: Vec<String>,
+    args: Vec<String>,
     /// How long an answer is of use.
     #[pyo3(get)]
     seconds: f64,
-    reply: Mutex<Option<(oneshot::Sender<Answer>, OwnedSemaphorePermit)>>,
+    pending: Mutex<Option<(oneshot::Sender<CommandReply>, OwnedSemaphorePermit)>>,
 }
 
 #[pymethods]
 impl Command {
-    fn answer(&self, text: String) {
+    fn reply(&self, text: String) {
         self.end(Ok(text));
     }
 
@@ -151,27 +151,27 @@ impl Command {
 }
 
 impl Command {
-    fn end(&self, answer: Answer) {
-        if let Some((sender, _turn)) = self.reply.lock().unwrap_or_else(PoisonError::into_inner).take() {
+    fn end(&self, reply: CommandReply) {
+        if let Some((sender, _slot)) = self.pending.lock().unwrap_or_else(PoisonError::into_inner).take() {
             // It fails if nobody waits any more.
-            let _ = sender.send(answer);
+            let _ = sender.send(reply);
         }
     }
 }
 
 /// What is left of a call when its caller has gone: to receive a late answer, or to give permits back.
-struct Leftover {
+struct BackgroundTask {
     task: Task<()>,
-    began: Instant,
-    at_most: Duration,
+    started: Instant,
+    timeout: Duration,
 }
 
-impl Work for Leftover {
+impl PollCall for BackgroundTask {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>> {
-        HAS_NO_CALLER.set(true);
+        IS_BACKGROUND.set(true);
         let is_pending = self.task.as_mut().poll(&mut Context::from_waker(waker)).is_pending();
-        HAS_NO_CALLER.set(false);
-        Ok(match self.at_most.checked_sub(self.began.elapsed()) {
+        IS_BACKGROUND.set(false);
+        Ok(match self.timeout.checked_sub(self.started.elapsed()) {
             left @ Some(_) if is_pending => Step::Sleep(Some(timeout_ms(left))),
             _ => Step::Done(py.None()),
         })

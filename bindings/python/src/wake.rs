@@ -17,7 +17,7 @@ use std::os::unix::net::UnixStream as Socket;
 pub(crate) struct Notifier(Arc<Woken>);
 
 struct Woken {
-    numbers: Mutex<Vec<u64>>,
+    tokens: Mutex<Vec<u64>>,
     /// The reader and the writer. `fileno` opens them; as long as that fails, Python polls `take`.
     sockets: OnceLock<(Socket, Socket)>,
     process: u32,
@@ -27,7 +27,7 @@ struct Woken {
 impl Notifier {
     #[new]
     fn new() -> Notifier {
-        Notifier(Arc::new(Woken { numbers: Mutex::default(), sockets: OnceLock::new(), process: process_id() }))
+        Notifier(Arc::new(Woken { tokens: Mutex::default(), sockets: OnceLock::new(), process: process_id() }))
     }
 
     #[cfg(unix)]
@@ -49,7 +49,7 @@ impl Notifier {
         if let Some((reader, _)) = self.0.sockets.get() {
             let _ = (&*reader).read(&mut [0; 64]);
         }
-        mem::take(&mut self.0.numbers())
+        mem::take(&mut self.0.tokens())
     }
 
     /// Returns whether it belongs to the parent of this process.
@@ -59,8 +59,8 @@ impl Notifier {
 }
 
 impl Notifier {
-    pub(crate) fn waker(&self, number: u64) -> Waker {
-        Arc::new(Sleeper { woken: Arc::clone(&self.0), number }).into()
+    pub(crate) fn waker(&self, token: u64) -> Waker {
+        Arc::new(TokenWaker { woken: Arc::clone(&self.0), token }).into()
     }
 }
 
@@ -73,7 +73,7 @@ impl Woken {
         reader.set_nonblocking(true)?;
         writer.set_nonblocking(true)?;
         let (reader, _) = self.sockets.get_or_init(|| (reader, writer));
-        if !self.numbers().is_empty() {
+        if !self.tokens().is_empty() {
             self.signal();
         }
         Ok(reader)
@@ -86,25 +86,25 @@ impl Woken {
         }
     }
 
-    fn numbers(&self) -> MutexGuard<'_, Vec<u64>> {
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn tokens(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-struct Sleeper {
+struct TokenWaker {
     woken: Arc<Woken>,
-    number: u64,
+    token: u64,
 }
 
-impl Wake for Sleeper {
-    fn wake(self: Arc<Sleeper>) {
+impl Wake for TokenWaker {
+    fn wake(self: Arc<TokenWaker>) {
         if self.woken.process != process_id() {
             return;
         }
-        let mut numbers = self.woken.numbers();
-        numbers.push(self.number);
-        if numbers.len() == 1 {
-            drop(numbers);
+        let mut tokens = self.woken.tokens();
+        tokens.push(self.token);
+        if tokens.len() == 1 {
+            drop(tokens);
             self.woken.signal();
         }
     }

@@ -8,13 +8,13 @@ from .. import _ratelimit
 from .._handle import Handle
 from . import (
     DECISIONS,
-    DECISIONS_SAYS,
+    DECISIONS_HELP,
     DEGRADED,
-    DEGRADED_SAYS,
+    DEGRADED_HELP,
     IDENTITIES,
-    IDENTITIES_SAYS,
+    IDENTITIES_HELP,
     MAX_IDENTITIES,
-    MAX_IDENTITIES_SAYS,
+    MAX_IDENTITIES_HELP,
     REASONS,
     _validate,
 )
@@ -56,12 +56,12 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
             if size := limiter._size():
                 yield Observation(size[0], {"limiter": name})
 
-    def most(_: CallbackOptions) -> Iterator[Observation]:
+    def max_identities(_: CallbackOptions) -> Iterator[Observation]:
         for name, limiter in list(limiters.items()):
             if size := limiter._size():
                 yield Observation(size[1], {"limiter": name})
 
-    meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_SAYS)
-    meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_SAYS)
-    meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_SAYS)
-    meter.create_observable_gauge(MAX_IDENTITIES, [most], "{key}", MAX_IDENTITIES_SAYS)
+    meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_HELP)
+    meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_HELP)
+    meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_HELP)
+    meter.create_observable_gauge(MAX_IDENTITIES, [max_identities], "{key}", MAX_IDENTITIES_HELP)

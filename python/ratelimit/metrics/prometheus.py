@@ -8,13 +8,13 @@ from prometheus_client.registry import Collector
 from .._handle import Handle
 from . import (
     DECISIONS,
-    DECISIONS_SAYS,
+    DECISIONS_HELP,
     DEGRADED,
-    DEGRADED_SAYS,
+    DEGRADED_HELP,
     IDENTITIES,
-    IDENTITIES_SAYS,
+    IDENTITIES_HELP,
     MAX_IDENTITIES,
-    MAX_IDENTITIES_SAYS,
+    MAX_IDENTITIES_HELP,
     REASONS,
     _validate,
 )
@@ -41,10 +41,10 @@ class LimiterCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Reads each limiter once. Another thread may add limiters at the same time."""
-        decisions = CounterMetricFamily(DECISIONS, DECISIONS_SAYS, labels=["limiter", "kind"])
-        degraded = CounterMetricFamily(DEGRADED, DEGRADED_SAYS, labels=["limiter", "reason"])
-        identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS, labels=["limiter"])
-        most = GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS, labels=["limiter"])
+        decisions = CounterMetricFamily(DECISIONS, DECISIONS_HELP, labels=["limiter", "kind"])
+        degraded = CounterMetricFamily(DEGRADED, DEGRADED_HELP, labels=["limiter", "reason"])
+        identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP, labels=["limiter"])
+        max_identities = GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_HELP, labels=["limiter"])
         for name, limiter in list(self._limiters.items()):
             stats = limiter.stats()
             for kind, count in stats._asdict().items():
@@ -53,14 +53,14 @@ class LimiterCollector(Collector):
                 degraded.add_metric([name, reason], getattr(stats, reason))
             if size := limiter._size():
                 identities.add_metric([name], size[0])
-                most.add_metric([name], size[1])
-        yield from (decisions, identities, most, degraded)
+                max_identities.add_metric([name], size[1])
+        yield from (decisions, identities, max_identities, degraded)
 
     def describe(self) -> Iterable[Metric]:
         """Returns the names of the metrics, without reading the limiters."""
         return [
-            CounterMetricFamily(DECISIONS, DECISIONS_SAYS),
-            GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS),
-            GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS),
-            CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
+            CounterMetricFamily(DECISIONS, DECISIONS_HELP),
+            GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP),
+            GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_HELP),
+            CounterMetricFamily(DEGRADED, DEGRADED_HELP),
         ]

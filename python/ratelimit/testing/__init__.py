@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from .._ratelimit import ManualClock
 from ..web._limiters import has_async_client, in_use, only_counts
 from ..web._report import report_once
-from ..web.limit import switched_off
+from ..web.limit import disabled_blocks
 
 __all__ = ["ManualClock", "clear_limits", "limits_off"]
 
@@ -27,11 +27,11 @@ __all__ = ["ManualClock", "clear_limits", "limits_off"]
 @contextmanager
 def limits_off() -> Iterator[None]:
     """Turns all limits of `ratelimit.web` off in all threads, for a `with` block or a decorated plain function."""
-    switched_off.append(None)
+    disabled_blocks.append(None)
     try:
         yield
     finally:
-        switched_off.pop()
+        disabled_blocks.pop()
 
 
 def clear_limits() -> None:

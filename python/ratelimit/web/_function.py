@@ -10,11 +10,11 @@ from ._report import report_once
 
 T = TypeVar("T")
 
-USUAL_ANSWERS = frozenset({str, bytes, int, bool, tuple, type(None)})
+COMMON_RESULT_TYPES = frozenset({str, bytes, int, bool, tuple, type(None)})
 """These need no `isawaitable`, which is slow."""
 
 
-class Function:
+class Callback:
     """A function of the application, and the name of the option that it was given as."""
 
     __slots__ = ("_needs_thread", "function", "option")
@@ -32,49 +32,49 @@ class Function:
     async def call(self, can_wait: bool, *given: Any) -> Any:
         """Returns the function's answer. `can_wait` says whether an event loop runs the caller, and not `run`."""
         if self._needs_thread and can_wait:
-            answer = await self._call_in_thread(given)
+            result = await self._call_in_thread(given)
         else:
             try:
-                answer = self.function(*given)
+                result = self.function(*given)
             except Exception as error:
                 # Django keeps its database out of the event loop. A thread is slow, so only such functions get one.
                 django = sys.modules.get("django.core.exceptions")
                 if not (can_wait and django and isinstance(error, django.SynchronousOnlyOperation)):
                     raise
                 self._needs_thread = True
-                answer = await self._call_in_thread(given)
-        if type(answer) in USUAL_ANSWERS or not isawaitable(answer):
-            return answer
-        return await answer if can_wait or is_loop_running() else wait_for(answer)
+                result = await self._call_in_thread(given)
+        if type(result) in COMMON_RESULT_TYPES or not isawaitable(result):
+            return result
+        return await result if can_wait or is_loop_running() else wait_for(result)
 
     def _call_in_thread(self, given: tuple[Any, ...]) -> Awaitable[Any]:
         from asgiref.sync import sync_to_async
 
         return sync_to_async(self.function)(*given)
 
-    def check_true(self, answer: object) -> None:
+    def warn_if_not_bool(self, result: object) -> None:
         """Reports an answer that may be true by mistake, as `path == "/a" or "/b"` always is."""
-        if answer is not True and not isinstance(answer, re.Match):
-            kind = type(answer).__name__
+        if result is not True and not isinstance(result, re.Match):
+            kind = type(result).__name__
             report_once(f"wrong_result: {self} returned {kind}, which counts as True. Return True or False")
 
 
-def run(steps: Coroutine[Any, Any, T]) -> T:
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that has nothing to wait for, without an event loop."""
     try:
-        steps.send(None)
+        coroutine.send(None)
     except StopIteration as done:
         result: T = done.value
         return result
-    steps.close()
+    coroutine.close()
     raise TypeError("a function of this limit awaits something, but a synchronous server cannot wait for it")
 
 
-def wait_for(answer: Awaitable[T]) -> T:
+def wait_for(result: Awaitable[T]) -> T:
     """Blocks the thread of a synchronous server until an async function has ended."""
 
     async def finish() -> T:
-        return await answer
+        return await result
 
     # It uses the server's event loop if there is one, and runs Django's queries in this thread.
     if "asgiref.sync" in sys.modules:

@@ -19,17 +19,17 @@ def report_once(warning: str, error: Exception | None = None) -> None:
         logger.warning("%s", warning, exc_info=error, extra={"ratelimit_warning": warning.partition(":")[0]})
 
 
-FEW = 50
+TRACKED_LIMITERS = 50
 LIMITER_PER_REQUEST = (
     "limiter_per_request: a new limiter is made again and again, and each starts to count at 0. Make it once, at the "
     "top of a module"
 )
-made: "deque[weakref.ref[Limiter]]" = deque(maxlen=FEW)
+made: "deque[weakref.ref[Limiter]]" = deque(maxlen=TRACKED_LIMITERS)
 
 
-def report_made(limiter: Limiter) -> None:
+def track_limiter(limiter: Limiter) -> None:
     """Notes a limiter that is attached; reports it if all before it are gone, as if each served one request."""
-    if len(made) == FEW and all(other() is None for other in made):
+    if len(made) == TRACKED_LIMITERS and all(other() is None for other in made):
         report_once(LIMITER_PER_REQUEST)
     made.append(weakref.ref(limiter))
 

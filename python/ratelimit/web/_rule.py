@@ -7,12 +7,12 @@ from weakref import WeakKeyDictionary
 from .._limiter import Limiter
 from .._ratelimit import Policy, _denies_missing_key, _Terms
 from .._shared import SharedLimiter
-from ._function import Function
+from ._function import Callback
 from ._limiters import AnyLimiter, Limiters, in_use, only_counts
-from ._report import report_made, report_once
+from ._report import report_once, track_limiter
 from ._request import Request
-from ._workers import look_at_workers
-from .exchange import Exchange, Refusal
+from ._workers import warn_of_workers
+from .exchange import Denial, Exchange
 from .keys import by_ip, source_of
 from .options import Options, refunds_of
 
@@ -28,13 +28,13 @@ NOT_INHERITED = ("name", "names", "skip")
 class Rule:
     """A limiter, or a function that chooses one, with the options that say how a request is counted."""
 
-    def __init__(self, limit: AnyLimiter | Function, limiters: Limiters, options: Options) -> None:
+    def __init__(self, limit: AnyLimiter | Callback, limiters: Limiters, options: Options) -> None:
         self.limit = limit
         self.limiters = limiters
         self.options = options
         self.key = source_of(options.get("key", by_ip))
         cost = options.get("cost", 1)
-        self._cost = cost if isinstance(cost, int) else Function("cost", cost)
+        self._cost = cost if isinstance(cost, int) else Callback("cost", cost)
         self._skip = optional("skip", options.get("skip"))
         self._on_denied = optional("on_denied", options.get("on_denied"))
         self._refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
@@ -43,25 +43,25 @@ class Rule:
         self._counts_preflight = options.get("count_preflight", False)
         self.dry_run = options.get("dry_run", False)
         self.per_route = options.get("per_route", False)
-        self._by_text: dict[object, Attached] = {}
+        self._by_policies: dict[object, Attached] = {}
         self._by_limiter: WeakKeyDictionary[AnyLimiter, _Terms] = WeakKeyDictionary()
         self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
-        self._attached = None if isinstance(limit, Function) else self._attach(limit)
+        self._attached = None if isinstance(limit, Callback) else self._attach(limit)
 
-    async def decide(self, request: Request, exchange: Exchange, owner: object) -> Refusal | None:
+    async def decide(self, request: Request, exchange: Exchange, owner: object) -> Denial | None:
         """Notes the decision in the exchange, as that of `owner`; returns what to answer if the request is refused."""
         can_wait = request.can_wait
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
-            return await self.let_pass(exchange)
+            return await self.bypass(exchange)
         if self._skip is not None and (skipped := await self._skip.call(can_wait, request.given())):
-            self._skip.check_true(skipped)
-            return await self.let_pass(exchange)
-        attached = self._attached or self._read_plan(await cast(Function, self.limit).call(can_wait, request.given()))
+            self._skip.warn_if_not_bool(skipped)
+            return await self.bypass(exchange)
+        attached = self._attached or self._read_plan(await cast(Callback, self.limit).call(can_wait, request.given()))
         if not isinstance(attached, tuple):
             return None if attached is None else await attached.decide(request, exchange, owner)
         limiter, terms = attached
         if not limiter._is_shared:
-            look_at_workers()
+            warn_of_workers()
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
         if key is None or (type(key) is tuple and None in key):
             exchange.attached.append((terms, None))
@@ -85,21 +85,21 @@ class Rule:
             # Without the key, which may be a secret.
             logger.info("dry_run: a request would have been refused: %s, policy %d", decision.kind, decision.policy)
             return None
-        refusal = await exchange.refuse(request, decision, key)
+        denial = await exchange.deny(request, decision, key)
         if self._on_denied is None:
-            return refusal
-        return refusal._replace(own=await self._on_denied.call(can_wait, request.given(), decision))
+            return denial
+        return denial._replace(custom=await self._on_denied.call(can_wait, request.given(), decision))
 
-    async def let_pass(self, exchange: Exchange) -> Refusal | None:
+    async def bypass(self, exchange: Exchange) -> Denial | None:
         """Notes that the limit was not asked. The limits after it keep their names."""
         if self._attached:
             exchange.attached.append((self._attached[1], None))
         return None
 
-    async def _decide_without_key(self, request: Request, exchange: Exchange) -> Refusal | None:
+    async def _decide_without_key(self, request: Request, exchange: Exchange) -> Denial | None:
         if self._denies_missing_key:
             if not self.dry_run:
-                return await exchange.refuse(request)
+                return await exchange.deny(request)
             logger.info("dry_run: a request would have been refused: it has no key")
         elif self._missing_key_warning:
             report_once(self._missing_key_warning)
@@ -108,9 +108,9 @@ class Rule:
     def _attach(self, limiter: AnyLimiter) -> Attached:
         original = limiter._original or limiter
         if isinstance(original, Limiter) and not original._is_shared:
-            report_made(original)
+            track_limiter(original)
         if only_counts(original):
-            self._need_no_refund()
+            self._require_no_refund()
         in_use.add(original)
         return limiter, self._terms_of(limiter)
 
@@ -127,7 +127,7 @@ class Rule:
         options = self.options
         return _Terms(policies, names, options.get("fields", "standard"), options.get("saturated_status", 429))
 
-    def _need_no_refund(self) -> None:
+    def _require_no_refund(self) -> None:
         if self._refund_if is not None or self._cost != 1:
             name = "cost" if self._refund_if is None else "refund_if"
             raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
@@ -137,7 +137,7 @@ class Rule:
         name = self.options.get("name")
         try:
             if only_counts(self.limiters.make("1/day", "-probe")):
-                self._need_no_refund()
+                self._require_no_refund()
             self._terms("1/day", [] if name is None else [name])
         except (TypeError, ValueError) as error:
             if self.limiters.options.keys() & {"store", "lockout_ms"}:
@@ -151,7 +151,9 @@ class Rule:
             return None
         if isinstance(chosen, (str, Policy, list, tuple)):
             text = tuple(chosen) if isinstance(chosen, list) else chosen
-            return self._by_text.get(text) or self._by_text.setdefault(text, self._attach(self.limiters.of_plan(text)))
+            return self._by_policies.get(text) or self._by_policies.setdefault(
+                text, self._attach(self.limiters.of_plan(text))
+            )
         if isinstance(chosen, (Limiter, SharedLimiter)):
             return self._read_limiter(chosen)
         rule = getattr(chosen, "_rule", None)
@@ -183,11 +185,11 @@ class Rule:
         if "store" not in chosen.limiters.options:
             self._check_store_of(chosen.limit)
         limit = chosen.limit
-        self._check_lockout(chosen.options.get("lockout_ms") if isinstance(limit, Function) else limit._lockout_ms)
-        if not isinstance(limit, Function):
+        self._check_lockout(chosen.options.get("lockout_ms") if isinstance(limit, Callback) else limit._lockout_ms)
+        if not isinstance(limit, Callback):
             self._check_failures_of(limit)
         inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
-        if not isinstance(chosen.limit, Function) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
+        if not isinstance(chosen.limit, Callback) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
             report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
         return Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options}))
 
@@ -205,13 +207,13 @@ class Rule:
                 "requests while its store is down. Give on_store_error to that limit, or to shared(...)"
             )
 
-    def _check_store_of(self, chosen: AnyLimiter | Function) -> None:
-        if "store" in self.limiters.options and (isinstance(chosen, Function) or not chosen._is_shared):
+    def _check_store_of(self, chosen: AnyLimiter | Callback) -> None:
+        if "store" in self.limiters.options and (isinstance(chosen, Callback) or not chosen._is_shared):
             report_once(
                 f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
                 "Give the store to that limit too, or return text"
             )
 
 
-def optional(option: str, function: Any) -> Function | None:
-    return None if function is None else Function(option, function)
+def optional(option: str, function: Any) -> Callback | None:
+    return None if function is None else Callback(option, function)

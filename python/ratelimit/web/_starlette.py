@@ -13,7 +13,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from .._guard import RateLimited
-from .exchange import Exchange, Refusal, as_text
+from .exchange import Denial, Exchange, as_text
 from .routes import NO_ROUTE, Route, is_marked, is_view_marked
 
 if TYPE_CHECKING:
@@ -28,12 +28,12 @@ else:
 class RefusedRequest(RateLimited, FrameworkException):
     """Ends a request that a limit refused. `decision` and `key` are None if the request has no key."""
 
-    def __init__(self, refusal: Refusal, exchange: Exchange) -> None:
-        headers = dict(as_text(exchange.fields or []))
-        FrameworkException.__init__(self, refusal.status, HTTPStatus(refusal.status).phrase, headers)
-        self.refusal = refusal
-        self.decision = refusal.decision
-        self.key = refusal.key
+    def __init__(self, denial: Denial, exchange: Exchange) -> None:
+        headers = dict(as_text(exchange.denial_headers or []))
+        FrameworkException.__init__(self, denial.status, HTTPStatus(denial.status).phrase, headers)
+        self.refusal = denial
+        self.decision = denial.decision
+        self.key = denial.key
 
     def __str__(self) -> str:
         return "the request has no key" if self.decision is None else super().__str__()
@@ -45,15 +45,15 @@ def application_of(scope: Scope, wrapped: Any) -> Starlette | None:
     return app if isinstance(app, Starlette) else None
 
 
-def with_handler(refusal: Refusal, exchange: Exchange, scope: Scope, wrapped: Any = None) -> Refusal:
+def with_handler(denial: Denial, exchange: Exchange, scope: Scope, wrapped: Any = None) -> Denial:
     """Has the application's handler for 429 answer a refusal, unless `on_denied` has answered it."""
     app = application_of(scope, wrapped)
-    if refusal.own is None and refusal.status == 429 and app is not None and 429 in app.exception_handlers:
-        return refusal._replace(own=answer_to(RefusedRequest(refusal, exchange), scope, app))
-    return refusal
+    if denial.custom is None and denial.status == 429 and app is not None and 429 in app.exception_handlers:
+        return denial._replace(custom=exception_app(RefusedRequest(denial, exchange), scope, app))
+    return denial
 
 
-def answer_to(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | None:
+def exception_app(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | None:
     """Returns what answers an HTTPException as if a route had raised it; None for other exceptions."""
     app = application_of(scope, wrapped)
     if app is None or not isinstance(raised, HTTPException):

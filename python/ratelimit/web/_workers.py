@@ -37,7 +37,7 @@ def count_workers(arguments: Sequence[str], environment: Mapping[str, str]) -> i
 
 
 @functools.cache
-def look_at_workers() -> None:
+def warn_of_workers() -> None:
     """Warns if a limit is split over worker processes."""
     count = count_workers(sys.argv, os.environ)
     if count > 1:
@@ -45,7 +45,7 @@ def look_at_workers() -> None:
 
 
 @functools.cache
-def look_at_trust() -> None:
+def warn_of_spoofing() -> None:
     """Warns if the server passes on any address that a client claims."""
     option = re.search(r"--forwarded-allow-ips[= ](\S+)", " ".join(sys.argv))
     trusted = option[1] if option else os.environ.get("FORWARDED_ALLOW_IPS")

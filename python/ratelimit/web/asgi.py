@@ -10,7 +10,7 @@ from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._report import report_if_dropped, report_once
 from ._request import ScopeRequest
-from .exchange import NAME, Exchange, Refusal
+from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit, limit_of
 from .options import Options
 from .routes import NO_ROUTE, Marks, Route
@@ -28,7 +28,7 @@ Receive: TypeAlias = Callable[[], Awaitable[Message]]
 Send: TypeAlias = Callable[[Message], Awaitable[None]]
 App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
 
-REFUSED_HANDSHAKE = 403
+REJECTED_HANDSHAKE = 403
 """What a server answers if a websocket is closed before it is accepted."""
 NOT_GIVEN: Any = object()
 LIMIT_IS_NONE = "missing_limit: limit is None, so the application has no limit. Give one, or leave the argument out"
@@ -166,59 +166,59 @@ class RateLimitMiddleware:
             await self._pass_on(scope[NAME], scope, receive, send)
         else:
             exchange = scope[NAME] = Exchange()
-            sender = add_fields(exchange, send)
+            sender = add_headers(exchange, send)
             try:
                 await self._pass_on(exchange, scope, receive, sender)
             except (RateLimited, RateLimitException) as raised:
-                if exchange.is_answered:
+                if exchange.is_finalized:
                     raise
-                refusal = await exchange.refuse_raised(raised, ScopeRequest(scope))
-                await respond(self._with_handler(refusal, exchange, scope), scope, receive, sender)
+                denial = await exchange.deny_raised(raised, ScopeRequest(scope))
+                await respond(self._with_handler(denial, exchange, scope), scope, receive, sender)
             finally:
                 scope.pop(NAME, None)
 
     async def _pass_on(self, exchange: Exchange, scope: Scope, receive: Receive, send: Send) -> None:
-        app, refusal = self.app, None
+        app, denial = self.app, None
         if self.limit is not None:
             request = AsgiRequest(scope)
             request.middleware, request.receive = self, receive
             is_default = Marks.exist and not is_routed(scope)
             try:
-                refusal = await self.limit.decide(request, exchange, is_default)
+                denial = await self.limit.decide(request, exchange, is_default)
             except Exception as raised:
                 support = starlette_support()
-                if not (answer := support and support.answer_to(raised, scope, app)):
+                if not (handler := support and support.exception_app(raised, scope, app)):
                     raise
-                app = answer
+                app = handler
             if request.body:
                 receive = request.body.replay
-        if refusal is None:
+        if denial is None:
             await app(scope, receive, send)
         else:
-            await respond(self._with_handler(refusal, exchange, scope), scope, receive, send)
+            await respond(self._with_handler(denial, exchange, scope), scope, receive, send)
 
-    def _with_handler(self, refusal: Refusal, exchange: Exchange, scope: Scope) -> Refusal:
+    def _with_handler(self, denial: Denial, exchange: Exchange, scope: Scope) -> Denial:
         support = starlette_support()
-        return support.with_handler(refusal, exchange, scope, self.app) if support else refusal
+        return support.with_handler(denial, exchange, scope, self.app) if support else denial
 
 
-def add_fields(exchange: Exchange, send: Send) -> Send:
+def add_headers(exchange: Exchange, send: Send) -> Send:
     """Wraps `send` so that the first message of the response carries the fields."""
     exchange.has_sender = True
 
-    async def send_with_fields(message: Message) -> None:
+    async def send_with_headers(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            fields = await exchange.answer(message.get("status", 101), True)
-            message = {**message, "headers": exchange.merge(fields, message.get("headers", ()))}
-        elif kind == "websocket.close" and not exchange.is_answered:
-            await exchange.answer(REFUSED_HANDSHAKE, True)
+            limit_headers = await exchange.finalize(message.get("status", 101), True)
+            message = {**message, "headers": exchange.merge(limit_headers, message.get("headers", ()))}
+        elif kind == "websocket.close" and not exchange.is_finalized:
+            await exchange.finalize(REJECTED_HANDSHAKE, True)
         await send(message)
 
-    return send_with_fields
+    return send_with_headers
 
 
-async def respond(refusal: Refusal, scope: Scope, receive: Receive, send: Send) -> None:
+async def respond(denial: Denial, scope: Scope, receive: Receive, send: Send) -> None:
     """Sends a refusal. Its fields are added on the way."""
     prefix = ""
     if scope["type"] == "websocket":
@@ -226,14 +226,14 @@ async def respond(refusal: Refusal, scope: Scope, receive: Receive, send: Send) 
             await send({"type": "websocket.close", "code": 1008, "reason": "too many requests"})
             return
         prefix = "websocket."
-    if callable(refusal.own):
-        await refusal.own_response()(scope, receive, send)
+    if callable(denial.custom):
+        await denial.custom_response()(scope, receive, send)
         return
-    refusal = refusal.with_own_body()
+    denial = denial.with_custom_body()
     headers = [
-        (b"content-type", refusal.content_type.encode()),
-        (b"content-length", str(len(refusal.body)).encode()),
+        (b"content-type", denial.content_type.encode()),
+        (b"content-length", str(len(denial.body)).encode()),
     ]
-    await send({"type": f"{prefix}http.response.start", "status": refusal.status, "headers": headers})
-    body = b"" if scope.get("method") == "HEAD" else refusal.body
+    await send({"type": f"{prefix}http.response.start", "status": denial.status, "headers": headers})
+    body = b"" if scope.get("method") == "HEAD" else denial.body
     await send({"type": f"{prefix}http.response.body", "body": body})

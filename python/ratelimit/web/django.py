@@ -17,7 +17,7 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
-from .exchange import NAME, Exchange, Refusal, as_text
+from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit, limit_of
 from .routes import NO_ROUTE, Route, is_view_marked
 
@@ -39,9 +39,9 @@ class DjangoRequest(EnvironRequest):
         joined = EnvironRequest.lines(self, header)
         if joined and b"," in joined[0] and hasattr(self._given, "scope"):
             # ASGI has the lines apart. They count unless a middleware has changed the header.
-            apart = ScopeRequest(self._given.scope).lines(header)
-            if b",".join(apart) == joined[0]:
-                return apart
+            separate = ScopeRequest(self._given.scope).lines(header)
+            if b",".join(separate) == joined[0]:
+                return separate
         return joined
 
     def find_route(self) -> Route:
@@ -58,7 +58,11 @@ class DjangoRequest(EnvironRequest):
         view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
         method = getattr(view, "actions", {}).get(self.method.lower(), self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
-        limits = [getattr(made, "__self__", None) for made in throttles] if isinstance(throttles, (list, tuple)) else []
+        limits = (
+            [getattr(throttle, "__self__", None) for throttle in throttles]
+            if isinstance(throttles, (list, tuple))
+            else []
+        )
         is_replaced = any(isinstance(limit, RateLimit) and limit._is_replacing for limit in limits)
         is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
         # i18n_patterns puts the language before the route, and each language would count apart.
@@ -91,15 +95,15 @@ class RateLimitMiddleware:
             if hasattr(settings, "ROOT_URLCONF"):
                 _ = get_resolver().url_patterns
             self._has_views = True
-        steps = answer(request, self.limit, self.get_response, self.is_async, is_default=True)
-        return steps if self.is_async else run(steps)
+        coroutine = handle_request(request, self.limit, self.get_response, self.is_async, is_default=True)
+        return coroutine if self.is_async else run(coroutine)
 
     def process_exception(self, request: HttpRequest, raised: Exception) -> Any:
         """Answers the refusal of a decorator or a guard in a view."""
         if not isinstance(raised, (RateLimited, RateLimitException)):
             return None
         exchange = carrier(request)[NAME]
-        return response_of(run(exchange.refuse_raised(raised, EnvironRequest(request.META, request))))
+        return response_of(run(exchange.deny_raised(raised, EnvironRequest(request.META, request))))
 
 
 def limit_of_settings() -> RateLimit | None:
@@ -125,8 +129,10 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         # A method of a view class has its object before the request.
         request = next(value for value in args if hasattr(value, "META"))
         can_wait = is_async or (is_dispatch and is_of_async_class(view, args[0]))
-        steps = answer(cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, is_default=False)
-        return steps if can_wait else run(steps)
+        coroutine = handle_request(
+            cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, is_default=False
+        )
+        return coroutine if can_wait else run(coroutine)
 
     limit._mark(limited)
     if is_async:
@@ -141,7 +147,7 @@ def is_of_async_class(dispatch: Any, first: object) -> bool:
     return bool(getattr(owner, "view_is_async", False))
 
 
-async def answer(
+async def handle_request(
     request: HttpRequest,
     limit: RateLimit | None,
     get_response: Callable[[HttpRequest], Any],
@@ -158,21 +164,19 @@ async def answer(
         exchange.has_sender = True
         if not is_default:
             check_setting_is_used()
-    refusal = (
-        await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default) if limit else None
-    )
-    if refusal is None:
+    denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default) if limit else None
+    if denial is None:
         response = get_response(request)
         if not isinstance(response, HttpResponseBase) and isawaitable(response):
             response = await response
     else:
-        response = response_of(refusal)
+        response = response_of(denial)
         # Django renders the template of a view's response only.
         if is_default and hasattr(response, "render"):
             response = await sync_to_async(response.render)() if can_wait else response.render()
     if is_outermost:
-        fields = as_text(await exchange.answer(response.status_code, can_wait))
-        for name, value in exchange.merge(fields, response.items()):
+        limit_headers = as_text(await exchange.finalize(response.status_code, can_wait))
+        for name, value in exchange.merge(limit_headers, response.items()):
             response[name] = value
     return response
 
@@ -185,8 +189,8 @@ def check_setting_is_used() -> None:
         report_once(UNUSED_SETTING)
 
 
-def response_of(refusal: Refusal) -> Any:
-    if isinstance(refusal.own, HttpResponseBase):
-        return refusal.own_response()
-    refusal = refusal.with_own_body()
-    return HttpResponse(refusal.body, status=refusal.status, content_type=refusal.content_type)
+def response_of(denial: Denial) -> Any:
+    if isinstance(denial.custom, HttpResponseBase):
+        return denial.custom_response()
+    denial = denial.with_custom_body()
+    return HttpResponse(denial.body, status=denial.status, content_type=denial.content_type)

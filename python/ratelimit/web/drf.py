@@ -35,23 +35,23 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
         # The framework asks all throttles, also after one has refused.
-        if exchange.fields is not None:
+        if exchange.denial_headers is not None:
             return False
         is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
-        refusal = run(self._limit.decide(DjangoRequest(request._request.META, request), exchange, is_default))
-        if refusal is None:
+        denial = run(self._limit.decide(DjangoRequest(request._request.META, request), exchange, is_default))
+        if denial is None:
             return True
-        wait = dict[bytes, bytes](exchange.fields or ()).get(b"retry-after")
+        wait = dict[bytes, bytes](exchange.denial_headers or ()).get(b"retry-after")
         self._wait = float(wait) if wait else None
-        if refusal.own is not None:
+        if denial.custom is not None:
             # A throttle cannot return a response. The view is made for this request, and handles the refusal next.
-            response = response_of(refusal)
+            response = response_of(denial)
             view.handle_exception = lambda _: response
-        elif refusal.status == 403:
+        elif denial.status == 403:
             raise PermissionDenied
-        elif refusal.status != 429:
+        elif denial.status != 429:
             saturated = Throttled(self._wait)
-            saturated.status_code = refusal.status
+            saturated.status_code = denial.status
             raise saturated
         return False
 

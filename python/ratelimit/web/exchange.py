@@ -11,7 +11,7 @@ from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from .._shared import SharedLimiter
 from .._sleep import finish, finish_in_loop
 from ..exception import RateLimitException
-from ._function import Function, wait_for
+from ._function import Callback, wait_for
 from ._limiters import AnyLimiter, has_async_client, only_counts
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
@@ -19,54 +19,69 @@ from ._request import ACCEPT, Request, carrier
 NAME = "ratelimit"
 """Where a request holds its exchange: this key of an ASGI scope or a WSGI environ."""
 
-Field = tuple[bytes, bytes]
-LONGEST_WAIT_S = 10**9
+HeaderPair = tuple[bytes, bytes]
+MAX_WAIT_S = 10**9
 # As the interfaces have them: ASGI in bytes, the others in text.
-LISTS = {"ratelimit-policy", "ratelimit", b"ratelimit-policy", b"ratelimit"}
-OTHERS = ("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-ratelimit-saturated", "retry-after")
-NAMES = {*LISTS, *OTHERS, *(name.encode() for name in OTHERS)}
+LIST_HEADERS = {"ratelimit-policy", "ratelimit", b"ratelimit-policy", b"ratelimit"}
+SINGLE_HEADERS = (
+    "x-ratelimit-limit",
+    "x-ratelimit-remaining",
+    "x-ratelimit-reset",
+    "x-ratelimit-saturated",
+    "retry-after",
+)
+NAMES = {*LIST_HEADERS, *SINGLE_HEADERS, *(name.encode() for name in SINGLE_HEADERS)}
 
-Charge: TypeAlias = tuple[object, AnyLimiter, Key, Decision, Function | None]
+Charge: TypeAlias = tuple[object, AnyLimiter, Key, Decision, Callback | None]
 """What one limit took for the request: the RateLimit, its limiter, the key, the decision, and its `refund_if`."""
 
 
-class Refusal(NamedTuple):
+class Denial(NamedTuple):
     """What a refused request is answered with."""
 
     status: int
     content_type: str
     body: bytes
-    own: Any = None
+    custom: Any = None
     """The response that `on_denied` returned, in place of the other three."""
     decision: Any = None
     key: Any = None
 
-    def with_own_body(self) -> "Refusal":
+    def with_custom_body(self) -> "Denial":
         """Reads an answer of `on_denied` that is no response of the framework, but text, bytes or data for JSON."""
-        own = self.own
-        if isinstance(own, (str, bytes)):
-            body = own.encode() if isinstance(own, str) else own
+        custom = self.custom
+        if isinstance(custom, (str, bytes)):
+            body = custom.encode() if isinstance(custom, str) else custom
             return self._replace(content_type="text/plain; charset=utf-8", body=body)
-        if isinstance(own, (dict, list)):
-            return self._replace(content_type="application/json", body=json.dumps(own).encode())
-        if own is not None:
+        if isinstance(custom, (dict, list)):
+            return self._replace(content_type="application/json", body=json.dumps(custom).encode())
+        if custom is not None:
             report_once(
-                f"wrong_result: on_denied returned {type(own).__name__}, so the usual refusal is sent. Return a "
+                f"wrong_result: on_denied returned {type(custom).__name__}, so the usual refusal is sent. Return a "
                 "response, text, a dict or None"
             )
         return self
 
-    def own_response(self) -> Any:
+    def custom_response(self) -> Any:
         """Returns the response of `on_denied`; reports it if its status was left out."""
-        if getattr(self.own, "status_code", None) == 200:
+        if getattr(self.custom, "status_code", None) == 200:
             report_once("wrong_result: on_denied returned a response with status 200. Give it the status 429")
-        return self.own
+        return self.custom
 
 
 class Exchange:
     """Collects the decisions about one request. The outermost limit makes it, those within it add to it."""
 
-    __slots__ = ("attached", "charges", "decisions", "fields", "has_default", "has_sender", "is_answered", "refunded")
+    __slots__ = (
+        "attached",
+        "charges",
+        "decisions",
+        "denial_headers",
+        "has_default",
+        "has_sender",
+        "is_finalized",
+        "refunded",
+    )
 
     def __init__(self) -> None:
         self.attached: list[tuple[_Terms, Decision | None]] = []
@@ -76,46 +91,46 @@ class Exchange:
         """The limits whose `refund` the handler has called."""
         self.has_default = False
         """Whether a limit of the whole application applies."""
-        self.fields: list[Field] | None = None
+        self.denial_headers: list[HeaderPair] | None = None
         """The fields of a refusal; None if no limit refused the request."""
         self.has_sender = False
         """Whether something adds the fields to the response."""
-        self.is_answered = False
+        self.is_finalized = False
 
-    async def refuse_raised(self, raised: Exception, request: Request) -> Refusal:
+    async def deny_raised(self, raised: Exception, request: Request) -> Denial:
         """Refuses a request whose handler raised a refusal. Its limit is not public, only the time to wait is."""
         decision = decision_of(raised)
         self.attached.append((UNNAMED, decision))
-        return await self.refuse(request, decision, getattr(raised, "key", None))
+        return await self.deny(request, decision, getattr(raised, "key", None))
 
-    async def refuse(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Refusal:
+    async def deny(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Denial:
         """Returns what the request is answered with, and gives back what the limits around the refusing one took."""
         await self._roll_back(request.can_wait)
         accept = request.lines(ACCEPT)
-        self.fields, refusal = self._respond(accept)
-        return Refusal(*(refusal or _missing_key_refusal(accept)), None, decision, key)
+        self.denial_headers, denial = self._respond(accept)
+        return Denial(*(denial or _missing_key_refusal(accept)), None, decision, key)
 
     async def _roll_back(self, can_wait: bool) -> None:
         """Rolls back every charge, even if the task is cancelled while one rollback is in flight."""
         if self.charges:
             try:
-                await give_back(self.charges.pop(), can_wait, was_served=False)
+                await release(self.charges.pop(), can_wait, was_served=False)
             finally:
                 await self._roll_back(can_wait)
 
-    async def answer(self, status: int, can_wait: bool) -> list[Field]:
+    async def finalize(self, status: int, can_wait: bool) -> list[HeaderPair]:
         """Returns the fields of the response, which has this status; gives back what the request does not cost."""
-        self.is_answered = True
-        if self.fields is not None:
-            return self.fields
+        self.is_finalized = True
+        if self.denial_headers is not None:
+            return self.denial_headers
         # Each is given back once, also if a WSGI application starts its response again.
         while self.charges:
             owner, _, _, _, refund_if = charge = self.charges.pop(0)
-            if owner in self.refunded or (refund_if is not None and await is_free(refund_if, status, can_wait)):
-                await give_back(charge, can_wait, was_served=True)
+            if owner in self.refunded or (refund_if is not None and await should_refund(refund_if, status, can_wait)):
+                await release(charge, can_wait, was_served=True)
         return self._respond([])[0] if self.attached else []
 
-    def merge(self, fields: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
+    def merge(self, limit_headers: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
         """Adds the fields to the headers of the response, both as text or both as bytes.
 
         The application may have set such fields itself, if it passes on the response of another server. Items of
@@ -124,25 +139,29 @@ class Exchange:
         headers = list(headers)
         for name, _ in headers:
             if name.lower() in NAMES:
-                return self._merge_with_theirs(fields, headers)
-        return fields + headers
+                return self._merge_with_theirs(limit_headers, headers)
+        return limit_headers + headers
 
-    def _merge_with_theirs(self, fields: list[tuple[AnyStr, AnyStr]], headers: list[tuple[AnyStr, AnyStr]]) -> Any:
+    def _merge_with_theirs(
+        self, limit_headers: list[tuple[AnyStr, AnyStr]], headers: list[tuple[AnyStr, AnyStr]]
+    ) -> Any:
         theirs: list[tuple[AnyStr, AnyStr]] = [
             (name.lower(), value) for name, value in headers if name.lower() in NAMES
         ]
-        if self.fields is None:
-            if any(name not in LISTS for name, _ in theirs):
-                fields = [field for field in fields if field[0] in LISTS]
-            fields = [(name, join(value, [line for other, line in theirs if other == name])) for name, value in fields]
-        ours = {name for name, _ in fields}
-        return fields + [header for header in headers if header[0].lower() not in ours]
+        if self.denial_headers is None:
+            if any(name not in LIST_HEADERS for name, _ in theirs):
+                limit_headers = [header for header in limit_headers if header[0] in LIST_HEADERS]
+            limit_headers = [
+                (name, join(value, [line for other, line in theirs if other == name])) for name, value in limit_headers
+            ]
+        ours = {name for name, _ in limit_headers}
+        return limit_headers + [header for header in headers if header[0].lower() not in ours]
 
-    def _respond(self, accept: list[bytes]) -> tuple[list[Field], tuple[int, str, bytes] | None]:
-        fields, refusal, warning = _http_respond(self.attached, accept)
+    def _respond(self, accept: list[bytes]) -> tuple[list[HeaderPair], tuple[int, str, bytes] | None]:
+        limit_headers, denial, warning = _http_respond(self.attached, accept)
         if warning is not None:
             report_once(warning)
-        return fields, refusal
+        return limit_headers, denial
 
 
 def decisions(request: object) -> list[Decision]:
@@ -154,11 +173,11 @@ def decisions(request: object) -> list[Decision]:
     return list(exchange.decisions) if exchange else []
 
 
-async def is_free(refund_if: Function, status: int, can_wait: bool) -> bool:
+async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:
     """Asks `refund_if`. The handler has done its work, so an error here must not take the response away."""
     try:
-        if answer := await refund_if.call(can_wait, status):
-            refund_if.check_true(answer)
+        if result := await refund_if.call(can_wait, status):
+            refund_if.warn_if_not_bool(result)
             return True
     except Exception as error:
         advice = "so nothing is refunded. It gets the status as an integer, and must return True or False"
@@ -166,7 +185,7 @@ async def is_free(refund_if: Function, status: int, can_wait: bool) -> bool:
     return False
 
 
-async def give_back(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
+async def release(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
     """Gives back what a limiter took. All web limits do it here.
 
     A request that was not served gets all of it back. A refund would subtract what a bucket has gained since.
@@ -178,7 +197,7 @@ async def give_back(charge: Charge, can_wait: bool, *, was_served: bool) -> None
         await (limiter.arefund(key, decision) if was_served else finish_in_loop(limiter._undo(key, decision), limiter))
     elif has_async_client(limiter):
         # Under ASGI, Django runs a plain view in a thread.
-        wait_for(give_back(charge, True, was_served=was_served))
+        wait_for(release(charge, True, was_served=was_served))
     elif was_served:
         limiter.refund(key, decision)
     else:
@@ -193,7 +212,7 @@ def decision_of(raised: Exception) -> Decision:
     if isinstance(raised, RateLimited):
         return raised.decision
     wait_s = raised.period_remaining if isinstance(raised, RateLimitException) else 0
-    wait_ms = max(1, math.ceil(min(wait_s, LONGEST_WAIT_S) * 1000))
+    wait_ms = max(1, math.ceil(min(wait_s, MAX_WAIT_S) * 1000))
     return Decision(
         kind="denied", policy=0, limit=0, remaining=0, cost=1, reset_after_ms=wait_ms, retry_after_ms=wait_ms, at_ms=0
     )
@@ -206,6 +225,6 @@ def join(first: AnyStr, more: list[AnyStr]) -> AnyStr:
     return joined
 
 
-def as_text(fields: Iterable[Field]) -> list[tuple[str, str]]:
+def as_text(limit_headers: Iterable[HeaderPair]) -> list[tuple[str, str]]:
     """Returns fields as WSGI has them."""
-    return [(name.decode(), value.decode()) for name, value in fields]
+    return [(name.decode(), value.decode()) for name, value in limit_headers]

@@ -11,8 +11,8 @@ from starlette.requests import HTTPConnection
 from .._guard import RateLimited
 from ._report import report_once
 from ._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
-from .asgi import AsgiRequest, Receive, Scope, Send, add_fields, respond, with_method
-from .exchange import NAME, Exchange, Refusal
+from .asgi import AsgiRequest, Receive, Scope, Send, add_headers, respond, with_method
+from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit
 
 HANDLERS = "starlette.exception_handlers"
@@ -27,21 +27,21 @@ MISSING_MIDDLEWARE = (
 class AnsweredRequest(RateLimited):
     """Ends a refused request whose response is chosen already. No handler of the application gets it."""
 
-    def __init__(self, refusal: Refusal) -> None:
-        super().__init__(refusal.decision, refusal.key)
-        self.refusal = refusal
+    def __init__(self, denial: Denial) -> None:
+        super().__init__(denial.decision, denial.key)
+        self.refusal = denial
 
 
-class RefusalResponse:
+class DenialResponse:
     """Sends a refusal as an ASGI application; with its fields, if no middleware is there to add them."""
 
-    def __init__(self, refusal: Refusal, exchange: Exchange) -> None:
-        self._refusal = refusal
+    def __init__(self, denial: Denial, exchange: Exchange) -> None:
+        self._refusal = denial
         self._exchange = exchange
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if not self._exchange.has_sender:
-            send = add_fields(self._exchange, send)
+            send = add_headers(self._exchange, send)
         await respond(self._refusal, scope, receive, send)
 
 
@@ -52,14 +52,14 @@ async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
     """
     exchange = connection.scope.setdefault(NAME, Exchange())
     if isinstance(raised, (RefusedRequest, AnsweredRequest)):
-        return RefusalResponse(raised.refusal, exchange)
-    refusal = await exchange.refuse_raised(raised, AsgiRequest(connection.scope, connection))
-    return RefusalResponse(with_handler(refusal, exchange, connection.scope), exchange)
+        return DenialResponse(raised.refusal, exchange)
+    denial = await exchange.deny_raised(raised, AsgiRequest(connection.scope, connection))
+    return DenialResponse(with_handler(denial, exchange, connection.scope), exchange)
 
 
 def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
     """Returns the function that is `limit.fastapi`."""
-    document_refusals()
+    document_denials()
     # A dependency cannot tell whether it belongs to one route or to many, but only many need to be counted apart.
     is_default = limit._rule.per_route
 
@@ -70,13 +70,13 @@ def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
             exchange = scope[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
         given = connection if scope["type"] == "http" else with_method(connection)
-        refusal = await limit.decide(AsgiRequest(scope, given), exchange, is_default)
-        if refusal is not None:
-            refusal = with_handler(refusal, exchange, scope)
+        denial = await limit.decide(AsgiRequest(scope, given), exchange, is_default)
+        if denial is not None:
+            denial = with_handler(denial, exchange, scope)
             handlers = scope.get(HANDLERS, ({},))[0]
             handlers.setdefault(RateLimited, rate_limited)
             handlers.setdefault(AnsweredRequest, rate_limited)
-            raise RefusedRequest(refusal, exchange) if refusal.own is None else AnsweredRequest(refusal)
+            raise RefusedRequest(denial, exchange) if denial.custom is None else AnsweredRequest(denial)
 
     def make(connection: HTTPConnection = None) -> Any:  # type: ignore[assignment]  # FastAPI knows this type only.
         if connection is None:
@@ -92,7 +92,7 @@ def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
 
 
 @functools.cache
-def document_refusals() -> None:
+def document_denials() -> None:
     """Has OpenAPI list status 429 for the routes that have a limit.
 
     A dependency cannot add a response to its route, so the schema is completed when it is made.
@@ -102,13 +102,13 @@ def document_refusals() -> None:
     @functools.wraps(make_schema)
     def openapi(self: FastAPI) -> dict[str, Any]:
         schema = make_schema(self)
-        add_refusals(schema.get("paths", {}), self.routes)
+        add_denials(schema.get("paths", {}), self.routes)
         return schema
 
     FastAPI.openapi = openapi  # type: ignore[method-assign]
 
 
-def add_refusals(paths: Mapping[str, Any], routes: Iterable[Any]) -> None:
+def add_denials(paths: Mapping[str, Any], routes: Iterable[Any]) -> None:
     for route in single_routes(routes):
         if any(hasattr(call, "is_rate_limit") for call in dependencies_of(getattr(route, "dependant", None))):
             # A websocket has no methods.

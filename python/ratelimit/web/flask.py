@@ -15,7 +15,7 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest
-from .exchange import NAME, NAMES, Exchange, Refusal, as_text
+from .exchange import NAME, NAMES, Denial, Exchange, as_text
 from .limit import RateLimit
 from .routes import NO_ROUTE, Route, is_marked, is_view_marked
 
@@ -53,13 +53,13 @@ class FlaskRequest(EnvironRequest):
 class RefusedRequest(TooManyRequests):
     """What the application's handler for 429 gets. `retry_after` is in whole seconds."""
 
-    def __init__(self, refusal: Refusal) -> None:
-        wait = refusal.decision.retry_after
-        description = str(RateLimited(refusal.decision, refusal.key))
+    def __init__(self, denial: Denial) -> None:
+        wait = denial.decision.retry_after
+        description = str(RateLimited(denial.decision, denial.key))
         super().__init__(description, retry_after=None if wait is None else max(1, math.ceil(wait)))
-        self.refusal = refusal
-        self.decision = refusal.decision
-        self.key = refusal.key
+        self.refusal = denial
+        self.decision = denial.decision
+        self.key = denial.key
 
 
 def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
@@ -71,15 +71,15 @@ def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
             app.register_error_handler(raised, rate_limited)
     if isinstance(app, Blueprint):
         limit._mark(app)
-        app.record_once(lambda state: catch_refusals(state.app))
+        app.record_once(lambda state: catch_denials(state.app))
     else:
-        catch_refusals(app)
+        catch_denials(app)
 
 
-def catch_refusals(app: Any) -> None:
+def catch_denials(app: Any) -> None:
     """Gives a view's RateLimited to Flask's own handlers. Extensions such as Flask-RESTful would answer it with 500."""
     dispatch = app.dispatch_request
-    if hasattr(dispatch, "catches_refusals"):
+    if hasattr(dispatch, "catches_denials"):
         return
 
     def dispatch_request(*context: Any) -> Any:
@@ -88,7 +88,7 @@ def catch_refusals(app: Any) -> None:
         except (RateLimited, RateLimitException) as raised:
             return type(app).handle_user_exception(app, *context, raised)
 
-    vars(dispatch_request)["catches_refusals"] = True
+    vars(dispatch_request)["catches_denials"] = True
     app.dispatch_request = dispatch_request
 
 
@@ -98,8 +98,8 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
-        refused = check(limit)
-        return current_app.ensure_sync(view)(*args, **options) if refused is None else refused
+        denied = check(limit)
+        return current_app.ensure_sync(view)(*args, **options) if denied is None else denied
 
     limit._mark(limited)
     for function in layers(view):
@@ -128,11 +128,11 @@ def layers(view: Any) -> Iterator[Any]:
 
 def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Response | None:
     """Decides about the current request by the limit of a view or of a `group`; returns the response to a refusal."""
-    exchange, asked = current(group)
-    if limit._override_defaults and group is not None and asked.route().is_exempt:
+    exchange, flask_request = current(group)
+    if limit._override_defaults and group is not None and flask_request.route().is_exempt:
         return None
-    refusal = run(limit.decide(asked, exchange, group is not None))
-    return None if refusal is None else response_of(refusal)
+    denial = run(limit.decide(flask_request, exchange, group is not None))
+    return None if denial is None else response_of(denial)
 
 
 def rate_limited(raised: Exception) -> Response:
@@ -141,9 +141,9 @@ def rate_limited(raised: Exception) -> Response:
     `RateLimit.init_app` registers it. Without that write `app.register_error_handler(RateLimited, rate_limited)`.
     """
     if isinstance(raised, RefusedRequest):
-        return usual_response(raised.refusal)
-    exchange, asked = current()
-    return response_of(run(exchange.refuse_raised(raised, asked)))
+        return default_response(raised.refusal)
+    exchange, flask_request = current()
+    return response_of(run(exchange.deny_raised(raised, flask_request)))
 
 
 def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRequest]:
@@ -153,33 +153,33 @@ def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRe
     if exchange is None:
         exchange = environ[NAME] = Exchange()
         exchange.has_sender = True
-        after_this_request(functools.partial(add_fields, exchange))
-    asked = FlaskRequest(environ, request)
-    asked.group = group
-    return exchange, asked
+        after_this_request(functools.partial(add_headers, exchange))
+    flask_request = FlaskRequest(environ, request)
+    flask_request.group = group
+    return exchange, flask_request
 
 
-def add_fields(exchange: Exchange, response: Response) -> Response:
-    fields = as_text(run(exchange.answer(response.status_code, False)))
+def add_headers(exchange: Exchange, response: Response) -> Response:
+    limit_headers = as_text(run(exchange.finalize(response.status_code, False)))
     if any(name.lower() in NAMES for name, _ in response.headers):
-        fields = exchange.merge(fields, response.headers)
+        limit_headers = exchange.merge(limit_headers, response.headers)
         response.headers.clear()
-    for name, value in fields:
+    for name, value in limit_headers:
         response.headers.add(name, value)
     return response
 
 
-def response_of(refusal: Refusal) -> Response:
+def response_of(denial: Denial) -> Response:
     """Returns the response of `on_denied`, else that of the handler for 429, else ours."""
-    own = refusal.own
-    if own is None and refusal.status == 429 and (handler := handler_for_429()):
-        own = current_app.ensure_sync(handler)(RefusedRequest(refusal))
-    if not (callable(own) or isinstance(own, (str, bytes, dict, list, tuple, Iterator))):
-        return usual_response(refusal.with_own_body())
-    response = current_app.make_response(cast(Any, own))
-    has_status = isinstance(own, tuple) and isinstance(own[1], (int, str))
+    custom = denial.custom
+    if custom is None and denial.status == 429 and (handler := handler_for_429()):
+        custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
+    if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
+        return default_response(denial.with_custom_body())
+    response = current_app.make_response(cast(Any, custom))
+    has_status = isinstance(custom, tuple) and isinstance(custom[1], (int, str))
     if response.status_code == 200 and not has_status:
-        response.status_code = refusal.status
+        response.status_code = denial.status
     return response
 
 
@@ -192,5 +192,5 @@ def handler_for_429() -> Any:
     return None
 
 
-def usual_response(refusal: Refusal) -> Response:
-    return Response(refusal.body, refusal.status, content_type=refusal.content_type)
+def default_response(denial: Denial) -> Response:
+    return Response(denial.body, denial.status, content_type=denial.content_type)

@@ -8,10 +8,10 @@ from typing import Any, TypeAlias, overload
 from .._limiter import Key
 from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_header_warning
 from .._store import is_async
-from ._function import Function
+from ._function import Callback
 from ._report import report_once
 from ._request import Header, Request, request_of
-from ._workers import look_at_trust
+from ._workers import warn_of_spoofing
 
 TrustedProxies: TypeAlias = int | str | Iterable[str]
 """How many proxies stand before the server, or their networks: `1`, `"10.0.0.0/8"`, `["10.0.0.0/8", "192.0.2.7"]`."""
@@ -50,7 +50,7 @@ class ByIp(KeySource):
         self, trusted_proxies: TrustedProxies = 0, forwarding_field: str = "x-forwarded-for", ipv6_prefix: int = 64
     ) -> None:
         self._clients = clients(trusted_proxies, forwarding_field, ipv6_prefix)
-        self._field = Header(forwarding_field)
+        self._header = Header(forwarding_field)
         self._relies_on_peer = not (isinstance(trusted_proxies, int) and trusted_proxies > 0)
 
     @overload
@@ -71,12 +71,12 @@ class ByIp(KeySource):
         return (ByIp(**options) if options else self).find(request_of(request))
 
     def find(self, request: Request) -> str:
-        peer, lines = request.peer(), request.lines(self._field)
+        peer, lines = request.peer(), request.lines(self._header)
         key, is_untrusted = self._clients.key(peer, lines)
         if is_untrusted:
             report_once(_UNTRUSTED_FIELD)
         elif lines and self._relies_on_peer:
-            look_at_trust()
+            warn_of_spoofing()
         if key == UNKNOWN and not peer:
             report_once(UNKNOWN_PEER)
         return key
@@ -145,7 +145,7 @@ class ByFunction(KeySource):
         if not callable(function):
             raise TypeError(f"key is {type(function).__name__}, must be by_ip, by_header(name), a function or a list")
         self.is_async = is_async(function)
-        self._function = Function("key", function)
+        self._function = Callback("key", function)
 
     def __str__(self) -> str:
         return str(self._function)

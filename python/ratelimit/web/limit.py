@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from .._store import is_async
-from ._function import Function
+from ._function import Callback
 from ._limiters import Limiters, Policies, has_async_client, only_counts
 from ._report import report_once
 from ._request import Request, carrier
 from ._rule import Rule
-from .exchange import NAME, Exchange, Refusal
+from .exchange import NAME, Denial, Exchange
 from .options import Options, check_options
 from .routes import MARK, Marks
 
@@ -33,7 +33,7 @@ NOT_REPLACED = (
     "directly to the view, or write @exempt there"
 )
 
-switched_off: list[object] = []
+disabled_blocks: list[object] = []
 """Has an item for each block of `ratelimit.testing.limits_off` that runs."""
 
 
@@ -87,7 +87,7 @@ class RateLimit:
                 raise TypeError(f"limit is a Limiter already, so give {given} to it")
             self._rule = Rule(limit, limiters, options)
         elif callable(limit):
-            self._rule = Rule(Function("limit", limit), limiters, options)
+            self._rule = Rule(Callback("limit", limit), limiters, options)
             self._rule.check_plan_options()
         else:
             self._rule = Rule(limiters.make(limit), limiters, options)
@@ -99,7 +99,7 @@ class RateLimit:
 
     def __repr__(self) -> str:
         limit = self._rule.limit
-        return f"RateLimit({limit.function if isinstance(limit, Function) else limit!r})"
+        return f"RateLimit({limit.function if isinstance(limit, Callback) else limit!r})"
 
     @property
     def limiter(self) -> "Limiter | Any | None":
@@ -107,7 +107,7 @@ class RateLimit:
 
         It is a `SharedLimiter` if one was given, or a `store`.
         """
-        return None if isinstance(self._rule.limit, Function) else self._rule.limit
+        return None if isinstance(self._rule.limit, Callback) else self._rule.limit
 
     def refund(self, request: object) -> None:
         """Makes this request free, from its handler. The permits come back when the response begins.
@@ -167,7 +167,7 @@ class RateLimit:
 
     def need_plain_functions(self, where: str) -> None:
         """Raises a TypeError if a function of this limit is async: `where` no event loop runs."""
-        functions = {"limit": self._rule.limit.function} if isinstance(self._rule.limit, Function) else {}
+        functions = {"limit": self._rule.limit.function} if isinstance(self._rule.limit, Callback) else {}
         given = {**functions, **self._rule.options}
         names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
         names += ["key"] if self._rule.key.is_async else []
@@ -177,23 +177,23 @@ class RateLimit:
 
     def decide(
         self, request: Request, exchange: Exchange, is_default: bool = False
-    ) -> Coroutine[Any, Any, Refusal | None]:
+    ) -> Coroutine[Any, Any, Denial | None]:
         """Decides about a request and notes it in the exchange; returns what to answer if it is refused.
 
         `is_default` says that the limit is attached to many routes, of which some can be exempt.
         """
         rule = self._rule
-        if switched_off or not self.enabled:
-            return rule.let_pass(exchange)
+        if disabled_blocks or not self.enabled:
+            return rule.bypass(exchange)
         if self._override_defaults:
             if exchange.has_default and self._is_replacing:
                 report_once(NOT_REPLACED)
         elif is_default:
             if Marks.exist and request.route().is_exempt:
-                return rule.let_pass(exchange)
+                return rule.bypass(exchange)
             exchange.has_default = True
         if rule.per_route and request.route().is_static:
-            return rule.let_pass(exchange)
+            return rule.bypass(exchange)
         return rule.decide(request, exchange, self)
 
     @property

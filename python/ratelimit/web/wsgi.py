@@ -9,7 +9,7 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_if_dropped
 from ._request import EnvironRequest
-from .exchange import NAME, Exchange, Refusal, as_text
+from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit
 
 Environ: TypeAlias = MutableMapping[str, Any]
@@ -36,36 +36,36 @@ class WsgiMiddleware:
         exchange = environ.get(NAME)
         if exchange is None:
             exchange = environ[NAME] = Exchange()
-            start_response = add_fields(exchange, start_response)
-        refusal = run(self.limit.decide(EnvironRequest(environ, environ), exchange))
-        if refusal is not None:
-            return respond(refusal, environ, start_response)
+            start_response = add_headers(exchange, start_response)
+        denial = run(self.limit.decide(EnvironRequest(environ, environ), exchange))
+        if denial is not None:
+            return respond(denial, environ, start_response)
         try:
             return self.app(environ, start_response)
         except (RateLimited, RateLimitException) as raised:
-            if exchange.is_answered:
+            if exchange.is_finalized:
                 raise
-            refusal = run(exchange.refuse_raised(raised, EnvironRequest(environ, environ)))
-            return respond(refusal, environ, start_response)
+            denial = run(exchange.deny_raised(raised, EnvironRequest(environ, environ)))
+            return respond(denial, environ, start_response)
 
 
-def add_fields(exchange: Exchange, start_response: StartResponse) -> StartResponse:
+def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:
     """Wraps `start_response` so that the response carries the fields."""
     exchange.has_sender = True
 
-    def start_with_fields(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-        fields = as_text(run(exchange.answer(int(status[:3]), False)))
-        return start_response(status, exchange.merge(fields, headers), *exc_info)
+    def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
+        limit_headers = as_text(run(exchange.finalize(int(status[:3]), False)))
+        return start_response(status, exchange.merge(limit_headers, headers), *exc_info)
 
-    return start_with_fields
+    return start_with_headers
 
 
-def respond(refusal: Refusal, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
+def respond(denial: Denial, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
     """Answers with a refusal. Its fields are added on the way."""
-    if callable(refusal.own):
-        answered: Iterable[bytes] = refusal.own_response()(environ, start_response)
-        return answered
-    refusal = refusal.with_own_body()
-    headers = [("content-type", refusal.content_type), ("content-length", str(len(refusal.body)))]
-    start_response(f"{refusal.status} {HTTPStatus(refusal.status).phrase}", headers)
-    return [] if environ.get("REQUEST_METHOD") == "HEAD" else [refusal.body]
+    if callable(denial.custom):
+        body: Iterable[bytes] = denial.custom_response()(environ, start_response)
+        return body
+    denial = denial.with_custom_body()
+    headers = [("content-type", denial.content_type), ("content-length", str(len(denial.body)))]
+    start_response(f"{denial.status} {HTTPStatus(denial.status).phrase}", headers)
+    return [] if environ.get("REQUEST_METHOD") == "HEAD" else [denial.body]
