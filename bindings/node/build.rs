@@ -1,4 +1,4 @@
-//! Sets the flags of the linker. They keep the library loaded when the worker thread that has loaded it ends.
+//! Sets the linker flags that keep the library loaded after the worker thread that loaded it exits.
 
 fn main() {
     napi_build::setup();

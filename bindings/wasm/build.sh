@@ -2,7 +2,7 @@
 # Builds for WebAssembly.
 #
 #     build.sh module FOLDER     writes ratelimit.wasm, its other parts, and the JavaScript and types of wasm-bindgen
-#     build.sh command FOLDER    writes command.wasm, the command line for WASI
+#     build.sh command FOLDER    writes command.wasm, the CLI for WASI
 #
 # Without FOLDER it only finds out whether there is a compiler: rustc with the target, or for the module Debian's
 # rustc-web. WASM_TOOLCHAIN=debian chooses that one.
@@ -14,7 +14,7 @@ glue=(cargo run --quiet --locked --manifest-path "$root/bindings/wasm/glue/Cargo
 case ${1:-} in
   module)
     triple=wasm32-unknown-unknown built=ratelimit_wasm.wasm profile=wasm
-    # At "z" a check in the module is as quick as at "s". The command line keeps "s".
+    # A check in the module is as fast at "z" as at "s". The CLI keeps "s".
     what=(--package ratelimit-wasm --config 'profile.wasm.package.ratelimit-core.opt-level="z"' -- -C link-arg=--emit-relocs)
     # These flags make the module smaller. SHA-256, which only long keys need, is a loop: 3 kB less. Loops have no extra
     # pointers. The glue needs a module with one table, and its relocations.
@@ -32,7 +32,7 @@ case ${1:-} in
   *) echo "usage: build.sh module|command [FOLDER]" >&2; exit 2 ;;
 esac
 
-# Each compiler needs its own target folder.
+# Each compiler needs its own target directory.
 if [ "${WASM_TOOLCHAIN:-}" != debian ] && [ -d "$(rustc --print target-libdir --target $triple)" ]; then
   target=$target/wasm-rustup cargo=(cargo)
 elif [ "$1" = module ] && ls /usr/bin/{cargo,rustc,wasm-ld-19} /usr/lib/rustlib/src/rust/library/Cargo.toml >/dev/null 2>&1; then

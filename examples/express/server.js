@@ -13,14 +13,14 @@ const app = express();
 // Each client may send 100 requests a minute.
 app.use(rateLimit("100/minute", { name: "site" }));
 
-// Only failed logins count: a successful one gives its permit back.
+// Only failed logins count: a successful one is refunded.
 const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
 app.post("/login", logins, express.json(), (request, response) => {
   const isRight = request.body?.password === "open sesame";
   response.status(isRight ? 200 : 401).json({ welcome: isRight });
 });
 
-// Each API key may send 10 requests at once, and 1 a second after that.
+// Each API key may send a burst of 10 requests, and 1 per second after that.
 const KEYS = new Set(["key-of-ada", "key-of-bob"]);
 const isKnown = (request, response, next) => (KEYS.has(request.get("x-api-key")) ? next() : response.sendStatus(401));
 app.get("/api", isKnown, rateLimit("bucket 10 + 1/s", { name: "api", key: byHeader("x-api-key") }), (_, response) => {

@@ -12,7 +12,7 @@ const app = Fastify();
 // Each client may send 100 requests a minute. Register the plugin before the routes.
 await app.register(rateLimit, { limit: "100/minute", name: "site" });
 
-// Only failed logins count: a successful one gives its permit back.
+// Only failed logins count: a successful one is refunded.
 const logins = { limit: "sliding 5/minute", name: "login", refundIf: (status) => status < 400 };
 app.post("/login", { config: { rateLimit: logins } }, async (request, reply) => {
   const isRight = request.body?.password === "open sesame";

@@ -10,14 +10,14 @@ import { rateLimit } from "ratelimit-rs/hono";
 
 const app = new Hono();
 
-// CORS comes first. Without its headers a script in a browser cannot read a refusal.
+// CORS comes first. Without its headers, a browser script cannot read a 429 response.
 app.use(cors());
 
 // Each client may send 100 requests a minute.
 // Behind one proxy, such as nginx or a load balancer: { key: byIp({ trustedProxies: 1 }) }.
 app.use(rateLimit("100/minute", { name: "site" }));
 
-// Only failed logins count: a successful one gives its permit back.
+// Only failed logins count: a successful one is refunded.
 const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
 app.post("/login", logins, async (context) => {
   const { password } = await context.req.json();

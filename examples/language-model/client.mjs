@@ -1,11 +1,11 @@
-// Asks a language model from any number of processes, within its limits for requests and for tokens.
-// Run `make npm` in the project and `python3 mock_api.py` here. Then, with the address that it prints:
+// Calls a language model from any number of processes, within its request and token limits.
+// Run `make npm` in the project and `python3 mock_api.py` here. Then, with the URL that it prints:
 //     npm install ../../target/npm/*.tgz
 //     API=http://127.0.0.1:PORT REDIS_URL=redis://127.0.0.1:6379 node client.mjs "a prompt" "another"
 import { consumeAll, shared } from "ratelimit-rs";
 
 const MODEL = "small";
-const MAX_TOKENS = 4000; // The true cost is known only from the answer.
+const MAX_TOKENS = 4000; // An estimate: the actual cost is known only from the response.
 
 const store = process.env.REDIS_URL ?? "memory://";
 const requests = shared("bucket 600/minute", { name: "model-requests", store });

@@ -1,9 +1,9 @@
-// Stands for an API with a limit: 20 requests a second, in any second.
+// A mock of a rate-limited API: 20 requests in any second.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { Limiter } from "ratelimit-rs";
 
-/** Starts the API on a free port of this machine, and returns its address. It does not keep the process alive. */
+/** Starts the API on a free local port, and returns its URL. It does not keep the process alive. */
 export async function startApi() {
   const limiter = new Limiter("sliding 20/second");
   const server = createServer((request, response) => {

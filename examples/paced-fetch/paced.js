@@ -1,5 +1,5 @@
-// Reads 30 orders from an API that allows 20 requests a second, in four tasks. The tasks share one limiter, so the API
-// refuses nothing.
+// Fetches 30 orders in four concurrent tasks from an API that allows 20 requests a second. The tasks share one limiter,
+// so the API never responds with 429.
 //
 // Run `make npm` in the project. Then start it here:
 //     npm install ../../target/npm/*.tgz
@@ -9,14 +9,14 @@ import { startApi } from "./api.js";
 
 const TASKS = 4;
 
-// In your program: the address of the API.
+// In your program, this is the URL of the real API.
 const api = await startApi();
 
-// One request at once, so they are spread evenly. The network can delay four of them, which then come with those of the next
-// second: 15 + 1 + 4 requests are still allowed.
+// A burst size of 1 spaces the requests evenly. Network latency can push the four in flight into the next second, and
+// 15 + 1 + 4 requests are still within the API's limit.
 const calls = new Limiter("bucket 1 + 15/second");
 
-/** Calls the API when its limit allows it. After 10 seconds, or if `signal` is aborted, it gives up. */
+/** Calls the API as soon as its limit allows. Gives up after 10 seconds, or when `signal` is aborted. */
 async function get(path, signal) {
   const { allowed } = await calls.consume(api.host, { timeoutMs: 10_000, signal });
   if (!allowed) throw new Error("the API has too much to do");

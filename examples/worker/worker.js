@@ -4,11 +4,11 @@
 //     npm install ../../target/npm/*.tgz
 //     npm start
 //
-// Memory belongs to one isolate of the worker, and Cloudflare runs many of them. So this protects each isolate; it is no
+// The counters are in the memory of one isolate, and Cloudflare runs many. So this protects each isolate, but is not an
 // exact limit for the whole worker.
 import { rateLimit } from "ratelimit-rs/fetch";
 
-// Make limits here, not in the handler: each request would get a new one.
+// Create limits at module level. Inside the handler, each request would get fresh counters.
 const site = rateLimit("100/minute", { name: "site" });
 const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
 

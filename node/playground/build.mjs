@@ -1,4 +1,4 @@
-// Builds the page into a folder that any static host can serve. Needs the wasm build of the package in `node/dist`.
+// Builds the page into a directory that any static host can serve. Needs the package's wasm build in `node/dist`.
 //
 //   node build.mjs FOLDER
 import { execFileSync } from "node:child_process";

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 
 const TYPES = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml" };
 
-/** Serves the files that are in the folder now. Port 0 takes a free one. */
+/** Serves the files currently in the directory. Port 0 picks a free one. */
 export async function servePage(folder, port = 0) {
   const files = new Set(readdirSync(folder));
   const server = createServer((request, response) => {

@@ -7,9 +7,9 @@ class Listeners {
 const listening = new WeakMap<AbortSignal, Listeners>();
 
 /**
- * Calls a function when a signal is aborted, until the returned function is called.
+ * Calls `listener` when the signal is aborted, and returns a function that unsubscribes it.
  *
- * A signal has one listener for all calls that wait, because Node.js warns about more than ten.
+ * All waiting calls share one event listener per signal, because Node.js warns about more than ten.
  */
 export function onAbort(signal: AbortSignal, listener: () => void): () => void {
   const listeners = listening.get(signal) ?? new Listeners();

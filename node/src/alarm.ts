@@ -1,7 +1,7 @@
-// The one timer of all calls that sleep. It keeps the process alive while there are any.
+// One timer shared by all sleeping calls. It keeps the process alive while there are any.
 import { type Sleeper, Sleepers } from "./sleepers.js";
 
-/** The longest time of a timer. Longer ones would end at once. */
+/** The longest delay that `setTimeout` supports. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 interface Timer {
@@ -12,10 +12,10 @@ interface Timer {
 
 const sleepers = new Sleepers();
 let timer: Timer | undefined;
-/** Whether the timer was set in this turn. An older one may never ring, because a test runner has removed it. */
+/** Whether the timer was set in this tick. An older one may never fire, because a test runner may have removed it. */
 let isFresh = false;
 
-/** Wakes a sleeper after some time. */
+/** Wakes a sleeper after `waitMs`. */
 export function setAlarm(sleeper: Sleeper, waitMs: number): void {
   sleeper.atMs = waitMs === Infinity ? waitMs : performance.now() + waitMs;
   sleepers.add(sleeper);
@@ -44,8 +44,8 @@ function setTimer(): void {
 
 function ring(own: Timer): void {
   if (timer === own) timer = undefined;
-  // A test runner can have replaced the timers, but not the clock. Then that is behind.
+  // A test runner may have faked the timers but not the clock, which then lags behind.
   sleepers.wakeUntil(Math.max(own.atMs, performance.now()));
-  // Those that were woken come first. Mostly one of them sets the timer.
+  // Let the woken calls run first: usually one of them sets the timer.
   void Promise.resolve().then(() => timer ?? setTimer());
 }

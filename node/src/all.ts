@@ -1,4 +1,4 @@
-// Several limiters at once: all permits are taken, or none.
+// Checks across several limiters: either all permits are taken, or none.
 import { type Subject, later, poll, result, wait } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
@@ -9,28 +9,65 @@ import { type ConsumeOptions, checkWait } from "./options.js";
 import { withAll } from "./parts.js";
 import type { SharedLimiter } from "./shared.js";
 
-/** A limiter, a key and a cost, which is 1 by default. */
+/**
+ * One entry of `checkAll` or `consumeAll`: a limiter, a key and a cost in permits, which defaults to 1.
+ *
+ * @typeParam L - The type of the limiter.
+ */
 export type Part<L = Limiter | SharedLimiter> = readonly [limiter: L, key: KeyLike, cost?: number | undefined];
 
 /**
- * The answer for several parts: a decision for each, or the refusal with the longest wait and the index of its part. It is
- * an object, which is always true: test `allowed`.
+ * The result of `checkAll` or `consumeAll`: a decision for each part if all were allowed, otherwise the denial with the
+ * longest wait. The object is always truthy, so test `allowed`.
  */
 export type Decisions =
-  | { readonly allowed: true; readonly decisions: readonly Decision[]; readonly refusal: null; readonly index: null }
-  | { readonly allowed: false; readonly decisions: readonly Decision[]; readonly refusal: Decision; readonly index: number };
+  | {
+      /** Every part was allowed, and its permits were taken. */
+      readonly allowed: true;
+      /** One decision per part, in the order of the parts. */
+      readonly decisions: readonly Decision[];
+      /** Always `null` when allowed. */
+      readonly refusal: null;
+      /** Always `null` when allowed. */
+      readonly index: null;
+    }
+  | {
+      /** A part was denied, and permits taken for the others were rolled back. */
+      readonly allowed: false;
+      /** Empty when denied. */
+      readonly decisions: readonly Decision[];
+      /** The denial with the longest wait. */
+      readonly refusal: Decision;
+      /** The index of the part that `refusal` belongs to. */
+      readonly index: number;
+    };
 
 /**
- * Checks the parts in order. If one refuses, the earlier ones get their permits back, so put the narrowest limit first.
- * The answer is a promise if one of the limiters is from `shared`.
+ * Takes permits from several in-process limiters, or from none of them.
+ *
+ * The parts are checked in order. If one is denied, the earlier ones are rolled back, so put the strictest limit first.
  *
  * ```js
  * const [requests, tokens] = [new Limiter("sliding 10/minute"), new Limiter("bucket 1000/minute")];
  * const { allowed, index } = checkAll([[requests, "ada"], [tokens, "ada", 4000]]);
  * assert.deepEqual([allowed, index, requests.remaining("ada")], [false, 1, 10]);
  * ```
+ *
+ * @param parts - The checks, each as `[limiter, key]` or `[limiter, key, cost]`.
+ * @returns A decision for each part, or the denial with the longest wait.
+ * @throws `TypeError` or `RangeError` if a part is invalid.
  */
 export function checkAll(parts: readonly Part<Limiter>[]): Decisions;
+/**
+ * Takes permits from several limiters, including shared ones, or from none of them.
+ *
+ * The parts are checked in order. If one is denied, the earlier ones are rolled back, so put the strictest limit first.
+ * This is not atomic: a concurrent call can be denied permits that are rolled back a moment later.
+ *
+ * @param parts - The checks, each as `[limiter, key]` or `[limiter, key, cost]`.
+ * @returns A decision for each part, or the denial with the longest wait. It is a promise if any limiter comes from
+ *   `shared`.
+ */
 export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions>;
 export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions> {
   const isShared = (part: Part) => countsOf(part?.[0]) !== undefined && !(part[0] instanceof Limiter);
@@ -45,14 +82,19 @@ async function checkLater(parts: readonly Part[]): Promise<Decisions> {
 }
 
 /**
- * Waits until all parts are allowed at the same time, as `consume` does for one. It holds no permits while it waits, and
- * such calls have no order among them.
+ * Waits until every part can be allowed at the same time, then takes all their permits.
+ *
+ * No permits are held while waiting. Unlike `consume`, concurrent calls are not served FIFO.
  *
  * ```js
  * const [requests, tokens] = [new Limiter("sliding 10/minute"), new Limiter("bucket 60000/minute")];
  * const held = await consumeAll([[requests, "model"], [tokens, "model", 4000]], { timeoutMs: 30_000 });
  * if (held.allowed) tokens.settle("model", held.decisions[1], 512);
  * ```
+ *
+ * @param parts - The checks, each as `[limiter, key]` or `[limiter, key, cost]`.
+ * @param options - The timeout in milliseconds, and an optional abort signal.
+ * @returns A decision for each part, or a denial if the permits are not available within `timeoutMs`.
  */
 export async function consumeAll(parts: readonly Part[], options: Omit<ConsumeOptions, "cost">): Promise<Decisions> {
   checkOptions(options, "timeoutMs", "signal");

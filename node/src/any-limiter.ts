@@ -1,26 +1,26 @@
-// What middlewares ask of a limiter, which can also be an object of the user's.
+// Helpers for middleware, whose limiter may also be a user-defined object.
 import { later, result } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import type { Key } from "./key.js";
 import { Limiter } from "./limiter.js";
 
-/** Returns whether it has a folder or another store. */
+/** Returns whether the limiter uses a store, including the file store. */
 export function isShared(limiter: unknown): boolean {
   return countsOf(limiter)?.traits.store !== undefined;
 }
 
-/** Returns whether its store is a function that can only count. */
+/** Returns whether the limiter's store is an increment function, which cannot refund. */
 export function countsOnly(limiter: unknown): boolean {
   return countsOf(limiter)?.traits.store === "counter";
 }
 
-/** Returns the limiter from which a view was made; else the same one. */
+/** Returns the limiter that a view was created from, or the argument if it is not a view. */
 export function originalOf<L>(limiter: L): L {
   return (countsOf(limiter)?.original.limiter as L | undefined) ?? limiter;
 }
 
-/** Gives back all that a decision took, because another limit has refused its request. */
+/** Rolls back everything that a decision took, because another limit denied the request. */
 export function undo<T>(
   limiter: { refund(key: Key, decision: Decision): T }, key: Key, decision: Decision,
 ): T | number | Promise<number> {

@@ -1,6 +1,6 @@
 /**
- * What the helpers for tests need of all middlewares. It is outside `web/`, because a program can load that folder twice:
- * by `import` and by `require`.
+ * Middleware state for `disableLimits` and `clearLimits`. It lives outside `web/`, because a program can load that
+ * directory twice: by `import` and by `require`.
  */
 export const attached = {
   /** How many calls of `disableLimits` are in effect. */

@@ -1,4 +1,4 @@
-// Checks many keys at one time.
+// Checks a batch of keys at a single timestamp.
 import { BATCH, OUTCOME, FAILED } from "./border.js";
 import { readNews, result } from "./calls.js";
 import type { Counts } from "./counts.js";
@@ -10,7 +10,7 @@ import { type KeyLike, areText, checkKey, encode, read, readKey } from "./key.js
 export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number): Decision[] {
   if (!Array.isArray(keys)) wrongType("keys", keys, "a list of keys");
   const ownMs = counts.now();
-  // The engine reads the system's clock once a batch. For several it is read here.
+  // The engine reads the system clock once per batch. Several batches need one timestamp, so it is read here.
   const once = () => (Number.isNaN(ownMs) ? engine.now() : ownMs);
   let runs = read(keys) as readonly (string | Uint8Array)[];
   if (!areText(runs)) {

@@ -1,4 +1,4 @@
-// Reads the results of calls, and moves on those that have none yet. Rust says how long each sleeps, and wakes it.
+// Reads call results and drives pending calls. The Rust side decides how long each call sleeps, and wakes it.
 import { onAbort } from "./abort.js";
 import { clearAlarm, setAlarm } from "./alarm.js";
 import {
@@ -10,27 +10,27 @@ import { engine, hot } from "./engine.js";
 import type { Sleeper } from "./sleepers.js";
 import { report } from "./warning.js";
 
-/** What a call needs of its limiters. */
+/** What a pending call needs from its limiters. */
 export interface Subject {
-  /** Returns their time; NaN for the system's. */
+  /** Returns the time of their custom clock, or NaN for the system clock. */
   now(): number;
   /** Throws if one of them was disposed of. */
   checkAlive(): void;
   readonly manualClock: ManualClock | undefined;
-  /** Whether answers of a store come through the event loop. */
+  /** Whether store replies arrive through the event loop. */
   readonly hasClient: boolean;
 }
 
-/** Begins a call, whose outcome is then in the slots. If it has to begin again, it gets the time since the first try. */
+/** Starts a call and leaves its outcome in the slots. On a restart, `elapsedMs` is the time since the first attempt. */
 export type Start = (elapsedMs: number) => void;
 
-/** What other files add, so that a program without them does not contain them. */
+/** Filled in by optional modules, so that bundlers can drop those a program does not use. */
 export const hooks: { sendRequest?(): void; Call?: typeof Call } = {};
 
-/** The calls without an answer, by the engine's number. */
+/** The pending calls, indexed by their ID in the engine. */
 export const calls: (Call | undefined)[] = [undefined];
 
-/** Moves a call on. Its outcome is then in the slots. */
+/** Polls a call and leaves its outcome in the slots. */
 export function poll(call: number, nowMs = NaN): void {
   const { slots } = hot;
   slots[CALL] = call;
@@ -38,7 +38,7 @@ export function poll(call: number, nowMs = NaN): void {
   hot.poll();
 }
 
-/** Returns the result in the slots, or throws. Then it does what the call has caused. */
+/** Returns the result in the slots or throws its error, then handles the events that the call caused. */
 export function result<T>(): T {
   try {
     return readResult() as T;
@@ -59,7 +59,7 @@ function readResult(): unknown {
   }
 }
 
-/** Wakes the calls that can go on, and passes on the requests and warnings of stores. */
+/** Schedules the calls that were woken, and dispatches the requests and warnings of stores. */
 export function readNews(): void {
   for (;;) {
     hot.news();
@@ -72,17 +72,17 @@ export function readNews(): void {
 }
 
 function serveStores(): void {
-  // Later, so that an error of the program's function does not become that of a call.
+  // Deferred, so that an error in the user's warning handler does not fail an unrelated call.
   for (const message of engine.warnings()) void Promise.resolve({ code: "store", message }).then(report);
   hooks.sendRequest?.();
 }
 
-/** Begins a call and returns the promise of its result. */
+/** Starts a call and returns a promise of its result. */
 export function later<T>(subject: Subject, start: Start): Promise<T> {
   return promise(subject, start, false, undefined);
 }
 
-/** Does the same for a call that waits for permits. */
+/** Starts a call that waits for permits, and returns a promise of its result. */
 export function wait<T>(subject: Subject, signal: AbortSignal | undefined, start: Start): Promise<T> {
   return promise(subject, start, true, signal);
 }
@@ -95,25 +95,25 @@ function promise<T>(subject: Subject, start: Start, waits: boolean, signal: Abor
   });
 }
 
-/** The calls that were woken, in their order. */
+/** The calls that were woken, in FIFO order. */
 const due: Call[] = [];
 
 async function runDue(): Promise<void> {
   await undefined;
   for (let index = 0; index < due.length; index++) {
     const call = due[index] as Call;
-    // The caller that was served before goes on first, because it can abort this call.
+    // Let the previous caller resume first, because it may abort this call.
     if (call.forget !== undefined) await undefined;
     call.advance();
   }
   due.length = 0;
 }
 
-/** A call that has no answer yet. */
+/** A call that has no result yet. */
 export class Call implements Sleeper {
   atMs = 0;
   index = -1;
-  /** The engine's number; 0 after the end. */
+  /** The call's ID in the engine, or 0 once it has finished. */
   number = 0;
   /** Stops listening to the signal. */
   readonly forget: (() => void) | undefined;
@@ -129,21 +129,21 @@ export class Call implements Sleeper {
     this.forget = signal && onAbort(signal, () => this.fail(signal.reason));
   }
 
-  /** Takes the call in the slots. Only a worker needs to keep how it began. */
+  /** Adopts the call in the slots. The arguments are for edge workers, which may have to restart it. */
   begin(_start: Start, _waits: boolean): void {
     if (hot.slots[OUTCOME] === SLEEPS) calls[(this.number = (hot.slots[CALL] as number) | 0)] = this;
     this.#follow();
   }
 
-  /** Its time has come. */
+  /** Runs when the call's timer fires. */
   wake(): void {
     if (!this.#hasOvertime) return this.schedule();
-    // If this thread was busy, the answer may have come but was not read yet. So the next turn decides.
+    // If this thread was busy, the reply may have arrived without being read. Allow one more tick before timing out.
     this.#hasOvertime = false;
     this.sleep(1);
   }
 
-  /** Has it polled soon. */
+  /** Schedules a poll in a microtask. */
   schedule(): void {
     if (!this.isDue && due.push(this) === 1) void runDue();
     this.isDue = true;
@@ -161,11 +161,11 @@ export class Call implements Sleeper {
     }
   }
 
-  /** Removes it from the engine, which gives back what it has taken. */
+  /** Removes the call from the engine, which rolls back any permits that it took. */
   cancel(): void {
     const { number } = this;
     this.#leave();
-    // In wasm that has trapped it does nothing, and returns true.
+    // After a WebAssembly trap, `cancel` does nothing and returns true.
     if (number !== 0 && !(engine.cancel(number, this.subject.manualClock?.nowMs ?? NaN) as unknown)) readNews();
   }
 

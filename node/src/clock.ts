@@ -1,15 +1,19 @@
 import { integer, refuse } from "./error.js";
 import { Sleepers } from "./sleepers.js";
 
-/** Returns the time in milliseconds, an integer from 0 to 2^52 - 1. */
+/**
+ * A limiter's time source: a `ManualClock`, or a function that returns the time in milliseconds as an integer from 0 to
+ * 2^52 - 1.
+ */
 export type Clock = ManualClock | (() => number);
 
-/** Returns the calls that wait for a time of this clock. */
+/** Returns the calls that sleep on a manual clock. */
 export let sleepersOf: (clock: ManualClock) => Sleepers;
 
 /**
- * A clock for tests, which you move by hand. Times are in milliseconds, integers from 0 to 2^52 - 1; other values
- * throw. Several limiters can use one clock.
+ * A clock for tests that only moves when you tell it to. Several limiters can share one.
+ *
+ * Times are in milliseconds, as integers from 0 to 2^52 - 1. Other values throw.
  *
  * ```js
  * const clock = new ManualClock(0);
@@ -27,23 +31,35 @@ export class ManualClock {
     sleepersOf = (clock) => clock.#sleepers;
   }
 
-  /** Creates a clock that shows `nowMs`. */
+  /**
+   * Creates a clock that stands still at the given time.
+   *
+   * @param nowMs - The initial time in milliseconds. Defaults to 0.
+   */
   constructor(nowMs = 0) {
     this.#nowMs = checked("now_ms", nowMs);
   }
 
-  /** Returns the time. */
+  /** The current time in milliseconds. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Sets the time, also to an earlier one. */
+  /**
+   * Sets the time, and wakes the `consume` calls that are due by then.
+   *
+   * @param nowMs - The new time in milliseconds. It may be earlier than the current one.
+   */
   set(nowMs: number): void {
     this.#nowMs = checked("now_ms", nowMs);
     this.#sleepers.wakeUntil(this.#nowMs);
   }
 
-  /** Moves the time forward. */
+  /**
+   * Moves the time forward, and wakes the `consume` calls that are due by then.
+   *
+   * @param ms - How far to move, in milliseconds.
+   */
   advance(ms: number): void {
     this.set(this.#nowMs + checked("ms", ms));
   }

@@ -1,10 +1,28 @@
-// The worker's side of a limit in Durable Objects. `web/cloudflare.ts` is the other side.
+// The client side of the Durable Objects store. The server side is `web/cloudflare.ts`.
 import { type ClientStore, type RecordRequest, recordStore } from "./stores.js";
 
-/** The binding of the class `RateLimitStore` of `ratelimit-rs/cloudflare`, such as `env.LIMITS`. */
+/** A Durable Object namespace bound to the `RateLimitStore` class of `ratelimit-rs/cloudflare`, such as `env.LIMITS`. */
 export interface DurableNamespace {
+  /**
+   * Returns the ID of the Durable Object with a given name.
+   *
+   * @param name - The name of the object.
+   */
   idFromName(name: string): unknown;
-  get(id: unknown): { fetch(url: string, init: { method: string; body: string }): Promise<{ text(): Promise<string> }> };
+  /**
+   * Returns a stub that sends requests to a Durable Object.
+   *
+   * @param id - An ID from `idFromName`.
+   */
+  get(id: unknown): {
+    /**
+     * Sends a request to the object.
+     *
+     * @param url - The request URL.
+     * @param init - The request's method and body.
+     */
+    fetch(url: string, init: { method: string; body: string }): Promise<{ text(): Promise<string> }>;
+  };
 }
 
 const stores = new WeakMap<DurableNamespace, ClientStore>();
@@ -22,8 +40,8 @@ export function storeOf(namespace: DurableNamespace): ClientStore {
 
 async function send(namespace: DurableNamespace, { limit, key, message, shard }: RecordRequest): Promise<string> {
   async function ask(index: number): Promise<string> {
-    // The name says where stored counters are, so it cannot change.
-    // A stub belongs to one request, and stays broken after an error.
+    // The name locates stored counters, so it must never change. A stub is not reused: it belongs to one request, and
+    // stays broken after an error.
     const stub = namespace.get(namespace.idFromName(`${index} ${limit}`));
     const response = await stub.fetch("http://ratelimit/", { method: "POST", body: JSON.stringify({ key, message }) });
     return response.text();

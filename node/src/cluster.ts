@@ -4,20 +4,20 @@ import { checkOptions, duration, integer, refuse, wrongType } from "./error.js";
 import { pack } from "./key.js";
 import { native } from "./open.js";
 
-/** How a process joins a cluster. */
+/** Options of `Cluster.join`. */
 export interface ClusterOptions {
-  /** The IP address and port on which this process listens; `"127.0.0.1:7946"` by default. */
+  /** The IP address and port that this process listens on. Defaults to `"127.0.0.1:7946"`. */
   readonly listen?: string | undefined;
   /**
-   * A secret that all processes know: at least 32 random bytes. Connections are then encrypted. Without it only processes
-   * of one machine can connect.
+   * A secret shared by all members, at least 32 random bytes, which authenticates and encrypts their connections.
+   * Without a secret or a certificate, only processes on the same machine can connect.
    */
   readonly secret?: string | Uint8Array | undefined;
-  /** Instead of a secret: the certificate of this process, as PEM text. It needs `key` and `ca`. */
+  /** This process's certificate in PEM format, as an alternative to `secret`. Requires `key` and `ca`. */
   readonly cert?: string | Uint8Array | undefined;
-  /** The private key of `cert`, as PEM text. */
+  /** The private key of `cert`, in PEM format. */
   readonly key?: string | Uint8Array | undefined;
-  /** The authority of the cluster, as PEM text. Each of its certificates can join. */
+  /** The cluster's certificate authority, in PEM format. Any certificate that it issued can join. */
   readonly ca?: string | Uint8Array | undefined;
   /** The path of a file that contains `secret`. */
   readonly secretFile?: string | undefined;
@@ -27,13 +27,16 @@ export interface ClusterOptions {
   readonly keyFile?: string | undefined;
   /** The path of a file that contains `ca`. */
   readonly caFile?: string | undefined;
-  /** Allows other machines without a secret. Everyone who reaches the port can then change the counts. */
+  /**
+   * Lets other machines connect without a secret or a certificate. Anyone who can reach the port can then change the
+   * counters. Defaults to `false`.
+   */
   readonly insecure?: boolean | undefined;
-  /** The IP address and port at which others reach this process, if it is another one than `listen`. */
+  /** The IP address and port at which other members reach this process, if it differs from `listen`. */
   readonly announce?: string | undefined;
-  /** The name of the cluster. Processes with different names do not connect. */
+  /** The name of the cluster. Processes with different names do not connect. Defaults to `"default"`. */
   readonly name?: string | undefined;
-  /** How many keys of each limiter can be stored. Use the same number in all processes. */
+  /** The maximum number of keys stored per limiter. Use the same value in all processes. Defaults to 100,000. */
   readonly maxIdentities?: number | undefined;
 }
 
@@ -55,7 +58,7 @@ function pairs(options: ClusterOptions): (string | Uint8Array)[] {
 }
 
 /**
- * Returns the addon, which from now on reports the news of its threads.
+ * Returns the addon, after subscribing to the events of its background threads.
  *
  * @internal
  */
@@ -66,14 +69,16 @@ export function network(): Native {
   return addon;
 }
 
-/** What the addon has for each cluster. A process stays a member also if the program drops the object. */
+/**
+ * The addon's handle for each cluster. Held strongly: the process stays a member even if the program drops the object.
+ */
 export const memberships = new Map<unknown, object>();
 
 const NO_LIMITER: Subject = { now: () => NaN, checkAlive() {}, manualClock: undefined, hasClient: false };
 
 /**
- * Connected processes that share exact limits without a server. Join once, and pass the cluster to `shared` as `store`. It
- * needs the native addon.
+ * A group of processes that share exact limits peer to peer, without a server. Join once at startup, and pass the
+ * cluster to `shared` as `store`. Requires the native addon.
  */
 export class Cluster {
   readonly #membership: object;
@@ -83,8 +88,12 @@ export class Cluster {
   }
 
   /**
-   * Joins the processes at these addresses, such as `["app-0.internal:7946", "app-1.internal:7946"]`. They need not run yet,
-   * and the address of this process may be among them. Throws if it cannot listen.
+   * Joins a cluster. It returns immediately, and the other members need not be running yet.
+   *
+   * @param addresses - Where members may listen, such as `["app-0.internal:7946", "app-1.internal:7946"]`. The list
+   *   may include this process.
+   * @param options - The listen address, the credentials and the cluster's name.
+   * @throws If an option is invalid, the port cannot be bound, or the native addon is missing.
    */
   static join(addresses: readonly string[], options: ClusterOptions = {}): Cluster {
     checkOptions(options, ...TEXTS, ...BYTES, "insecure", "maxIdentities");
@@ -96,8 +105,10 @@ export class Cluster {
   }
 
   /**
-   * Leaves the cluster, and gives the counts of this process to the others. Call it before the process ends. Returns true
-   * if another process confirmed the counts within `deadlineMs`, or no other one stays.
+   * Leaves the cluster and hands this process's counters over to the other members. Call it before the process exits.
+   *
+   * @param deadlineMs - How long to wait for a confirmation, in milliseconds. Defaults to 5000.
+   * @returns Whether another member confirmed the counters in time, or no other member remains.
    */
   async leave(deadlineMs = 5000): Promise<boolean> {
     const ms = duration("deadlineMs", deadlineMs);

@@ -1,4 +1,5 @@
-// A limiter of the engine, behind `Limiter` and `shared`. Its methods begin a call, whose outcome is then in the slots.
+// A handle to a limiter in the engine, behind both `Limiter` and `shared`. Its methods start a call and leave the
+// outcome in the slots.
 import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "./border.js";
 import { type Subject, calls, poll, readNews, result, wait } from "./calls.js";
 import { type Clock, ManualClock } from "./clock.js";
@@ -9,18 +10,18 @@ import { type KeyLike, encode, ownKey, packKey } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
 
-/** So many views of a limiter stay in the engine. An older one is made again when it is used. */
+/** How many views per limiter the engine caches. An evicted view is recreated on its next use. */
 const MAX_VIEWS = 1024;
 
-/** A limiter or a view in the engine. It refers to nothing of the program, so it does not keep its limiter alive. */
+/** A limiter or a view in the engine. It references no user object, so it does not keep its limiter alive. */
 class Entry {
   policies: readonly Policy[] | undefined;
   text: string | undefined;
-  /** The number by which other threads open it. */
+  /** The ID with which other threads open it. */
   shared: number | undefined;
   views: Map<string, Entry> | undefined;
 
-  /** The number is 0 after it was freed. */
+  /** `number` is the ID in the engine, or 0 once freed. */
   constructor(public number: number) {}
 
   free(): void {
@@ -35,7 +36,7 @@ class Entry {
 const collected = new FinalizationRegistry<Entry>((entry) => entry.free());
 const byLimiter = new WeakMap<object, Counts>();
 
-/** Returns the counts of a limiter of this package. */
+/** Returns the handle of a limiter, or `undefined` if this package did not create it. */
 export function countsOf(limiter: unknown): Counts | undefined {
   return byLimiter.get(limiter as object);
 }
@@ -43,14 +44,14 @@ export function countsOf(limiter: unknown): Counts | undefined {
 /** What a limiter and its views have in common. */
 export interface Traits {
   readonly clock?: Clock | undefined;
-  /** `"folder"` answers at once. `"counter"` is a function that can only count. */
+  /** `"file"` is the file store, which is synchronous. `"counter"` is an increment function. */
   readonly store?: "folder" | "counter" | "other" | undefined;
-  /** The function of a store. It lives as long as the limiter and its calls. */
+  /** The store's callback, referenced here so that it lives as long as the limiter and its calls. */
   readonly sender?: object | undefined;
 }
 
 export class Counts implements Subject {
-  /** The object that the program has. */
+  /** The public object that wraps this handle. */
   limiter: object | undefined;
   readonly original: Counts;
   readonly manualClock: ManualClock | undefined;
@@ -60,7 +61,7 @@ export class Counts implements Subject {
   /** The limits of a view, until it is disposed of. */
   #limits: string | Float64Array | undefined;
 
-  /** Takes a new limiter of the engine, or the original of a view. */
+  /** `source` is the ID of a new limiter in the engine, or the limiter that this is a view of. */
   constructor(source: number | Counts, readonly traits: Traits) {
     const { clock, sender } = traits;
     this.manualClock = clock instanceof ManualClock ? clock : undefined;
@@ -78,7 +79,7 @@ export class Counts implements Subject {
     return this;
   }
 
-  /** The engine's number. It is 0 after `dispose`, which the engine refuses. */
+  /** The ID in the engine. After `dispose` it is 0, for which the engine throws. */
   get number(): number {
     return this.#entry.number || this.#openView();
   }
@@ -94,7 +95,7 @@ export class Counts implements Subject {
     return (this.#entry = views.get(name)).number;
   }
 
-  /** Views are freed only here, so a number stays valid while a call is prepared. */
+  /** Views are evicted only here, so an ID stays valid while a call is being prepared. */
   withLimits(policies: Policies): Counts {
     this.checkAlive();
     const view = new Counts(this.original, this.traits);
@@ -122,7 +123,10 @@ export class Counts implements Subject {
     return this.#nowMs === undefined ? NaN : integer("now_ms", this.#nowMs());
   }
 
-  /** Writes the numbers of a hot call, and returns its key. Code of the program runs before the first slot is written. */
+  /**
+   * Writes the arguments of a hot call to the slots, and returns its key. User code, such as a getter, runs before the
+   * first slot is written.
+   */
   begin(key: KeyLike, nowMs: number, cost: number): string | Uint8Array {
     const own = typeof key === "string" && key !== "" ? key : ownKey(key);
     const bytes = typeof own === "string" ? own : encode(own);
@@ -208,7 +212,7 @@ export class Counts implements Subject {
     return (this.#entry.text ??= engine.policiesText(this.number));
   }
 
-  /** Returns the number by which other threads open it. It is the same each time. */
+  /** Returns the ID with which other threads open this limiter. It is the same on every call. */
   share(make: (limiter: number) => number): number {
     this.checkAlive();
     return (this.#entry.shared ??= make(this.number));

@@ -2,58 +2,65 @@ import { DECISION_LENGTH, LIST } from "./border.js";
 import { hot } from "./engine.js";
 import { integer, wrongType } from "./error.js";
 
-/** By their numbers in the engine. */
+/** Indexed by the engine's number for each kind. */
 const KINDS = ["allowed", "denied", "saturated", "exceeds_limit"] as const;
 
-/** The four kinds of a decision. Only `allowed` takes permits. */
+/** The outcome of a check. Only `allowed` takes permits. */
 export type Kind = (typeof KINDS)[number];
 
 /**
- * Says whether a call is allowed, what is left and how long to wait. It is a plain object, which is always true: test
- * `decision.allowed`. Waits are in milliseconds and begin at the time of the call.
+ * The result of a check: whether it was allowed, how many permits remain, and how long to wait. Durations are in
+ * milliseconds from the time of the check.
+ *
+ * A decision is a plain object and always truthy, so test `decision.allowed`.
  */
 export interface Decision {
   /**
-   * `allowed`: the permits are taken. `denied`: not enough is left now. `saturated`: the key is new and the table is
-   * full. `exceeds_limit`: the cost is greater than the limit, so waiting never helps.
+   * The outcome. `allowed`: the permits were taken. `denied`: too few remain right now. `saturated`: the key is new and
+   * the limiter already holds `maxIdentities` keys. `exceeds_limit`: the cost is above the limit, so waiting never
+   * helps.
    */
   readonly kind: Kind;
   /** Whether `kind` is `allowed`. */
   readonly allowed: boolean;
-  /** The limit of the policy that the decision refers to. */
+  /** The limit, or bucket capacity, of the policy that `policy` refers to. */
   readonly limit: number;
-  /** Permits that can still be taken at once; the smallest number of all policies. */
+  /** The permits that can still be taken right now: the minimum over all policies. */
   readonly remaining: number;
-  /** How long to wait until the same call succeeds, if no other call takes permits; `null` if waiting never helps. */
-  readonly retryAfterMs: number | null;
-  /** How long until `remaining` increases; 0 if nothing is taken. */
-  readonly resetAfterMs: number;
-  /** Index of that policy in the limiter's policies. */
-  readonly policy: number;
-  /** Permits that the call asked for. */
-  readonly cost: number;
-  /** The time of the decision. */
-  readonly atMs: number;
   /**
-   * `true` if the folder or the store of a shared limiter was busy or had failed. Else it is not there.
+   * Milliseconds until the same call would be allowed, if nothing else takes permits. It is 0 when allowed, and `null`
+   * if waiting never helps.
    */
+  readonly retryAfterMs: number | null;
+  /** Milliseconds until `remaining` next increases, or 0 if no permits are in use. */
+  readonly resetAfterMs: number;
+  /** The index, in the limiter's `policies`, of the policy with the fewest permits left or the longest wait. */
+  readonly policy: number;
+  /** The number of permits requested. */
+  readonly cost: number;
+  /** The time of the decision in milliseconds. It is Unix time unless you supplied a clock or a timestamp. */
+  readonly atMs: number;
+  /** `true` if the decision was made without the store, because it was busy or had failed. Absent otherwise. */
   readonly degraded?: true;
-  /** Who has counted a degraded decision; `"local"` is a limiter in this process. A refund goes there. */
+  /**
+   * Who made a degraded decision: `"local"` for the local fallback, `"nobody"` if the limiter failed open or closed, or
+   * `"store"` for a cached denial. Absent unless `degraded` is set.
+   */
   readonly decidedBy?: (typeof DECIDERS)[number];
-  /** `true` if `consume` gave up because its timeout is too short. Else it is not there. */
+  /** `true` if `consume` gave up because the permits are not available within its timeout. Absent otherwise. */
   readonly timedOut?: true;
-  /** `true` if the call is denied because of `block` or a lockout. Else it is not there. */
+  /** `true` if the call was denied because of `block` or a lockout. Absent otherwise. */
   readonly blocked?: true;
 }
 
-/** Flags in the numbers of a decision. */
+/** Bit flags of an encoded decision. */
 const DEGRADED = 1;
 const TIMED_OUT = 2;
 const BLOCKED = 4;
-/** Above the flags is an index in this list. */
+/** The bits above the flags are an index into this list. */
 const DECIDERS = ["store", "local", "nobody"] as const;
 
-/** Reads a decision of the list, as `bindings/javascript/src/decision.rs` writes it. */
+/** Decodes the decision at `index` of the result list. `bindings/javascript/src/decision.rs` encodes it. */
 export function read(index: number): Decision {
   const { slots, integers } = hot;
   const at = LIST + index * DECISION_LENGTH;
@@ -64,22 +71,23 @@ export function read(index: number): Decision {
   const cost = integers[from + 4] as number;
   const atMs = slots[at + 6] as number;
   if (integers[from + 7] === 1) {
-    // All numbers are small. They are read before the object is made, so the JavaScript engine writes each property
-    // once.
+    // Fast path: every number is a small integer. Reading them before creating the object lets the JavaScript engine
+    // write each property only once.
     const resetAfterMs = integers[from + 6] as number;
     return { kind: "allowed", allowed: true, limit, remaining, retryAfterMs: 0, resetAfterMs, policy, cost, atMs };
   }
   return readAny(at);
 }
 
-// V8 gives all objects with these properties one class, and replaces it when an integer property first gets another number.
-// Code that was compiled around that time can stay at half its speed. With this object each property can hold any value.
+// V8 gives all objects with these properties one hidden class, and replaces it when an integer property first receives
+// a double. Code compiled around that time can stay at half speed. This object makes every property generic from the
+// start.
 read.shape = {
   kind: null, allowed: null, limit: null, remaining: null, retryAfterMs: null, resetAfterMs: null, policy: null, cost: null,
   atMs: null,
 };
 
-/** It is a function of its own, so that the usual case is short enough to be inlined. */
+/** The slow path. It is a separate function so that `read` stays short enough to be inlined. */
 function readAny(at: number): Decision {
   const { slots, integers } = hot;
   const from = 2 * at;
@@ -106,24 +114,24 @@ function readAny(at: number): Decision {
   };
 }
 
-/** Returns the same number as a small integer if it is one, which needs no allocation. */
+/** Converts to a small integer where possible, which avoids a heap allocation. */
 function small(number: number): number {
   const integer = number | 0;
   return integer === number ? integer : number;
 }
 
-/** Returns a decision as the engine reads it. */
+/** Encodes a decision for the engine. */
 export function numbers(decision: Decision): number[] {
   const { policy, limit, remaining, cost, resetAfterMs, retryAfterMs, atMs } = decision;
   return [kindOf(decision), policy, limit, remaining, cost, resetAfterMs, retryAfterMs ?? -1, atMs];
 }
 
-/** Returns the number of a decision's kind. A degraded decision has a higher one, which also says who made it. */
+/** Encodes a decision's kind. A degraded decision gets a higher number, which also carries `decidedBy`. */
 function kindOf({ kind, degraded, decidedBy = "store" }: Decision): number {
   return KINDS.indexOf(kind) + (degraded ? KINDS.length * (1 + DECIDERS.indexOf(decidedBy)) : 0);
 }
 
-/** Returns the numbers that are needed to give permits back, or throws if this is no decision. */
+/** Validates a decision from the user, and encodes the parts that a refund needs. */
 export function given(decision: Decision): Float64Array {
   if (typeof decision !== "object" || decision === null) wrongType("decision", decision, "what check returned");
   if ("then" in decision) wrongType("decision", decision, "awaited: write await limiter.check(key)");

@@ -1,4 +1,4 @@
-// The interface between this package and its Rust, for the native addon and for WebAssembly.
+// The FFI boundary between this package and its Rust code, for both the native addon and WebAssembly.
 import type { Engine as Generated } from "./generated/bindings.js";
 
 type CamelCased<Name> = Name extends `${infer Head}_${infer Rest}` ? `${Head}${Capitalize<CamelCased<Rest>>}` : Name;
@@ -8,9 +8,9 @@ export type Engine = { readonly [Name in keyof Generated as CamelCased<Name>]: G
 
 type Run = string | Uint8Array;
 
-/** The calls of `bindings/javascript/src/hot.rs`. They read their numbers from `slots`, and write their results there. */
+/** The calls of `bindings/javascript/src/hot.rs`. They read numeric arguments from `slots`, and write results there. */
 export interface Hot {
-  /** It can be another array after each call of Rust. */
+  /** Read it again after each call into Rust: it is replaced when WebAssembly memory grows. */
   readonly slots: Float64Array;
   /** The same memory as integers, for decisions. */
   readonly integers: Int32Array;
@@ -23,7 +23,7 @@ export interface Hot {
   news(): void;
 }
 
-/** What only the addon has. */
+/** The functions that only the native addon has. */
 export interface Native {
   inFolder(policies: Float64Array, options: Uint8Array, path: string): number;
   inCluster(policies: Float64Array, options: Uint8Array, membership: object): number;
@@ -31,20 +31,21 @@ export interface Native {
   leave(membership: object, deadlineMs: number): number;
   share(limiter: number): number;
   openShared(handle: number): number;
-  /** Has the news of other threads read from now on. */
+  /** Subscribes to events from other threads. */
   listen(): void;
-  /** Tells the garbage collector how many limiters there are. */
+  /** Reports the limiters' native memory to the garbage collector. */
   weigh(): void;
 }
 
-// Each entry point fills these first. Properties that never change after that are constants for the JavaScript engine.
+// Each entry point fills these in at load. The JavaScript engine treats properties that never change afterwards as
+// constants.
 export const engine = {} as Engine;
 export const hot = {} as Hot;
 export const platform: {
   native?: Native;
   /** How to get the addon, on a platform that can have it. */
   advice?: string;
-  /** Loads a part of the WebAssembly module, unless that is done. */
+  /** Loads a part of the WebAssembly module, unless it is already loaded. */
   loadPart?(part: WebAssembly.Module | string): void;
 } = {};
 
@@ -54,7 +55,7 @@ export function camelCased(name: string): string {
 
 type Method = (...values: unknown[]) => unknown;
 
-/** Fills `engine` with the methods of the generated class. `guard` adds what each call needs on this platform. */
+/** Fills `engine` with the methods of the generated class. `guard` wraps each in the platform's error handling. */
 export function install(generated: object, guard: (method: Method, name: string) => Method): void {
   const methods = Object.getPrototypeOf(generated);
   for (const name of Object.getOwnPropertyNames(methods)) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The command `ratelimit`, from the native addon or as WebAssembly. Both are the same program.
+// The CLI. It runs from the native addon or as WebAssembly, both built from the same program.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { addonPackages, findAddon } from "./find-addon.js";
@@ -22,14 +22,15 @@ function addon(): Addon | undefined {
   }
 }
 
-/** Runs the command as WebAssembly, with access to the files and streams of this machine. */
+/** Runs the CLI as WebAssembly, with access to this machine's files and streams. */
 async function inWasm(): Promise<number> {
-  // Node.js warns that WASI is experimental. The output of the command must not contain that.
+  // Keep Node.js's warning that WASI is experimental out of the CLI's output.
   const { emitWarning } = process as unknown as { emitWarning: () => void };
   Object.assign(process, { emitWarning: () => {} });
   const { WASI } = await import("node:wasi");
   Object.assign(process, { emitWarning });
-  // One folder, and the current one in PWD. WASI's library finds no file if there are two, and knows no drives.
+  // Preopen only the root, and pass the working directory in PWD. WASI's libc finds no file with two preopens, and does
+  // not know drive letters.
   const preopens = { "/": "/" };
   const env = { ...process.env, PWD: process.cwd().replace(/^[A-Za-z]:/, "").replaceAll("\\", "/") };
   const wasi = new WASI({ version: "preview1", args, env, preopens, returnOnExit: true });

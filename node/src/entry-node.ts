@@ -11,12 +11,12 @@ export { default } from "./index.js";
 
 declare const require: (name: string) => unknown;
 
-/** Names the addon only to the tools that can handle it: see `addonFiles` in `test/build.mjs`. */
+/** Exposes the addon's name only to tools that can handle it: see `addonFiles` in `test/build.mjs`. */
 function named(): unknown {
   try {
     return require("#addon");
   } catch {
-    // With this clause bundlers that do not know such names go on too.
+    // The catch clause also keeps bundlers that cannot resolve `#addon` from failing.
     return undefined;
   }
 }

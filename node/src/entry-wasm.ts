@@ -1,5 +1,5 @@
-// Browsers, Deno and other runtimes that can compile WebAssembly. The module is part of the file, so nothing is
-// fetched.
+// The entry point for browsers, Deno and other runtimes that can compile WebAssembly. The module is inlined, so nothing
+// is fetched.
 import module from "../dist/ratelimit.wasm";
 import { useWasm } from "./wasm.js";
 

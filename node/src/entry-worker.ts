@@ -1,4 +1,4 @@
-// Workers import WebAssembly as a compiled module. They cannot compile one themselves.
+// The entry point for edge workers. They cannot compile WebAssembly, so they import a precompiled module.
 import module from "../dist/ratelimit.wasm";
 import { useRequestCalls } from "./request-calls.js";
 import { useWasm } from "./wasm.js";
@@ -6,6 +6,6 @@ import { useWasm } from "./wasm.js";
 export * from "./index.js";
 export { default } from "./index.js";
 
-// Next compiles the module in another realm, and wasm-bindgen would take it for bytes.
+// Next compiles the module in another realm, and wasm-bindgen would mistake it for bytes.
 useWasm(Object.setPrototypeOf(module, WebAssembly.Module.prototype));
 useRequestCalls();

@@ -1,39 +1,39 @@
 import { camelCased, engine } from "./engine.js";
 
-/** A field that an error is about, as every language names it. */
+/** The argument that an error refers to, under the name that all languages use. */
 export type Field =
   | "limit" | "capacity" | "window_ms" | "refill" | "refill_period_ms" | "cost" | "now_ms" | "max_identities" | "ms";
 
-/** The properties of every error that this package throws, beside its message. */
+/** The properties that every error thrown by this package has in addition to its message. */
 export interface Details {
-  /** The error's name, which never changes: `out_of_range`, `policy_syntax` and so on. The same in every language. */
+  /** A stable error code, such as `out_of_range` or `policy_syntax`. It is the same in every language. */
   code: string;
-  /** The error's number, the same in every language; 0 for errors that only this package has. */
+  /** The numeric error code, the same in every language. It is 0 for errors specific to this package. */
   number: number;
-  /** The argument or option that is wrong. */
+  /** The name of the invalid argument or option. */
   field: string;
-  /** Where the error is in the text of a limit; `null` if the value is not from a text. */
+  /** The offset of the error in the policy string, or `null` if the value did not come from one. */
   offset: number | null;
 }
 
 type Constructor = new (message: string) => Error;
 
-/** Converts what the engine has thrown, if that is one of its failures. */
+/** Converts an error thrown by the engine. Returns `undefined` for any other error. */
 export function errorOf(thrown: unknown): Error | undefined {
   const [number = "", code = "", field = "", offset, ...message] = String((thrown as Error)?.message).split("\n");
   if (!/^\d+$/.test(number)) return undefined;
   const details = { code, number: Number(number), field, offset: offset === "" ? null : Number(offset) };
-  // The engine writes `max_identities` where a program has `maxIdentities`.
+  // The engine says `max_identities` where the user wrote `maxIdentities`.
   const text = message.join("\n").replace(/^\w+(?= )/, camelCased).replace(" as lockout_ms", "");
   return Object.assign(new (details.number === 0 ? Error : RangeError)(text), details satisfies Details);
 }
 
-/** Options as a program wrote them, by the field that the engine has for each. Some have another range than the field. */
+/** Maps an engine field to the option and value that the user wrote, and to the option's range if that differs. */
 type Written = Readonly<Record<string, readonly [option: string, value: unknown, range?: string]>>;
 
 export const BLOCK_RANGE = "from 1 to 31622400000";
 
-/** Runs `action`. If it throws about one of these fields, the message has the program's own option and value. */
+/** Runs `action`, and rewrites an error about one of these fields to name the user's own option and value. */
 export function asWritten<T>(written: Written, action: () => T): T {
   try {
     return action();
@@ -47,17 +47,17 @@ export function asWritten<T>(written: Written, action: () => T): T {
   }
 }
 
-/** Returns the milliseconds of an option, or throws. */
+/** Validates a duration option in milliseconds, and returns it. */
 export function duration(option: string, ms: unknown): number {
   return asWritten({ ms: [option, ms] }, () => (integer("ms", ms) >= 0 ? (ms as number) : refuse("ms", ms)));
 }
 
-/** Returns an integer, or throws the error of the engine for other values. The engine checks the range. */
+/** Returns the value if it is an integer, and otherwise throws the engine's error. The engine checks the range. */
 export function integer(field: Field, value: unknown): number {
   return Number.isSafeInteger(value) ? (value as number) : refuse(field, value);
 }
 
-/** Throws the error of the engine for a value that is not an integer or is out of range. */
+/** Throws the engine's error for a value that is not an integer or is out of range. */
 export function refuse(field: Field, value: unknown): never {
   const whole = Number.isInteger(value);
   try {
@@ -67,17 +67,17 @@ export function refuse(field: Field, value: unknown): never {
   }
 }
 
-/** Throws an error about an argument of a wrong type. */
+/** Throws a `TypeError` for an argument of the wrong type. */
 export function wrongType(field: string, value: unknown, wanted: string): never {
   mistake(field, `${field} is ${show(value)}, must be ${wanted}`);
 }
 
-/** Throws if these are not options, or if one of them is unknown. `undefined` counts as not given. */
+/** Throws unless `options` is an object with only these properties. A value of `undefined` counts as absent. */
 export function checkOptions(options: unknown, ...names: string[]): void {
   if (typeof options !== "object" || options === null) wrongType("options", options, "an object");
   const above = Object.getPrototypeOf(options);
-  // An instance of a class may have other properties. `Object.prototype` is compared by its own prototype, because
-  // another frame has another one.
+  // A class instance may have other properties. A plain object is recognized by the depth of its prototype chain,
+  // because another realm has its own `Object.prototype`.
   if (above !== null && Object.getPrototypeOf(above) !== null) return;
   for (const name of Object.keys(options)) {
     if (names.includes(name) || options[name as keyof object] === undefined) continue;
@@ -85,7 +85,7 @@ export function checkOptions(options: unknown, ...names: string[]): void {
   }
 }
 
-/** Throws an error about a wrong argument. */
+/** Throws a `TypeError` for incorrect use of the API. */
 export function mistake(field: string, message: string): never {
   const details: Details = { code: "wrong_type", number: 0, field, offset: null };
   throw Object.assign(new TypeError(message), details);
@@ -96,7 +96,7 @@ export function fail(code: string, field: string, message: string): never {
   throw Object.assign(new Error(message), { code, number: 0, field, offset: null } satisfies Details);
 }
 
-/** Returns a value as it is written in a program. */
+/** Formats a value for an error message, as it would appear in source code. */
 export function show(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (typeof value === "bigint") return `${value}n`;

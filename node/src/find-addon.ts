@@ -12,13 +12,16 @@ declare const __filename: string;
 /** The version of the package, which the build fills in. */
 declare const VERSION: string;
 
-/** Returns the packages that can have the addon for this platform. */
+/** Returns the packages that may contain the addon for this platform. */
 export function addonPackages(): string[] {
   const name = `ratelimit-rs-${process.platform}-${process.arch}`;
   return process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
 }
 
-/** Returns the ways from a bundle to the addon: a copy beside it, or the package above it. Bundlers do not see them. */
+/**
+ * Returns loaders that find the addon from a bundle, as a copy beside it or in the installed package. Bundlers cannot
+ * trace them.
+ */
 export function waysFromBundle(): (() => unknown)[] {
   const from = (file: string) => process.getBuiltinModule("module").createRequire(file);
   // A bundle that is an ES module has no __filename.
@@ -28,7 +31,7 @@ export function waysFromBundle(): (() => unknown)[] {
   ]);
 }
 
-/** Returns the addon from the first way that works, or throws the error of the first one. */
+/** Returns the addon from the first loader that succeeds. Otherwise it throws a version mismatch, or the first error. */
 export function findAddon(ways: readonly (() => unknown)[]): Addon {
   const errors: unknown[] = [];
   for (const way of ways) {

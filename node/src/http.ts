@@ -1,4 +1,5 @@
-// Limits over HTTP, for the middlewares in `web/`. Core writes all texts; nothing here depends on a framework.
+// HTTP support for the middleware in `web/`. The core formats all headers and bodies; nothing here depends on a
+// framework.
 import { DECISION_LENGTH } from "./border.js";
 import { type Decision, numbers } from "./decision.js";
 import { engine } from "./engine.js";
@@ -7,39 +8,51 @@ import { areText, bytesOf, pack } from "./key.js";
 import { withHttp } from "./parts.js";
 import { type Policy, numbersOf } from "./policy.js";
 
-/** Lines of a field, in their order. */
+/** The values of a repeated header, in order. */
 export type Lines = readonly (string | Uint8Array)[];
 
-/** How the address of a client is found. */
+/** Options of `byIp`: how to determine the client's IP address. */
 export interface ClientOptions {
-  /** How many proxies are before the server, or their networks, such as `["10.0.0.0/8"]`. */
+  /**
+   * The number of proxies in front of the server, such as `1`, or their networks, such as `["10.0.0.0/8"]`. The client
+   * is the rightmost forwarded address that is not a trusted proxy. By default, the address that the framework reports
+   * is used.
+   *
+   * If the number is too high, a client can spoof its address.
+   */
   readonly trustedProxies?: number | readonly string[] | undefined;
-  /** The header in which they write the client's address: `x-forwarded-for` by default, or `forwarded`. */
+  /**
+   * The header in which trusted proxies pass the client's address, such as `forwarded` or `x-real-ip`. Defaults to
+   * `x-forwarded-for`.
+   */
   readonly forwardingField?: string | undefined;
-  /** Bits of an IPv6 address that belong to one client, 32 to 128; 64 by default. */
+  /** The prefix length in bits, from 32 to 128, by which IPv6 addresses are grouped into one client. Defaults to 64. */
   readonly ipv6Prefix?: number | undefined;
 }
 
-/** How responses show a limit. */
+/** Options that control how a limit appears in HTTP responses. */
 export interface TermsOptions {
-  /** The names of the policies, in printable ASCII. */
+  /**
+   * The policy names shown in the `RateLimit` headers, one per policy, in printable ASCII. By default they derive from
+   * `name`.
+   */
   readonly names?: readonly string[] | undefined;
   /**
-   * Which fields responses have: `RateLimit` and `RateLimit-Policy`, also the older `X-RateLimit-Limit`, `-Remaining`
-   * and `-Reset`, or none.
+   * Which headers to send. `"standard"`, the default, sends `RateLimit` and `RateLimit-Policy`. `"legacy"` adds
+   * `X-RateLimit-Limit`, `-Remaining` and `-Reset`. `"off"` sends only `Retry-After`.
    */
   readonly fields?: "standard" | "legacy" | "off" | undefined;
-  /** The status for a new client when the table of keys is full: 429, which is the default, or 503. */
+  /** The status for a new client when the limiter already holds `maxIdentities` keys: 429 or 503. Defaults to 429. */
   readonly saturatedStatus?: 429 | 503 | undefined;
 }
 
-/** Names the client of a request, and says whether a forwarding field was passed over: its peer is not trusted. */
+/** A client's key, and whether a forwarding header was ignored because the peer is not trusted. */
 export interface Client {
   readonly key: string;
   readonly untrustedField: boolean;
 }
 
-/** Makes what finds the client of a request, and returns its number. */
+/** Creates a client address resolver in the engine, and returns its ID. */
 export function makeClient(options: ClientOptions): number {
   checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
   const { trustedProxies = 0, forwardingField, ipv6Prefix = 64 } = options;
@@ -54,21 +67,21 @@ export function makeClient(options: ClientOptions): number {
   );
 }
 
-/** Returns the texts of a list, or throws. */
+/** Validates a list of strings, and returns it as an array. */
 function texts(option: string, list: Iterable<string>, wanted: string): string[] {
   const isList = typeof list === "string" ? list === "" : Symbol.iterator in Object(list);
   const items = isList ? [...list] : undefined;
   return items !== undefined && areText(items) ? items : wrongType(option, list, wanted);
 }
 
-/** Finds the client of a request from its peer, empty if there is none, and the lines of the forwarding field. */
+/** Resolves the client from the peer address, which is empty if unknown, and the values of the forwarding header. */
 export function client(maker: number, peer: string | Uint8Array, lines: Lines): Client {
   const key = engine.client(maker, pack([peer, ...lines]));
   const untrustedField = key.endsWith("!");
   return { key: untrustedField ? key.slice(0, -1) : key, untrustedField };
 }
 
-/** Returns the key that the lines of a header are; `null` if there is none. */
+/** Returns the key for the values of a header, or `null` if there is none. */
 export function headerKey(lines: Lines): string | Uint8Array | null {
   const key = withHttp().headerKey(pack(lines)) ?? null;
   if (key === null || !/[^\0-\x7f]/.test(key)) return key;
@@ -81,14 +94,14 @@ export function headerKey(lines: Lines): string | Uint8Array | null {
 
 const collected = /* @__PURE__ */ new FinalizationRegistry<number>((terms) => engine.freeTerms(terms));
 
-/** Does the same as `makeTerms`. The terms are freed with their owner. */
+/** Creates a limit's response settings (its terms), and returns their ID. They are freed when `owner` is collected. */
 export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions): number {
   const terms = makeTerms(policies, options);
   collected.register(owner, terms);
   return terms;
 }
 
-/** Makes the terms of a limiter that has these policies, and returns their number. */
+/** Creates the response settings (terms) for a limiter with these policies, and returns their ID. */
 export function makeTerms(policies: readonly Policy[], options: TermsOptions): number {
   checkOptions(options, "names", "fields", "saturatedStatus");
   const { names = [], fields = "standard", saturatedStatus = 429 } = options;
@@ -98,42 +111,46 @@ export function makeTerms(policies: readonly Policy[], options: TermsOptions): n
   return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
 }
 
-/** A limit that is attached to a request's route: the number of its terms, and its decision if it was asked. */
+/** A limit on a request's route: the ID of its terms, and its decision if it was checked. */
 export interface AttachedLimit {
   readonly terms: number;
   readonly decision: Decision | null;
 }
 
-/** A field of a response: its name in lower case, and its value. */
+/** A response header: its lowercase name and its value. */
 export type Field = readonly [name: string, value: string];
 
-/** What a response contains because of its limits. */
+/** What the limits contribute to a response. */
 export interface Response {
-  /** The fields to set, also on a refusal. */
+  /** The headers to set, whether the request is allowed or denied. */
   readonly fields: readonly Field[];
-  /** What a refused request is answered with; `null` if it is allowed. */
+  /** The response to a denied request, or `null` if it is allowed. */
   readonly refusal: Refusal | null;
-  /** A text for the log, to be written once; empty if there is none. */
+  /** A warning to log once, or an empty string. */
   readonly warning: string;
 }
 
+/** The default HTTP response to a denied request. */
 export interface Refusal {
+  /** The HTTP status: 429, 503 if configured as `saturatedStatus`, or 403 for a missing key. */
   readonly status: number;
+  /** The value of the `Content-Type` header. */
   readonly contentType: string;
+  /** Problem details in JSON (RFC 9457), or plain text if the client does not accept JSON. */
   readonly body: string;
 }
 
 /** Separates the parts of a response. */
 const PART = "\0";
 const NO_LINES: Lines = [];
-/** Numbers of a limit: its terms and its decision. */
+/** How many numbers encode one limit: the ID of its terms, then its decision. */
 const LIMIT_LENGTH = 1 + DECISION_LENGTH;
-/** In place of a decision. */
+/** Replaces the decision of a limit that was not checked. */
 const NOT_ASKED = [-1];
 
 /**
- * Returns what a response contains, for the limits of its route, the outermost first. Only the last one that was asked
- * can have refused. `accept` returns the lines of the request's `Accept`; it is called only for a refusal.
+ * Builds the headers and any denial for the limits of a route, given outermost first. Only the last one checked can
+ * have denied. `accept` returns the request's `Accept` header, and is called only for a denial.
  */
 export function respond(limits: readonly AttachedLimit[], accept: () => Lines): Response {
   const isRefused = limits.some(({ decision }) => decision !== null && !decision.allowed);
@@ -150,7 +167,7 @@ function refusalOf([status, contentType = "", body = ""]: string[]): Refusal {
   return { status: Number(status), contentType, body };
 }
 
-/** Reads names and values, each on a line. */
+/** Parses alternating lines of names and values. */
 function pairs(text: string): Field[] {
   const lines = text.split("\n");
   const fields: Field[] = [];
@@ -158,28 +175,28 @@ function pairs(text: string): Field[] {
   return fields;
 }
 
-/** Numbers that stand for those of a decision. */
+/** Placeholders for the numbers of a decision. */
 const [REMAINING, SECONDS] = ["1234567890", "987654321"];
 
-/** The largest integer that these fields can have (RFC 9651). */
+/** The largest integer that a structured header can hold (RFC 9651). */
 const MAX_INTEGER = 999_999_999_999_999;
 
-/** Writes the fields of allowed requests. */
+/** Formats the headers of allowed requests. */
 export interface Template {
   fields(decision: Decision): Field[];
-  /** A text for the log, to be written once; empty if there is none. */
+  /** A warning to log once, or an empty string. */
   readonly warning: string;
 }
 
 /**
- * Makes a template for a limit that is the only one of its route, and for the policy of this decision. Core writes the
- * fields once. After that only the numbers change, which needs no call of the engine.
+ * Creates a header template for a route's only limit, and for the policy of this decision. The core formats the headers
+ * once. Later requests only substitute the numbers, which saves a call into the engine.
  */
 export function template(terms: number, decision: Decision): Template {
   const probe = { ...decision, remaining: Number(REMAINING), resetAfterMs: 1000 * Number(SECONDS) };
   const { fields, warning } = respond([{ terms, decision: probe }], () => NO_LINES);
   const texts = fields.map(([name, value]) => {
-    // The policy and the name in quotes can contain such numbers themselves.
+    // The policy and the quoted name could contain the placeholder digits themselves.
     const numbers = name === "ratelimit-policy" ? value.length : value.lastIndexOf('"') + 1;
     return { name, head: value.slice(0, numbers), rest: value.slice(numbers).split(/(1234567890|987654321)/) };
   });
@@ -196,12 +213,12 @@ export function template(terms: number, decision: Decision): Template {
   };
 }
 
-/** Returns the answer to a request that is refused because it has no key. */
+/** Returns the response to a request that is denied because it has no key. */
 export function missingKey(accept: Lines): Refusal {
   return refusalOf(withHttp().missingKey(pack(accept)).split(PART));
 }
 
-/** Tells whether a request costs nothing: its status is 0 if there was no response, -1 if one further in refused. */
+/** Returns whether a status earns a refund. The status is 0 if there was no response, and -1 if an inner limit denied. */
 export function refunds(ranges: readonly (readonly [number, number])[], status: number): boolean {
   return withHttp().refunds(new Float64Array(ranges.flat()), +status);
 }

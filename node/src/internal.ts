@@ -1,5 +1,5 @@
-// What the middlewares in `web/` use of this package. `index.ts` exports it under one name, which is no part of the
-// public interface: so a middleware and the program's own limiters run on the same engine.
+// What the middleware in `web/` needs from this package. `index.ts` exports it under one non-public name, so that
+// middleware and the program's own limiters run on the same engine.
 export { countsOnly, isShared, originalOf, undo } from "./any-limiter.js";
 export { attached } from "./attached.js";
 export { asWritten, checkOptions, mistake, show, wrongType } from "./error.js";

@@ -2,42 +2,42 @@ import { wrongType } from "./error.js";
 import { reportEmptyKey } from "./warning.js";
 
 /**
- * What is limited: text, bytes, or a list of these.
+ * Identifies who or what is limited: a string, bytes, or an array of these.
  *
- * Text is the same key as its UTF-8 bytes; a lone surrogate counts as U+FFFD. A list is a separate kind of key:
+ * A string is the same key as its UTF-8 bytes; a lone surrogate counts as U+FFFD. An array is a composite key, so
  * `["ab", "c"]`, `["a", "bc"]` and `"abc"` are three different keys.
  */
 export type Key = string | Uint8Array | readonly (string | Uint8Array)[];
 
-/** What a program can give as a key. An integer is the same key as its digits: `42` is `"42"`. */
+/** Anything accepted as a key: a string, bytes, an integer, or an array of these. `42` is the same key as `"42"`. */
 export type KeyLike = Key | number | bigint | readonly (string | Uint8Array | number | bigint)[];
 
 const WANTED = "a string, a safe integer, a Uint8Array or a list of these";
 
-/** Returns the bytes of a key that is not text; a list is packed. They are valid until the next call. */
+/** Returns the bytes of a key that is not a string; an array is packed. They are valid until the next call. */
 export function encode(key: Exclude<Key, string>): Uint8Array {
   return Array.isArray(key) ? pack(key) : bytes(key);
 }
 
-/** Copies a list. A getter of the caller's list then cannot change it between the check and the use. */
+/** Copies an array, so that a getter on the caller's array cannot change it between validation and use. */
 export function read<T>(given: T): T {
   return Array.isArray(given) ? ([...given] as T) : given;
 }
 
-/** Does the same as `read`, and writes integers as text. */
+/** Normalizes a key: an array is copied, and integers become strings. */
 export function readKey(key: KeyLike): Key {
   if (!Array.isArray(key)) return withDigits(key) as Key;
   const parts: unknown[] = [...key];
   return (areText(parts) ? parts : parts.map(withDigits)) as Key;
 }
 
-/** Does the same for the key of a call, and reports an empty one. */
+/** Normalizes the key of a call, and warns if it is empty. */
 export function ownKey(key: KeyLike): Key {
   if (key === "" || (isBytes(key) && lengthOf(key) === 0)) reportEmptyKey();
   return readKey(key);
 }
 
-/** A number above 2^53 is no key: it may have been rounded to the number of another client. */
+/** A number above 2^53 is not a valid key: it may have been rounded to another client's number. */
 function withDigits(part: unknown): unknown {
   return Number.isSafeInteger(part) || typeof part === "bigint" ? String(part) : part;
 }
@@ -48,7 +48,7 @@ export function checkKey(key: unknown): void {
   else bytesOrText(key);
 }
 
-/** Returns whether all items are text. */
+/** Returns whether all items are strings. */
 export function areText(runs: readonly unknown[]): boolean {
   for (let index = 0; index < runs.length; index++) if (typeof runs[index] !== "string") return false;
   return true;
@@ -58,14 +58,14 @@ function bytesOrText(run: unknown): void {
   if (typeof run !== "string") bytes(run);
 }
 
-/** Returns a reader of a typed array's own property, which a subclass cannot change. */
+/** Returns the built-in getter of a typed array property, which a subclass cannot override. */
 function own<T>(name: PropertyKey): (array: unknown) => T {
   const all = Object.getPrototypeOf(Uint8Array.prototype);
   const { get } = Object.getOwnPropertyDescriptor(all, name) as { get: () => T };
   return (array) => get.call(array);
 }
 
-/** Returns the name of a typed array's class, also if it is from another frame; `undefined` for other values. */
+/** Returns a typed array's class name, even across realms, or `undefined` for other values. */
 const kindOf = own<string | undefined>(Symbol.toStringTag);
 const bufferOf = own<ArrayBufferLike>("buffer");
 /** Returns how many bytes an array has. */
@@ -91,7 +91,7 @@ const encoder = new TextEncoder();
 const KEPT = 1 << 16;
 let kept = new Uint8Array(8192);
 
-/** Returns the bytes of a text in which each character stands for one. */
+/** Decodes a binary string, in which each character stands for one byte. */
 export function bytesOf(text: string): Uint8Array<ArrayBuffer> {
   const all = new Uint8Array(text.length);
   for (let at = 0; at < all.length; at++) all[at] = text.charCodeAt(at);
@@ -103,7 +103,9 @@ export function packKey(key: Key): Uint8Array {
   return pack(Array.isArray(key) ? key : [key]);
 }
 
-/** Packs texts and bytes: how many and the length of each in four bytes, then all of them. Valid until the next call. */
+/**
+ * Packs strings and bytes: the count and each length as 32-bit integers, then the contents. Valid until the next call.
+ */
 export function pack(runs: readonly unknown[]): Uint8Array {
   const start = 4 + 4 * runs.length;
   if (areText(runs)) {

@@ -13,14 +13,15 @@ import type { Policy } from "./policy.js";
 import { report } from "./warning.js";
 
 /**
- * Limits how many permits each key can take. A limiter has up to four policies, which must all allow a call.
+ * An in-process rate limiter that tracks permits per key. It has up to four policies, all of which must allow a call.
+ * To share a limit between processes or machines, use `shared`.
  *
- * Make it once and use it for all requests. Calls are synchronous, except `consume`. A refusal is a decision, not an error.
- * Only wrong arguments throw, a `RangeError` or `TypeError` with a `code`, and then nothing has changed. There is a timer
- * only while calls wait, and you do not have to close a limiter.
+ * Create it once and reuse it for all requests. Every method is synchronous except `consume`. A denial is returned as a
+ * decision, not thrown. Invalid arguments throw a `RangeError` or `TypeError` with a `code`, and change nothing. A
+ * timer runs only while calls wait, so there is no need to close a limiter.
  *
- * Methods that end in `At` take the time from you: milliseconds, 0 to 2^52 - 1. Time never goes back for a key. Never
- * pass a time far in the future: it blocks the key until then, or until `clear`.
+ * Methods ending in `At` take the time as an argument, in milliseconds from 0 to 2^52 - 1. Time never goes backwards
+ * for a key, so a time far in the future blocks the key until then, or until `clear`.
  *
  * ```js
  * const limiter = new Limiter("5/second; 1000/day");
@@ -32,9 +33,13 @@ export class Limiter {
   readonly #hasFolder: boolean;
 
   /**
-   * Makes a limiter from text such as `"100/minute"` or `"sliding 5/s; bucket 10 + 1/30s"`, from a policy, or from a
-   * list of up to four policies. Throws if the text is wrong or a number is out of range. The error has the field, the
-   * value and the allowed range, and for text also the `offset`.
+   * Creates a limiter.
+   *
+   * @param policies - A policy string such as `"100/minute"` or `"sliding 5/s; bucket 10 + 1/30s"`, a policy object,
+   *   or an array of up to four policy objects.
+   * @param options - The key cap, the lockout, the clock and other settings.
+   * @throws `RangeError` if the policy string is malformed or a number is out of range. The message names the field,
+   *   the value and the allowed range, and `offset` locates the error in a policy string.
    */
   constructor(policies: string | Policy | readonly Policy[], options: Options = {}) {
     this.#counts = (policies instanceof Counts ? policies : openLocal(policies, options)).belongTo(this);
@@ -42,22 +47,27 @@ export class Limiter {
   }
 
   /**
-   * Opens a limiter that another thread has shared. Both use the same counts. Throws if the handle is from another
-   * process. The clock is not shared.
+   * Opens a limiter that another thread of this process has shared. Both use the same counters.
+   *
+   * @param handle - The result of `share()` in the other thread.
+   * @param options - This thread's clock. A custom clock is not shared between threads.
+   * @throws If the handle comes from another process, or the native addon is missing.
    */
   static open(handle: Handle, options: Pick<Options, "clock"> = {}): Limiter {
     return limiterOf(openShared(handle, options));
   }
 
-  /** Returns the decision in the slots. In memory a decision causes nothing else, so the news are not read. */
+  /** Returns the decision in the slots. An in-memory check causes no events, so they are not drained. */
   #decision(): Decision {
     return this.#hasFolder || hot.slots[OUTCOME] === FAILED ? result() : read(0);
   }
 
   /**
-   * Decides now, and takes `cost` permits if the call is allowed. `cost` is 1 to 2^32 - 1.
+   * Takes `cost` permits for a key if they are available. It does not wait for permits.
    *
-   * The decision is an object, which is always true. So write `if (limiter.check(key).allowed)`, or use `allow`.
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   * @returns The decision. It is always truthy, so write `if (limiter.check(key).allowed)`, or use `allow`.
    */
   check(key: KeyLike, cost = 1): Decision {
     if ((this as unknown) === undefined) detached("check");
@@ -65,18 +75,22 @@ export class Limiter {
     return this.#decision();
   }
 
-  /** Does the same as `check` at the time `nowMs`. */
+  /**
+   * Takes `cost` permits for a key if they are available at a given time, for tests and log replay.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   * @returns The decision. It is always truthy, so test `allowed`.
+   */
   checkAt(key: KeyLike, nowMs: number, cost = 1): Decision {
     hot.check(this.#counts.begin(key, integer("now_ms", nowMs), cost));
     return this.#decision();
   }
 
   /**
-   * Waits until permits are taken, for example before each call of an API that has a limit. Calls that wait for a key are
-   * served in their order, but `check` does not wait behind them.
-   *
-   * The answer is refused, with `timedOut`, if the wait is longer than `timeoutMs`. The promise is rejected only for wrong
-   * arguments, if `signal` is aborted, after `close`, and if more calls wait than `maxWaiters`.
+   * Waits until permits are available and takes them, for example before each call to a rate-limited API. Calls waiting
+   * for the same key are served FIFO, but `check` does not queue behind them.
    *
    * ```js
    * const limiter = new Limiter("bucket 1 + 100/second");
@@ -86,17 +100,29 @@ export class Limiter {
    * }
    * assert.equal(log.length, 3);
    * ```
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param options - The timeout in milliseconds, and optionally a cost and an abort signal.
+   * @returns An allowed decision, or a denial with `timedOut` if the wait would exceed `timeoutMs`.
+   * @throws Rejects if an argument is invalid, `signal` is aborted, the limiter is closed, or `maxWaiters` calls are
+   *   already waiting.
    */
   consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
     return this.#counts.consume(key, options);
   }
 
-  /** Ends the calls that wait in `consume`: they are rejected with the code `closed`, and so are later ones. */
+  /** Rejects all waiting and future `consume` calls with the code `closed`. The other methods keep working. */
   close(): void {
     this.#counts.close();
   }
 
-  /** Does the same as `check`, and returns only whether the call is allowed. */
+  /**
+   * Takes `cost` permits for a key if they are available. Use `check` to also get the remaining permits and the wait.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   * @returns Whether the call is allowed.
+   */
   allow(key: KeyLike, cost = 1): boolean {
     if ((this as unknown) === undefined) detached("allow");
     hot.check(this.#counts.begin(key, this.#counts.now(), cost));
@@ -106,57 +132,92 @@ export class Limiter {
   }
 
   /**
-   * Returns the decision that `check` would make, and takes nothing. Do not call it before `check`: `check` is enough.
+   * Returns the decision that `check` would make, without taking permits. Do not use it to guard `check`, which takes
+   * nothing when it denies.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
    */
   peek(key: KeyLike, cost = 1): Decision {
     hot.peek(this.#counts.begin(key, this.#counts.now(), cost));
     return this.#decision();
   }
 
-  /** Does the same as `peek` at the time `nowMs`. */
+  /**
+   * Returns the decision that a check at a given time would make, without taking permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   */
   peekAt(key: KeyLike, nowMs: number, cost = 1): Decision {
     hot.peek(this.#counts.begin(key, integer("now_ms", nowMs), cost));
     return this.#decision();
   }
 
-  /** Checks each key in order, all at the same time. In Node.js this saves little over single calls. */
+  /**
+   * Checks several keys in order, at a single timestamp. In Node.js this is only slightly faster than separate calls.
+   *
+   * @param keys - The keys to check. Each is allowed or denied independently.
+   * @param cost - The number of permits per key, from 1 to 2^32 - 1. Defaults to 1.
+   * @returns One decision per key, in the same order.
+   */
   checkMany(keys: readonly KeyLike[], cost = 1): Decision[] {
     return checkMany(this.#counts, keys, cost);
   }
 
   /**
-   * Returns the largest cost that `check` would allow now: 0 if none, also for a new key when the table is full. Do not
-   * call it before `check`: another call can take the permits in between.
+   * Returns the largest cost that `check` would allow now, without taking permits. Do not use it to guard `check`:
+   * another call can take the permits in between.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @returns The available permits. It is 0 for a new key if the limiter already holds `maxIdentities` keys.
    */
   remaining(key: KeyLike): number {
     hot.remaining(this.#counts.begin(key, this.#counts.now(), 1));
     return result();
   }
 
-  /** Does the same as `remaining` at the time `nowMs`. */
+  /**
+   * Returns the largest cost that a check at a given time would allow, without taking permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   */
   remainingAt(key: KeyLike, nowMs: number): number {
     hot.remaining(this.#counts.begin(key, integer("now_ms", nowMs), 1));
     return result();
   }
 
   /**
-   * Gives back the permits of an allowed decision, for example if the work was not done. Returns how many permits were
-   * given back: 0 for a refusal, or if their window is over. No limit is ever exceeded, however often you call it.
+   * Refunds the permits of an allowed decision, for example when the work was not done. A key never rises above its
+   * limit, even if a decision is refunded twice.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision to refund.
+   * @returns The number of permits refunded: 0 for a denial, or if their window has ended.
    */
   refund(key: KeyLike, decision: Decision): number {
     this.#counts.refund(key, decision, this.#counts.now());
     return result();
   }
 
-  /** Does the same as `refund` at the time `nowMs`. */
+  /**
+   * Refunds the permits of an allowed decision at a given time.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision to refund.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @returns The number of permits refunded: 0 for a denial, or if their window has ended.
+   */
   refundAt(key: KeyLike, decision: Decision, nowMs: number): number {
     this.#counts.refund(key, decision, integer("now_ms", nowMs));
     return result();
   }
 
   /**
-   * Returns a view: a limiter with the same counts, which judges them by other limits. Call it for each request, with the
-   * plan of its customer. Only the limits of windows can differ from this limiter's; a bucket must be equal.
+   * Returns a view: a limiter that shares this one's counters but applies different limits. It is cheap enough to call
+   * per request, for example with the limits of the customer's plan.
    *
    * ```js
    * const api = new Limiter("sliding 50/day");
@@ -164,93 +225,148 @@ export class Limiter {
    * assert.equal(api.withLimits("sliding 40/day").allow("ada"), false);
    * assert.equal(api.withLimits("sliding 80/day").remaining("ada"), 35);
    * ```
+   *
+   * @param policies - The view's policies, with the same algorithms and windows in the same order. Only the limit of
+   *   a window may differ; a token bucket must be identical.
+   * @throws If the policies do not match this limiter's.
    */
   withLimits(policies: string | Policy | readonly Policy[]): Limiter {
     return limiterOf(this.#counts.withLimits(policies));
   }
 
   /**
-   * Books a cost that is known only afterwards, also above the limit. A bucket carries the debt on; a window forgets it
-   * when it ends.
+   * Records a cost that is known only afterwards, even if it exceeds the limit. A token bucket carries the debt
+   * forward; a window forgets it when it ends.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits to charge, from 1 to 2^32 - 1.
+   * @returns An allowed decision, unless nothing was charged because the limiter is full or the limit is 0.
    */
   charge(key: KeyLike, cost: number): Decision {
     this.#counts.charge(key, this.#counts.now(), cost);
     return result();
   }
 
-  /** Does the same as `charge` at the time `nowMs`. */
+  /**
+   * Records a cost at a given time, even if it exceeds the limit.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @param cost - The number of permits to charge, from 1 to 2^32 - 1.
+   * @returns An allowed decision, unless nothing was charged because the limiter is full or the limit is 0.
+   */
   chargeAt(key: KeyLike, nowMs: number, cost: number): Decision {
     this.#counts.charge(key, integer("now_ms", nowMs), cost);
     return result();
   }
 
   /**
-   * Corrects what a decision took to the true cost, from 0. Call it once for a decision. Returns the change: negative if
-   * permits came back.
+   * Replaces the estimated cost of a decision with the actual cost, charging or refunding the difference. Call it once
+   * per decision: a second call changes the counters again.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision that took the estimate.
+   * @param cost - The actual number of permits, from 0 to 2^32 - 1.
+   * @returns The change in permits taken, negative for a refund.
    */
   settle(key: KeyLike, decision: Decision, cost: number): number {
     this.#counts.settle(key, decision, this.#counts.now(), cost);
     return result();
   }
 
-  /** Does the same as `settle` at the time `nowMs`. */
+  /**
+   * Replaces the estimated cost of a decision with the actual cost at a given time. Call it once per decision.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision that took the estimate.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @param cost - The actual number of permits, from 0 to 2^32 - 1.
+   * @returns The change in permits taken, negative for a refund.
+   */
   settleAt(key: KeyLike, decision: Decision, nowMs: number, cost: number): number {
     this.#counts.settle(key, decision, integer("now_ms", nowMs), cost);
     return result();
   }
 
   /**
-   * Lets nothing pass for a key for `ms` milliseconds, and returns the `peek` after that. Blocks neither add up nor
-   * shorten each other; `reset` ends one.
+   * Denies every check of a key for a period. Overlapping blocks neither add up nor shorten each other. `reset` lifts a
+   * block.
+   *
+   * @param key - The key to block.
+   * @param options - The duration, such as `{ ms: 60_000 }`.
+   * @returns The decision that `peek` gives after the block.
    */
   block(key: KeyLike, options: BlockOptions): Decision {
     this.#counts.block(key, this.#counts.now(), options);
     return result();
   }
 
-  /** Does the same as `block` at the time `nowMs`. */
+  /**
+   * Denies every check of a key for a period that starts at a given time.
+   *
+   * @param key - The key to block.
+   * @param nowMs - The start of the block, in milliseconds.
+   * @param options - The duration, such as `{ ms: 60_000 }`.
+   * @returns The decision that `peek` gives after the block.
+   */
   blockAt(key: KeyLike, nowMs: number, options: BlockOptions): Decision {
     this.#counts.block(key, integer("now_ms", nowMs), options);
     return result();
   }
 
-  /** Removes a key, which then has its full limit. Returns whether it was stored. */
+  /**
+   * Forgets a key, which restores its full limit and lifts any block.
+   *
+   * @param key - The key to reset.
+   * @returns Whether the key was stored.
+   */
   reset(key: KeyLike): boolean {
     this.#counts.reset(key);
     return result() === 1;
   }
 
-  /** Removes all keys that have their full limit again, and returns how many. This also happens automatically. */
+  /**
+   * Removes the keys that are back at their full limit. The limiter also does this automatically.
+   *
+   * @returns The number of keys removed.
+   */
   sweep(): number {
     const nowMs = this.#counts.now();
     return count(engine.sweep(this.#counts.number, nowMs));
   }
 
-  /** Does the same as `sweep` at the time `nowMs`. No later call can have an earlier time. */
+  /**
+   * Removes the keys that are back at their full limit at a given time. Later calls with an earlier time are treated as
+   * happening at this time.
+   *
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @returns The number of keys removed.
+   */
   sweepAt(nowMs: number): number {
     return count(engine.sweep(this.#counts.number, integer("now_ms", nowMs)));
   }
 
-  /** Removes all keys. The counts of `stats` stay. */
+  /** Forgets all keys. The totals in `stats` are kept. */
   clear(): void {
     count(engine.clear(this.#counts.number));
   }
 
-  /** How many keys are stored. */
+  /** The number of keys currently stored. */
   get size(): number {
     return count(engine.size(this.#counts.number));
   }
 
-  /** Returns how many decisions of each kind there were since the limiter was made. */
+  /** Returns the number of decisions of each kind since the limiter was created. */
   stats(): Stats {
     return this.#counts.stats();
   }
 
   /**
-   * Returns the state of all keys as bytes, to `restore` it after a restart.
+   * Serializes the state of all keys, so that `restore` can load it after a restart. Every later version can read the
+   * snapshot, in every language.
    *
-   * A key of more than 64 bytes is saved as its SHA-256, shorter ones as they are: protect the bytes like the keys. Every
-   * later version can restore them, in every language.
+   * Keys of up to 64 bytes are saved verbatim, and longer ones as their SHA-256. Protect the snapshot as you would the
+   * keys.
    *
    * ```js
    * const limiter = new Limiter("2/day");
@@ -259,6 +375,9 @@ export class Limiter {
    * assert.deepEqual(restarted.restore(limiter.save()), { keys: 1, changedPolicies: 0 });
    * assert.equal(restarted.remaining("ada"), 1);
    * ```
+   *
+   * @returns The snapshot.
+   * @throws If the limiter was opened with `path`.
    */
   save(): Uint8Array {
     const nowMs = this.#counts.now();
@@ -266,15 +385,26 @@ export class Limiter {
   }
 
   /**
-   * Removes all keys and loads those that `save` returned. Policies that have changed since then start with their full
-   * limit, which causes a warning. Throws a `RangeError` and changes nothing if the bytes are damaged or have a newer
-   * format, or if they have more keys than `maxIdentities`.
+   * Replaces all keys with those of a snapshot. Policies that have changed since it was saved start at their full
+   * limit, which causes a warning.
+   *
+   * @param bytes - A snapshot from `save`.
+   * @returns How many keys were loaded, and how many policies have changed.
+   * @throws `RangeError` if the snapshot is damaged, has a newer format, or has more keys than `maxIdentities`. The
+   *   limiter is then unchanged.
    */
   restore(bytes: Uint8Array): Restored {
     return this.#restore(bytes, this.#counts.now());
   }
 
-  /** Does what `restore` does, at `nowMs`. */
+  /**
+   * Replaces all keys with those of a snapshot, as of a given time.
+   *
+   * @param bytes - A snapshot from `save`.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @returns How many keys were loaded, and how many policies have changed.
+   * @throws `RangeError` if the snapshot is damaged, has a newer format, or has more keys than `maxIdentities`.
+   */
   restoreAt(bytes: Uint8Array, nowMs: number): Restored {
     return this.#restore(bytes, integer("now_ms", nowMs));
   }
@@ -291,24 +421,26 @@ export class Limiter {
     return { keys, changedPolicies };
   }
 
-  /** The policies. A decision's `policy` is the index in this list. */
+  /** The limiter's policies. A decision's `policy` is an index into this array. */
   get policies(): readonly Policy[] {
     return this.#counts.policies;
   }
 
-  /** How many keys can be stored. */
+  /** The maximum number of keys that the limiter stores. */
   get maxIdentities(): number {
     return engine.maxIdentities(this.#counts.number);
   }
 
-  /** Returns the policies as text, which makes an equal limiter. */
+  /** Returns the canonical policy string, from which the constructor creates an equivalent limiter. */
   toString(): string {
     return this.#counts.text;
   }
 
   /**
-   * Returns a handle with which other threads of this process can open this limiter. Its memory is then never freed.
-   * Throws without the native addon, because WebAssembly has one thread.
+   * Shares this limiter with worker threads. Its memory is then never freed.
+   *
+   * @returns A handle to send to another thread of this process, which passes it to `Limiter.open`.
+   * @throws If the native addon is missing, because the WebAssembly build is single-threaded.
    */
   share(): Handle {
     const { share, listen } = native("", "share");
@@ -317,15 +449,15 @@ export class Limiter {
   }
 
   /**
-   * Frees the memory at once, without waiting for the garbage collector. Every later call throws, also of its views, and so
-   * do those that wait. A view ends only itself.
+   * Frees the limiter's memory now instead of at garbage collection. Waiting calls are rejected, and every later call
+   * throws, including calls on its views. Disposing of a view affects only that view.
    */
   [Symbol.dispose](): void {
     this.#counts.dispose();
   }
 }
 
-/** It is outside of the class, because a bundler renames a class that uses its own name. */
+/** Defined outside the class, because bundlers rename a class that refers to its own name. */
 function limiterOf(counts: Counts): Limiter {
   return new Limiter(counts as never);
 }

@@ -27,7 +27,7 @@ function guard<Values extends unknown[], T>(run: (...values: Values) => T): (...
   };
 }
 
-/** A test runner loads the addon once and this file many times, so all state is in an engine of this load. */
+/** A test runner loads the addon once but this file many times, so each load keeps its state in its own engine. */
 export function useAddon(addon: Addon): void {
   const engine = new addon.Engine();
   const { checkMany, weigh, ...calls } = addon.connect(engine);

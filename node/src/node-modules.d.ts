@@ -1,4 +1,4 @@
-// The parts of Node.js that the command uses. The rest of the package does not need Node.js.
+// The parts of Node.js that the CLI uses. The rest of the package does not need Node.js.
 declare module "node:fs" {
   export function readFileSync(path: URL): Uint8Array<ArrayBuffer>;
 }

@@ -47,10 +47,10 @@ export function openShared(handle: Handle, options: Pick<Options, "clock">): Cou
   return counts;
 }
 
-/** Opens a limiter with the numbers of its policies and its packed options. */
+/** Opens a limiter from its encoded policies and packed options, and returns its ID. */
 export type OpenStore = (policies: Float64Array, options: Uint8Array) => number;
 
-/** Reads the options that all stores have, and returns the number of the new limiter. */
+/** Validates the options common to all stores, opens the limiter and returns its ID. */
 export function openStore(policies: Policies, options: Options & { refusalMemoryMs?: unknown }, open: OpenStore): number {
   const { name, deadlineMs, onStoreError, refusalMemoryMs } = options;
   if (typeof name !== "string") wrongType("name", name, "a string");
@@ -65,7 +65,7 @@ export function openStore(policies: Policies, options: Options & { refusalMemory
   });
 }
 
-/** Takes a limiter in a store, and reports the warnings of opening it. */
+/** Wraps a newly opened limiter in a store, and reports the warnings from opening it. */
 export function adopt(limiter: number, traits: Counts["traits"]): Counts {
   const counts = new Counts(limiter, traits);
   for (const message of engine.warnings()) report({ code: "store", message });
@@ -75,7 +75,7 @@ export function adopt(limiter: number, traits: Counts["traits"]): Counts {
 type Optional = number | undefined;
 type Open = (policies: Float64Array, ...more: [maxIdentities: Optional, maxWaiters: Optional, lockoutMs: Optional]) => number;
 
-/** Options can be getters. They are read before the engine makes a limiter, which an error would leave behind. */
+/** Options may be getters that throw. They are read before the engine creates the limiter, which would otherwise leak. */
 function withCommonOptions(policies: Policies, { maxIdentities, maxWaiters, lockoutMs }: Options, open: Open): number {
   if (maxWaiters !== undefined && !(Number.isInteger(maxWaiters) && maxWaiters >= 0 && maxWaiters < 2 ** 32)) {
     wrongType("maxWaiters", maxWaiters, "an integer from 0 to 4294967295");

@@ -2,83 +2,97 @@
 import type { Clock } from "./clock.js";
 import { wrongType } from "./error.js";
 
-/** What a call answers if the store cannot be used. `"local"` counts in this process. */
+/**
+ * What a check does while the store has failed: `"allow"` fails open, `"deny"` fails closed, and `"local"` falls back
+ * to an in-memory limiter in this process.
+ */
 export type OnStoreError = "allow" | "deny" | "local";
 
-/** How many keys a limiter stores at most, unless the options say otherwise. */
+/** The default of the `maxIdentities` option: the maximum number of keys that a limiter stores. */
 export const DEFAULT_MAX_IDENTITIES = 100_000;
 
-/** Options of a limiter. */
+/** Options of the `Limiter` constructor. */
 export interface Options {
   /**
-   * How many keys can be stored, 1 to 2^32 - 1. When the table is full, new keys are refused and others keep their
-   * state.
+   * The maximum number of keys to store, from 1 to 2^32 - 1. At the cap, new keys are denied as `saturated` and
+   * existing keys keep their state. Defaults to 100,000.
    */
   readonly maxIdentities?: number | undefined;
-  /** How many calls can wait in `consume` at the same time; 10 000 by default. */
+  /** The maximum number of calls that can wait in `consume` at once, over all keys. Defaults to 10,000. */
   readonly maxWaiters?: number | undefined;
-  /** A denied `check` blocks its key for so long, 1 ms to 366 days. Checks in the block do not extend it. */
+  /**
+   * How long a denied `check` blocks its key, in milliseconds, from 1 ms to 366 days. Checks during the lockout do not
+   * extend it. By default there is no lockout.
+   */
   readonly lockoutMs?: number | undefined;
-  /** The clock of calls without a time of their own; the system's clock by default. */
+  /** The time source, such as a `ManualClock` in tests. Defaults to the system clock. Cannot be combined with `path`. */
   readonly clock?: Clock | undefined;
   /**
-   * A folder. All processes of this machine that use the same `path`, `name` and policies share one exact limit. It
-   * needs Linux and the native addon.
+   * The directory of a file store. All processes on this machine with the same `path`, `name` and policies share one
+   * exact limit. Requires Linux and the native addon. In new code, prefer `shared` with a `file://` URL.
    */
   readonly path?: string | undefined;
-  /** Separates limits in a folder. It is needed with `path`. */
+  /** With `path`, the required name that separates this limit from others in the same directory. */
   readonly name?: string | undefined;
-  /** How long a call can wait for the folder; 1000 by default. */
+  /** With `path`, how long a call waits for the file store, in milliseconds. Defaults to 1000. */
   readonly deadlineMs?: number | undefined;
-  /** What a call answers if the folder has failed; `"allow"` by default. `"local"` counts in this process. */
+  /**
+   * With `path`, what a check does while the file store has failed: `"allow"` fails open, `"deny"` fails closed, and
+   * `"local"` falls back to an in-memory limiter. Defaults to `"allow"`.
+   */
   readonly onStoreError?: OnStoreError | undefined;
 }
 
-/** How many decisions of each kind there were since the limiter was made. `peek` does not count. */
+/** The number of decisions of each kind since the limiter was created. `peek` and `charge` are not counted. */
 export interface Stats {
+  /** Calls that were allowed. */
   readonly allowed: number;
+  /** Calls that were denied with the kind `denied`. */
   readonly denied: number;
+  /** Calls that were denied because the key was new and the limiter already held `maxIdentities` keys. */
   readonly saturated: number;
+  /** Calls that were denied because their cost was above the limit. */
   readonly exceedsLimit: number;
-  /** With a folder or a store: how many of these decisions were made without it, because it was busy. */
+  /** How many of the decisions were made without the store because it was busy. Present only with a store. */
   readonly busy?: number;
-  /** The same, because it had failed. */
+  /** How many of the decisions were made without the store because it had failed. Present only with a store. */
   readonly failed?: number;
 }
 
-/** What `restore` has loaded. */
+/** The result of `Limiter.restore`. */
 export interface Restored {
-  /** Keys that are stored now. Keys that have their full limit again are left out. */
+  /** The number of keys now stored. Keys that are back at their full limit are left out. */
   readonly keys: number;
-  /** Policies that start with their full limit, because no saved policy is equal to them. */
+  /** The number of policies that start at their full limit, because the snapshot has no identical policy. */
   readonly changedPolicies: number;
 }
 
-/** A limiter that other threads of this process can open. It can be sent to a worker thread. */
+/** A reference to a limiter, from `Limiter.share`. Send it to a worker thread, and open it there with `Limiter.open`. */
 export interface Handle {
+  /** An opaque ID, valid only in this process. */
   readonly ratelimit: number;
 }
 
-/** How long a key is blocked. */
+/** Options of `block`. */
 export interface BlockOptions {
-  /** Milliseconds from now, 1 to 31 622 400 000 (366 days). */
+  /** How long to block the key, in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly ms: number;
 }
 
-/** Options of a call that waits. */
+/** Options of `consume`. */
 export interface ConsumeOptions {
   /**
-   * How long the call may wait, in milliseconds; `Infinity` waits for ever. If the wait is known to be longer, the call
-   * is refused at once.
+   * The longest time to wait, in milliseconds, or `Infinity` for no timeout. If the wait is already known to be longer,
+   * the call is denied immediately.
    */
   readonly timeoutMs: number;
-  /** Permits to take; 1 by default. */
+  /** The number of permits to take, from 1 to 2^32 - 1. Defaults to 1. */
   readonly cost?: number | undefined;
-  /** Ends the wait. The promise is then rejected with the signal's reason, and nothing is taken. */
+  /** Cancels the wait. The promise then rejects with the signal's reason, and no permits are taken. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Throws if a call cannot wait with these options. */
+/** Throws if the timeout or the signal is invalid, or if the signal is already aborted. */
 export function checkWait(timeoutMs: number, signal: AbortSignal | undefined): void {
   const isTime = typeof timeoutMs === "number" && timeoutMs >= 0;
   if (!isTime) wrongType("timeoutMs", timeoutMs, "a number of milliseconds, or Infinity to wait for ever");

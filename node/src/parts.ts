@@ -1,4 +1,4 @@
-// The parts of the WebAssembly module. Each is loaded at its first use, and bundlers leave out those that nothing can use.
+// The parts of the WebAssembly module. Each is loaded on first use, and bundlers drop those that are unreachable.
 // `bindings/wasm/glue/src/reach.rs` lists the methods of each.
 import all from "../dist/all.wasm";
 import http from "../dist/http.wasm";
@@ -13,7 +13,7 @@ function load(part: WebAssembly.Module | string | undefined): Engine {
   return engine;
 }
 
-// Each returns the engine with that part, and with those before it.
+// Each returns the engine with that part and all earlier ones loaded.
 export const withAll = (): Engine => load(all);
 export const withHttp = (): Engine => (withAll(), load(http));
 export const withStores = (): Engine => (withHttp(), load(stores));

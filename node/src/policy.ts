@@ -1,71 +1,112 @@
 import { engine } from "./engine.js";
 import { integer, checkOptions, mistake, wrongType } from "./error.js";
 
-/** At most `limit` permits in each window. Windows are aligned to the clock: a minute begins at second 0. */
+/**
+ * A fixed window policy: at most `limit` permits per window. Windows are aligned to the clock, so a minute starts at
+ * second 0.
+ */
 export interface FixedWindow {
+  /** Identifies the algorithm. */
   readonly algorithm: "fixed_window";
-  /** Permits per window, 0 to 2^32 - 1. */
+  /** Permits per window, from 0 to 2^32 - 1. */
   readonly limit: number;
-  /** Length of a window, 1 to 31 622 400 000 (366 days). */
+  /** The window length in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly windowMs: number;
 }
 
-/** A bucket that starts full and gains `refill` permits every `refillPeriodMs`, at an even rate. */
+/** A token bucket policy. The bucket starts full, and gains `refill` permits per `refillPeriodMs` at an even rate. */
 export interface TokenBucket {
+  /** Identifies the algorithm. */
   readonly algorithm: "token_bucket";
-  /** Permits that the bucket holds, 0 to 2^32 - 1. */
+  /** The burst size: how many permits the bucket holds, from 0 to 2^32 - 1. */
   readonly capacity: number;
-  /** Permits gained each period, 1 to 2^32 - 1. */
+  /** Permits added per refill period, from 1 to 2^32 - 1. */
   readonly refill: number;
-  /** Length of a period, 1 to 31 622 400 000 (366 days). */
+  /** The refill period in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly refillPeriodMs: number;
 }
 
-/** At most `limit` permits in any period of `windowMs`, exactly. */
+/** An exact sliding window policy: at most `limit` permits in any span of `windowMs`. */
 export interface SlidingWindow {
+  /** Identifies the algorithm. */
   readonly algorithm: "sliding_window";
-  /** Permits per window, 0 to 2^32 - 1; of it and `windowMs` the smaller is at most 100 000. */
+  /** Permits per window, from 0 to 2^32 - 1. The smaller of `limit` and `windowMs` must not exceed 100,000. */
   readonly limit: number;
-  /** Length of the window, 1 to 31 622 400 000 (366 days). */
+  /** The window length in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly windowMs: number;
 }
 
-/** How many permits a key can take. Plain data; its numbers are checked when a limiter is made from it. */
+/** A rule for how many permits a key can take. It is plain data, validated when a limiter is created from it. */
 export type Policy = FixedWindow | TokenBucket | SlidingWindow;
 
-/** Text such as `"100/minute"`, a policy or a list of them. */
+/** A policy string such as `"100/minute"`, a policy object, or an array of policy objects. */
 export type Policies = string | Policy | readonly Policy[];
 
-/** The length of a window, in seconds or milliseconds. */
+/** The length of a window: either `perSeconds` or `windowMs`. */
 export type Window =
-  | { readonly perSeconds: number; readonly windowMs?: never }
-  | { readonly windowMs: number; readonly perSeconds?: never };
+  | {
+      /** The window length in seconds. It must amount to whole milliseconds. */
+      readonly perSeconds: number;
+      /** Not allowed together with `perSeconds`. */
+      readonly windowMs?: never;
+    }
+  | {
+      /** The window length in milliseconds, from 1 to 31,622,400,000 (366 days). */
+      readonly windowMs: number;
+      /** Not allowed together with `windowMs`. */
+      readonly perSeconds?: never;
+    };
 
 /**
- * Makes a fixed window: at most `limit` permits in each window.
+ * Creates a fixed window policy: at most `limit` permits per window, with windows aligned to the clock.
  *
  * ```js
  * const policy = fixedWindow({ limit: 100, perSeconds: 60 });
  * assert.equal(new Limiter(policy).toString(), "fixed 100/minute");
  * ```
+ *
+ * @param options - The `limit`, and the window length as `perSeconds` or `windowMs`.
  */
-export function fixedWindow(options: { readonly limit: number } & Window): FixedWindow {
+export function fixedWindow(
+  options: {
+    /** Permits per window, from 0 to 2^32 - 1. */
+    readonly limit: number;
+  } & Window,
+): FixedWindow {
   return windowed("fixed_window", options);
 }
 
 /**
- * Makes a token bucket: `capacity` permits at once, then `refillPerSecond` a second, or `refill` every
- * `refillPeriodMs`, at an even rate.
+ * Creates a token bucket policy: bursts of up to `capacity` permits, refilled at an even rate.
  *
  * ```js
  * const policy = tokenBucket({ capacity: 10, refillPerSecond: 1 });
  * assert.equal(new Limiter(policy).toString(), "bucket 10 + 1/second");
  * ```
+ *
+ * @param options - The `capacity`, and the rate as `refillPerSecond`, or as `refill` and `refillPeriodMs`.
  */
 export function tokenBucket(
-  options: { readonly capacity: number } & (
-    | { readonly refillPerSecond: number; readonly refill?: never; readonly refillPeriodMs?: never }
-    | { readonly refill: number; readonly refillPeriodMs: number; readonly refillPerSecond?: never }
+  options: {
+    /** The burst size: how many permits the bucket holds, from 0 to 2^32 - 1. */
+    readonly capacity: number;
+  } & (
+    | {
+        /** Permits added per second, an integer from 1 to 2^32 - 1. */
+        readonly refillPerSecond: number;
+        /** Not allowed together with `refillPerSecond`. */
+        readonly refill?: never;
+        /** Not allowed together with `refillPerSecond`. */
+        readonly refillPeriodMs?: never;
+      }
+    | {
+        /** Permits added per refill period, from 1 to 2^32 - 1. */
+        readonly refill: number;
+        /** The refill period in milliseconds, from 1 to 31,622,400,000 (366 days). */
+        readonly refillPeriodMs: number;
+        /** Not allowed together with `refill`. */
+        readonly refillPerSecond?: never;
+      }
   ),
 ): TokenBucket {
   checkOptions(options, "capacity", "refillPerSecond", "refill", "refillPeriodMs", "algorithm");
@@ -79,18 +120,26 @@ export function tokenBucket(
 }
 
 /**
- * Makes a sliding window: at most `limit` permits in any period of that length, exact to the millisecond.
+ * Creates a sliding window policy: at most `limit` permits in any span of the window's length, exact to the
+ * millisecond.
  *
  * ```js
  * const policy = slidingWindow({ limit: 3, windowMs: 3_600_000 });
  * assert.equal(new Limiter(policy).toString(), "sliding 3/hour");
  * ```
+ *
+ * @param options - The `limit`, and the window length as `perSeconds` or `windowMs`.
  */
-export function slidingWindow(options: { readonly limit: number } & Window): SlidingWindow {
+export function slidingWindow(
+  options: {
+    /** Permits per window. The smaller of `limit` and the window in milliseconds must not exceed 100,000. */
+    readonly limit: number;
+  } & Window,
+): SlidingWindow {
   return windowed("sliding_window", options);
 }
 
-/** Makes a policy with a window. The options can be such a policy, so `algorithm` is allowed. */
+/** Creates a window policy. `options` may itself be such a policy, so `algorithm` is accepted. */
 function windowed<A extends "fixed_window" | "sliding_window">(
   algorithm: A,
   options: { readonly limit: number } & Window,
@@ -113,18 +162,18 @@ function milliseconds(seconds: number): number {
   return whole / 1000 === seconds ? whole : seconds * 1000;
 }
 
-/** The algorithms by number, with the order of their values in a list. */
+/** The algorithms, indexed by their number in the engine, with their parameters in encoding order. */
 const SHAPES = [
   ["fixed_window", [["limit", "limit"], ["windowMs", "window_ms"]]],
   ["token_bucket", [["capacity", "capacity"], ["refill", "refill"], ["refillPeriodMs", "refill_period_ms"]]],
   ["sliding_window", [["limit", "limit"], ["windowMs", "window_ms"]]],
 ] as const;
 
-/** Numbers of a policy in a list. */
+/** How many numbers encode one policy. */
 const POLICY_LENGTH = 4;
 const MOST_POLICIES = 4;
 
-/** Returns policies as the engine reads them. Too many are not read: their number alone is an error. */
+/** Encodes policies for the engine. If there are too many, only their count is passed, which the engine rejects. */
 export function numbersOf(given: Policies): Float64Array {
   if (typeof given === "string") return new Float64Array(engine.parse(given));
   const policies: Policy[] = Array.isArray(given) ? [...given] : [given];
@@ -143,7 +192,7 @@ export function numbersOf(given: Policies): Float64Array {
   return new Float64Array(numbers);
 }
 
-/** Throws an error with what to write instead. */
+/** Throws an error that suggests what to write instead. */
 function wrongPolicy(policy: unknown, all: readonly unknown[]): never {
   if (typeof policy === "string") {
     const text = JSON.stringify(all.join("; "));
@@ -160,7 +209,7 @@ function isFraction(value: unknown): value is number {
   return Number.isFinite(value) && !Number.isInteger(value) && (value as number) > 0;
 }
 
-/** Reads policies from the engine. */
+/** Decodes policies from the engine. */
 export function policiesOf(all: Float64Array): Policy[] {
   return Array.from({ length: all.length / POLICY_LENGTH }, (_, index) => {
     const [algorithm, ...numbers] = all.slice(index * POLICY_LENGTH);

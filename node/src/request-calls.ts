@@ -1,14 +1,14 @@
-// Calls in a worker of Cloudflare or Vercel. There a timer belongs to a request, and ends with it without a sign.
+// Pending calls in Cloudflare and Vercel workers, where a timer belongs to a request and is silently cancelled with it.
 //
-// So each call has its own timer, and is polled only in its own request. A call whose timer stays silent is taken out of its
-// queue by the others. If it was only late, it joins again.
+// Each call therefore has its own timer, and is polled only within its own request. If a call misses its heartbeat, the
+// other calls remove it from its queue. If it was merely late, it rejoins.
 import { Call, type Start, calls, hooks } from "./calls.js";
 
-/** How often a call shows that its request lives. */
+/** How often a call signals that its request is still alive. */
 const BEAT_MS = 100;
-/** After such a silence a call that waits for permits has gone. */
+/** The heartbeat timeout of a call that waits for permits. */
 const WAITER_GONE_MS = 400;
-/** The same for other calls. They hold nobody up, and must not be sent twice. */
+/** The heartbeat timeout of other calls. It is long, because they block nobody and must not be sent twice. */
 const GONE_MS = 600_000;
 
 let searchAtMs = 0;
@@ -28,7 +28,7 @@ class RequestCall extends Call {
 
   override schedule(): void {
     this.isDue = true;
-    // The runtime continues a promise in the request that has made it.
+    // The runtime resumes a promise in the request that created it.
     if (this.subject.manualClock === undefined) this.#resume?.();
     else void Promise.resolve().then(() => this.advance());
   }
@@ -49,8 +49,8 @@ class RequestCall extends Call {
       const nowMs = (this.#seenMs = performance.now());
       let timer;
       await new Promise<void>((resolve) => {
-        // Others get a promise of their own. Once they have resolved it, the timer could no longer continue it, and the
-        // runtime can end a request that has nothing else to wait for.
+        // Other requests resolve a separate promise. If they resolved this one, the timer could no longer resume it,
+        // and the runtime may cancel a request that has nothing else to wait for.
         void new Promise<void>((resume) => (this.#resume = resume)).then(resolve);
         timer = setTimeout(resolve, Math.min(BEAT_MS, Math.ceil(untilMs - nowMs)));
         RequestCall.#dropSilent(nowMs);
@@ -84,7 +84,7 @@ class RequestCall extends Call {
   }
 }
 
-/** Lets all later calls work so. */
+/** Makes all later calls use per-request timers. */
 export function useRequestCalls(): void {
   hooks.Call = RequestCall;
 }

@@ -1,16 +1,16 @@
-// Runs the functions of stores for the engine.
+// Runs the JavaScript callbacks of stores on behalf of the engine.
 import { hooks, readNews } from "./calls.js";
 import { engine } from "./engine.js";
 
-/** Gets the words of a request, and returns the answer. */
+/** Sends a request, given as its arguments, and returns the reply. */
 export type Sender = (words: string[]) => Promise<string>;
 
-/** Weak, because a function can refer to its own limiter. */
+/** Weak, because a callback may reference its own limiter. */
 const senders = new Map<number, WeakRef<Sender>>();
 const collected = /* @__PURE__ */ new FinalizationRegistry<number>((number) => senders.delete(number));
 let last = 0;
 
-/** Returns the number under which the engine asks for a function. */
+/** Registers a callback, and returns the ID by which the engine addresses it. */
 export function register(sender: Sender): number {
   hooks.sendRequest = sendRequest;
   senders.set(++last, new WeakRef(sender));
@@ -23,7 +23,7 @@ function sendRequest(): void {
   if (request !== undefined) void send(Number(request), senders.get(Number(sender))?.deref(), words);
 }
 
-/** The functions with an open request. They stay, because a late grant has to be given back. */
+/** Keeps a callback alive while its request is in flight, because a late grant has to be rolled back. */
 const busy = new WeakMap<Promise<string>, Sender>();
 
 async function send(request: number, sender: Sender | undefined, words: string[]): Promise<void> {
@@ -33,7 +33,7 @@ async function send(request: number, sender: Sender | undefined, words: string[]
     busy.set(answer, sender);
     engine.answer(request, await answer, false);
   } catch (error) {
-    // It can be an error of another realm, as in jest.
+    // Not `instanceof Error`: the error may come from another realm, as in Jest.
     engine.answer(request, String((error as Error | undefined)?.message || error), true);
   }
   readNews();

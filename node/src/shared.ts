@@ -12,78 +12,177 @@ import type { Policy } from "./policy.js";
 import { StoredLimiter } from "./stored.js";
 import { ClientStore, type Increment, counterStore } from "./stores.js";
 
-/** Options of a limiter that several machines share. */
+/** Options of `shared`. */
 export interface SharedOptions {
-  /** Separates limits in a store. It is also the name that clients see in the fields of responses. */
+  /**
+   * The name of the limit. Limiters with the same store, name and policies share their counters. Middleware also shows
+   * it to clients in the `RateLimit` headers.
+   */
   readonly name: string;
   /**
-   * Where the counts are: an address (`redis://`, `file://`, `cluster://` or `memory://`), a cluster, what
-   * `redisThrough` returns, a binding of Durable Objects, or a function of yours. Clusters and all addresses but
-   * `memory://` need the native addon.
+   * Where the counters are kept: a URL (`redis://`, `file://`, `cluster://` or `memory://`), a `Cluster`, the result of
+   * `redisThrough`, a Durable Object binding, or your own `Increment` function. A `Cluster` and every URL except
+   * `memory://` require the native addon.
    */
   readonly store: string | Cluster | ClientStore | DurableNamespace | Increment;
-  /** How long a call can wait for the store; 1000 by default. */
+  /** How long a call waits for the store, including connecting, in milliseconds. Defaults to 1000. */
   readonly deadlineMs?: number | undefined;
-  /** What a call answers if the store has failed; `"allow"` by default. */
+  /**
+   * What a check does while the store has failed. `"allow"`, the default, fails open. `"deny"` fails closed. `"local"`
+   * falls back to an in-memory limiter in this process, and is the usual choice in production.
+   *
+   * A store that is only overloaded does not fail open: the local fallback decides, even under `"allow"`.
+   */
   readonly onStoreError?: OnStoreError | undefined;
-  /** How long a denied key is denied without asking the store again; 1000 by default, 0 asks each time. */
+  /**
+   * How long a denial is cached, in milliseconds. During that time the key is denied the same cost without a round
+   * trip. Defaults to 1000; 0 disables the deny cache.
+   */
   readonly refusalMemoryMs?: number | undefined;
-  /** How many keys this process can store while it decides without the store. */
+  /** The maximum number of keys in the local fallback, and in a `memory://` or `file://` store. Defaults to 100,000. */
   readonly maxIdentities?: number | undefined;
-  /** How many calls of this process can wait in `consume` at the same time; 10 000 by default. */
+  /** The maximum number of calls in this process that can wait in `consume` at once. Defaults to 10,000. */
   readonly maxWaiters?: number | undefined;
-  /** A denied `check` blocks its key for so long, 1 ms to 366 days. Checks in the block do not extend it. */
+  /**
+   * How long a denied `check` blocks its key, in milliseconds, from 1 ms to 366 days. Checks during the lockout do not
+   * extend it. By default there is no lockout.
+   */
   readonly lockoutMs?: number | undefined;
 }
 
 /**
- * A limiter whose answers come from a store, so each method returns a promise. It has no `allow`, because a promise is
- * always true: write `if ((await limiter.check(key)).allowed)`.
+ * A distributed rate limiter whose counters are in a store, as returned by `shared`. Methods that reach the store are
+ * async. A store failure does not reject a check: `onStoreError` decides it, and the decision has `degraded` set.
+ *
+ * There is no `allow`, because a promise that is not awaited is always truthy. Write
+ * `if ((await limiter.check(key)).allowed)`.
  */
 export interface SharedLimiter {
+  /** The name that separates this limit from others in the store. */
   readonly name: string;
-  /** The policies. A decision's `policy` is the index in this list. */
+  /** The limiter's policies. A decision's `policy` is an index into this array. */
   readonly policies: readonly Policy[];
-  /** Decides now, and takes `cost` permits if the call is allowed. */
+  /**
+   * Takes `cost` permits for a key if they are available. It waits for the store, but not for permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   * @returns The decision. It is always truthy, so test `allowed`.
+   */
   check(key: KeyLike, cost?: number): Promise<Decision>;
-  /** Does the same as `check` at the time `nowMs`. For tests: other processes use the system's clock. */
+  /**
+   * Takes `cost` permits for a key if they are available at a given time. Use it only in tests, because other processes
+   * use the real time.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in Unix milliseconds.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   */
   checkAt(key: KeyLike, nowMs: number, cost?: number): Promise<Decision>;
-  /** Waits until permits are taken, like `consume` of `Limiter`. Each process has an order of its own. */
+  /**
+   * Waits until permits are available and takes them. Calls waiting for the same key are served FIFO within a process,
+   * but there is no order between processes. It never fails open: while the store has failed, the local fallback paces
+   * it, or under `onStoreError: "deny"` it waits for the store.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param options - The timeout in milliseconds, and optionally a cost and an abort signal.
+   * @returns An allowed decision, or a denial with `timedOut` if the wait would exceed `timeoutMs`.
+   * @throws Rejects if an argument is invalid, `signal` is aborted, the limiter is closed, or `maxWaiters` calls are
+   *   already waiting.
+   */
   consume(key: KeyLike, options: ConsumeOptions): Promise<Decision>;
-  /** Ends the calls of this process that wait in `consume`. */
+  /** Rejects this limiter's waiting and future `consume` calls with the code `closed`. The other methods keep working. */
   close(): void;
-  /** Returns the decision that `check` would make, and takes nothing. */
+  /**
+   * Returns the decision that `check` would make, without taking permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits, from 1 to 2^32 - 1. Defaults to 1.
+   */
   peek(key: KeyLike, cost?: number): Promise<Decision>;
-  /** Returns the largest cost that `check` would allow now. */
+  /**
+   * Returns the largest cost that `check` would allow now, without taking permits. It is 0 while the limiter fails open
+   * or closed.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   */
   remaining(key: KeyLike): Promise<number>;
-  /** Gives back the permits of an allowed decision, and returns how many. */
+  /**
+   * Refunds the permits of an allowed decision, for example when the work was not done. If the store that counted them
+   * has failed, they may stay taken.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The awaited decision to refund.
+   * @returns The number of permits refunded: 0 for a denial, or if their window has ended.
+   */
   refund(key: KeyLike, decision: Decision): Promise<number>;
-  /** Returns a view: the same counts, judged by other limits, like `withLimits` of `Limiter`. */
+  /**
+   * Returns a view: a limiter that shares this one's counters but applies different limits, such as those of a
+   * customer's plan.
+   *
+   * @param policies - The view's policies, with the same algorithms and windows in the same order. Only the limit of
+   *   a window may differ; a token bucket must be identical.
+   * @throws If the policies do not match this limiter's.
+   */
   withLimits(policies: string | Policy | readonly Policy[]): SharedLimiter;
-  /** Books a cost that is known only afterwards, also above the limit. */
+  /**
+   * Records a cost that is known only afterwards, even if it exceeds the limit. If the store does not confirm it, the
+   * local fallback counts it, and it is not resent.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param cost - The number of permits to charge, from 1 to 2^32 - 1.
+   */
   charge(key: KeyLike, cost: number): Promise<Decision>;
-  /** Corrects what a decision took to the true cost. Returns the change: negative if permits came back. */
+  /**
+   * Replaces the estimated cost of a decision with the actual cost, charging or refunding the difference. Call it once
+   * per decision.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The awaited decision that took the estimate.
+   * @param cost - The actual number of permits, from 0 to 2^32 - 1.
+   * @returns The change in permits taken, negative for a refund.
+   */
   settle(key: KeyLike, decision: Decision, cost: number): Promise<number>;
-  /** Lets nothing pass for a key, in all processes, and returns the `peek` after that. */
+  /**
+   * Denies every check of a key for a period, in all processes. If the store does not confirm the block, it holds in
+   * the local fallback and is resent when the store recovers. A check that fails open ignores blocks.
+   *
+   * @param key - The key to block.
+   * @param options - The duration, such as `{ ms: 60_000 }`.
+   * @returns The decision that `peek` gives after the block.
+   */
   block(key: KeyLike, options: BlockOptions): Promise<Decision>;
-  /** Removes a key for all processes, and returns whether it was stored. */
+  /**
+   * Forgets a key in all processes, which restores its full limit and lifts any block. While the store has failed, it
+   * affects only this process.
+   *
+   * @param key - The key to reset.
+   * @returns Whether the key was stored.
+   */
   reset(key: KeyLike): Promise<boolean>;
-  /** Removes all keys, for all processes. */
+  /** Forgets all keys of this limit in all processes. While the store has failed, it affects only this process. */
   clear(): Promise<void>;
-  /** Waits until a write to the store has worked. After the timeout it rejects with the code `not_ready` and the cause. */
+  /**
+   * Waits until a test write to the store succeeds. Use it at startup and in health checks.
+   *
+   * @param timeoutMs - The longest time to wait, in milliseconds, or `Infinity` for no timeout.
+   * @throws Rejects with the code `not_ready` after the timeout. The message gives the cause.
+   */
   ready(timeoutMs: number): Promise<void>;
-  /** Returns how many decisions of each kind this process got. */
+  /** Returns the number of decisions of each kind that this limiter has made in this process. */
   stats(): Stats;
-  /** Returns the policies as text. */
+  /** Returns the canonical policy string. */
   toString(): string;
 }
 
 /**
- * Makes a limiter that all processes share which use the same store, name and policies.
+ * Creates a distributed rate limiter. All processes that use the same store, name and policies share its counters,
+ * across languages too. The store need not be reachable yet.
  *
- * A function as store adds 1 to the count of a key in a window, and returns the new count. It must be atomic, as `INCR` of
- * Redis is. It works for one fixed window, and for calls that take one permit. Refused calls are counted too. The count
- * can be deleted at `expiresAtMs`.
+ * The limiter fails open by default. In production, set `onStoreError: "local"`, so that each process still enforces
+ * the limit during an outage.
+ *
+ * The store is usually a URL such as `"redis://cache:6379"`. It can also be your own `Increment` function, as here:
  *
  * ```js
  * const counts = new Map(); // in your service: a database
@@ -97,6 +196,11 @@ export interface SharedLimiter {
  * });
  * assert.equal((await limiter.check("ada")).remaining, 1);
  * ```
+ *
+ * @param policies - A policy string such as `"100/minute"`, a policy object, or an array of up to four policy
+ *   objects. The policies are part of the storage key, so changing them resets the counters.
+ * @param options - The `name` and `store`, which are required, and the failure handling.
+ * @throws If a policy or an option is invalid, or if the store requires the native addon and that is missing.
  */
 export function shared(policies: string | Policy | readonly Policy[], options: SharedOptions): SharedLimiter {
   const names = ["name", "store", "deadlineMs", "onStoreError", "refusalMemoryMs", "maxIdentities", "maxWaiters"];
@@ -105,7 +209,7 @@ export function shared(policies: string | Policy | readonly Policy[], options: S
   return new StoredLimiter(options.name, adopt(openStore(policies, options, open), { store: "other", ...traits }));
 }
 
-/** Returns whether `shared` takes this as its store. */
+/** Returns whether `shared` accepts this value as its store. */
 export function isStore(store: unknown): boolean {
   if (typeof store === "string" || typeof store === "function") return true;
   return store instanceof ClientStore || isNamespace(store) || memberships.has(store);
@@ -121,7 +225,7 @@ function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
     return [(...common) => store.open(...common, store.number), { sender: store.sender }];
   }
   if (typeof store === "string") {
-    // Other threads of the addon can use memory:// too.
+    // With the addon, other threads can use memory:// too, so their events are needed.
     if (platform.native !== undefined || !/^\s*memory:/i.test(store)) network();
     return [(...common) => withStores().atAddress(...common, store)];
   }

@@ -1,25 +1,28 @@
-/** A call that waits until a time, or until it is woken. */
+/** A call that sleeps until a given time, or until it is woken. */
 export interface Sleeper {
   atMs: number;
-  /** Its place in the heap; -1 while it does not sleep, and `UNTIMED` while it has no time. */
+  /** Its heap index: -1 while it is not sleeping, and `UNTIMED` while it has no wake-up time. */
   index: number;
   wake(): void;
 }
 
 const UNTIMED = -2;
 
-/** Sleepers, the earliest first: a binary heap. Those that leave early are removed at once. */
+/** A binary min-heap of sleepers by wake-up time. Those that leave early are removed immediately. */
 export class Sleepers {
   readonly #heap: Sleeper[] = [];
-  /** Those without a time are only counted. In a queue without timeouts these are all but the first. */
+  /**
+   * Sleepers with no wake-up time skip the heap and are only counted. In a queue without timeouts, that is all but the
+   * head.
+   */
   #untimed = 0;
 
-  /** The earliest time; `undefined` if nobody sleeps. */
+  /** The earliest wake-up time, or `undefined` if there are no sleepers. */
   get firstMs(): number | undefined {
     return this.#heap[0]?.atMs ?? (this.#untimed > 0 ? Infinity : undefined);
   }
 
-  /** Adds one, or moves it to its new time. */
+  /** Adds a sleeper, or moves it to its new time. */
   add(sleeper: Sleeper): void {
     this.delete(sleeper);
     if (sleeper.atMs === Infinity) {
@@ -43,7 +46,7 @@ export class Sleepers {
     this.#sink(last);
   }
 
-  /** Wakes all whose time has come, the earliest first. */
+  /** Wakes all sleepers that are due, earliest first. */
   wakeUntil(nowMs: number): void {
     for (let first = this.#heap[0]; first !== undefined && first.atMs <= nowMs; first = this.#heap[0]) {
       this.delete(first);

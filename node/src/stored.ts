@@ -8,7 +8,7 @@ import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from ".
 import type { Policies, Policy } from "./policy.js";
 import type { SharedLimiter } from "./shared.js";
 
-/** What `shared` returns, for every store. */
+/** The `SharedLimiter` implementation for every store. */
 export class StoredLimiter implements SharedLimiter {
   readonly #counts: Counts;
 

@@ -1,12 +1,18 @@
-// Stores that are reached through a function of the program. The engine has their rules.
+// Stores that are reached through a user-supplied function. Their logic is in the engine.
 import { integer, show, wrongType } from "./error.js";
 import { bytesOf, isBytes } from "./key.js";
 import { withRedis, withStores } from "./parts.js";
 import { type Sender, register } from "./senders.js";
 
 /**
- * A store of the user's own: adds 1 to the count of `key` in the window with this number, and returns the new count. The
- * count can be deleted at `expiresAtMs`, in Unix time. The key is printable ASCII without spaces.
+ * A custom store: a function that atomically increments the counter of a key in a window, like Redis's `INCR`.
+ *
+ * It supports a single fixed window and a cost of 1. Denied calls are counted too.
+ *
+ * @param key - The storage key, in printable ASCII without spaces.
+ * @param window - The sequence number of the window.
+ * @param expiresAtMs - The Unix time in milliseconds from which the counter can be deleted.
+ * @returns The count after the increment.
  */
 export type Increment = (
   key: string,
@@ -16,9 +22,9 @@ export type Increment = (
 
 type Open = (policies: Float64Array, options: Uint8Array, sender: number) => number;
 
-/** A store behind a client of yours, as `redisThrough` returns it. Any number of limiters can use it. */
+/** A store that is reached through your own client, as returned by `redisThrough`. Any number of limiters can use it. */
 export class ClientStore {
-  /** Keeps other objects from having this type. */
+  /** A brand that keeps other objects from matching this type. */
   declare readonly [Symbol.toStringTag]: "ClientStore";
   /** @internal */
   readonly open: Open;
@@ -35,7 +41,7 @@ export class ClientStore {
   }
 }
 
-/** The same function is the same store, also if a program opens its limit in each request. */
+/** One store per function, even if the program opens its limiter on every request. */
 const stores = new WeakMap<object, ClientStore>();
 
 function storeOf(given: object, open: Open, sender: Sender): ClientStore {
@@ -53,11 +59,15 @@ export function counterStore(increment: Increment): ClientStore {
 }
 
 /**
- * Makes a store that reaches Redis through your client. It has the same keys and counts as `redis://`, and needs no native
- * addon. `send` gets the words of a command, and returns the client's answer. The one key of each command is `args[3]`.
+ * Creates a Redis store that sends commands through your own client, so it needs no native addon. It shares its keys
+ * and counters with `redis://` stores.
  *
- * With node-redis write `redisThrough((args) => client.sendCommand(args))`, with ioredis
+ * With node-redis, write `redisThrough((args) => client.sendCommand(args))`. With ioredis, write
  * `redisThrough((args) => client.call(...args))`.
+ *
+ * @param send - Sends a command, given as an array of strings, and returns the client's reply or a promise of it. The
+ *   only Redis key of each command is `args[3]`.
+ * @returns The value to pass as the `store` option.
  */
 export function redisThrough(send: (args: [command: string, ...args: string[]]) => unknown): ClientStore {
   if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
@@ -71,7 +81,7 @@ export function redisThrough(send: (args: [command: string, ...args: string[]]) 
 
 /** An operation on the record of a key. */
 export interface RecordRequest {
-  /** Names the counts: the name and the original policies. */
+  /** Identifies the counters: the limit's name and its original policies. */
   readonly limit: string;
   /** Short printable ASCII; `undefined` to remove all keys. */
   readonly key: string | undefined;
@@ -81,8 +91,8 @@ export interface RecordRequest {
 }
 
 /**
- * Makes a store whose function takes each message to `applyToRecord`, and returns the reply. An error with `overloaded`
- * means that the store is busy.
+ * Creates a store whose `send` delivers each message to `applyToRecord` and returns the reply. An error with
+ * `overloaded` set means that the store is busy.
  */
 export function recordStore(description: string, send: (request: RecordRequest) => PromiseLike<string>): ClientStore {
   return new ClientStore((...all) => withStores().inRecords(...all, description), async ([message = "", limit = "", shard, key]) => {

@@ -1,14 +1,16 @@
-// The system's clock for WebAssembly, which imports it.
+// The system clock, which the WebAssembly module imports.
 
-/** Stored, because in Node.js the global is a getter, which takes as long as reading the clock. */
+/** Cached, because in Node.js the global is a getter that costs as much as reading the clock. */
 const { performance } = globalThis;
 
 let offsetMs: number | undefined;
 
-/** Returns Unix time. It is read once; after that the monotonic clock counts, so setting the machine's changes nothing. */
+/**
+ * Returns Unix time. The wall clock is read once and then advanced monotonically, so clock adjustments have no effect.
+ */
 export function systemMs(): number {
   const monotonicMs = performance.now();
-  // While a worker loads, its clocks show 0.
+  // While an edge worker loads, its clocks read 0.
   if (monotonicMs === 0 && offsetMs === undefined) return Date.now();
   return (offsetMs ??= Date.now() - monotonicMs) + monotonicMs;
 }

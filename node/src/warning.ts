@@ -1,37 +1,45 @@
 import { wrongType } from "./error.js";
 
-/** A problem that a program should know about. */
+/** A problem worth logging, such as a store failure or an option that has no effect. */
 export interface Warning {
-  /** The warning's name, which never changes. */
+  /** A stable identifier, such as `store` or `empty_key`. */
   readonly code: string;
+  /** A description of the problem, for the log. */
   readonly message: string;
 }
 
+/**
+ * Receives the package's warnings.
+ *
+ * @param warning - The warning's code and message.
+ */
 type Handler = (warning: Warning) => void;
 
 let handler: Handler = ({ message }) => console.warn(message);
 let waiting: Warning[] = [];
 
 /**
- * Sets the function that receives warnings. Without it they go to `console.warn`.
+ * Sets the handler for the package's warnings, which otherwise go to `console.warn`.
  *
- * Warnings about loading the package are kept until the first limiter is made, so that you can set the function before.
+ * Warnings from loading the package are held back until the first limiter is created, so set the handler before that.
  *
  * ```js
  * onWarning(({ code, message }) => log.push(`${code}: ${message}`));
  * ```
+ *
+ * @param handle - Called with each warning. It replaces the previous handler.
  */
 export function onWarning(handle: Handler): void {
   if (typeof handle !== "function") wrongType("handle", handle, "a function");
   handler = handle;
 }
 
-/** Keeps a warning until the first limiter is made. */
+/** Holds a warning back until the first limiter is created. */
 export function warn(warning: Warning): void {
   waiting.push(warning);
 }
 
-/** Reports the warnings that were kept. */
+/** Reports the warnings that were held back. */
 export function tellWarnings(): void {
   if (waiting.length === 0) return;
   const all = waiting;
@@ -39,14 +47,14 @@ export function tellWarnings(): void {
   all.forEach((warning) => handler(warning));
 }
 
-/** Reports a warning at once. */
+/** Reports a warning immediately. */
 export function report(warning: Warning): void {
   handler(warning);
 }
 
 let hasEmptyKey = false;
 
-/** Reports the first empty key. */
+/** Warns about an empty key, the first time only. */
 export function reportEmptyKey(): void {
   if (hasEmptyKey) return;
   hasEmptyKey = true;

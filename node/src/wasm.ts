@@ -5,15 +5,15 @@ import { errorOf } from "./error.js";
 import { Engine, connect, initSync } from "./generated/bindings.js";
 import { bytesOf, lengthOf, pack } from "./key.js";
 
-/** The size of the buffer between calls. A text has at most three bytes for each character. */
+/** The default size of the key buffer. UTF-8 needs at most three bytes per UTF-16 code unit. */
 const ROOM = 4096;
 /** The largest buffer that is kept after a long key. */
 const KEPT = 1 << 16;
 
-/** The methods of the engine that use the hash, which needs a seed. */
+/** The engine methods that hash keys, and so need the seed. */
 const SEEDED = /^(refund|undo|settle|charge|block|reset|restore|ready|check_all)$/;
 
-/** Loads the module. This needs no time and no random numbers, which a worker does not have while it loads. */
+/** Loads the module. It uses neither the clock nor randomness, which an edge worker lacks during startup. */
 export function useWasm(module: WebAssembly.Module | string): void {
   const exports = initSync({ module: compiled(module) });
   const { memory, check } = exports;
@@ -24,7 +24,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
   /** Whether a call is running. Between calls it is true only if a call was aborted. */
   let isBusy = false;
 
-  /** Makes new views of the memory. When the memory grows, old views become empty. */
+  /** Recreates the views of the module's memory. Growing the memory detaches the old ones. */
   function look(): void {
     const { buffer } = memory;
     bytes = new Uint8Array(buffer, start, room);
@@ -108,7 +108,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
   });
   const [checkAny, checkMany] = [withKey(check), withKey(exports.check_many)];
   Object.assign(hot, {
-    // The same as `checkAny`. With code of its own the JavaScript engine can inline it.
+    // Duplicates `checkAny`, so that the JavaScript engine can inline it.
     check(key) {
       if (typeof key !== "string" || key.length > ROOM / 3) return checkAny(key);
       const { written } = encoder.encodeInto(key, bytes);
@@ -133,7 +133,7 @@ function compiled(module: WebAssembly.Module | string): WebAssembly.Module {
   return typeof module === "string" ? new WebAssembly.Module(bytesOf(atob(module))) : module;
 }
 
-/** Returns the error after an aborted call, which can have left the memory inconsistent. */
+/** Returns the error for use after an aborted call, which may have left the memory inconsistent. */
 function broken(cause: unknown): Error {
   const message = "the wasm module trapped or was cut short, and no limiter of it can be used any more";
   return Object.assign(new Error(message, { cause }), { code: "bug", number: 0, field: "", offset: null });

@@ -154,7 +154,7 @@ else {
     const status = await tab.locator("#log-status").textContent();
     assert.match(status, /^sample\.log: 1,007 requests from 142 clients; 2024-03-04 00:00:00 to 2024-03-04 23:08:34/);
     assert.equal(await tab.evaluate(() => document.documentElement.scrollWidth), 375);
-    await tab.getByRole("button", { name: "Back to made-up traffic" }).click();
+    await tab.getByRole("button", { name: "Back to synthetic traffic" }).click();
     await says(tab, result([10, 110], [64, 56]));
   });
 

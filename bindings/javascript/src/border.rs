@@ -1,4 +1,4 @@
-//! Keeps `node/src/border.ts` equal to the constants of the slots.
+//! Keeps `node/src/ffi.ts` in sync with the slot constants of the FFI boundary.
 
 use std::{env, fs, io};
 

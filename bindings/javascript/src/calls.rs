@@ -1,4 +1,4 @@
-//! The calls that have no answer yet. JavaScript polls them, and lets them sleep in between.
+//! Pending calls. JavaScript polls them, and lets them sleep in between.
 
 use crate::engine::State;
 use crate::failure::{Failure, Result};
@@ -13,30 +13,30 @@ use ratelimit_core::{Decision, Decisions};
 
 type Answer<T> = core::result::Result<T, CallError>;
 
-/// A call by the type of its answer.
+/// A pending call, by the type of its result.
 pub(crate) enum Work {
     Reply(Call<Answer<Reply>>),
     Decision(Call<Answer<Decision>>),
     Change(Call<Answer<i64>>),
     Parts(Call<Answer<Decisions>>),
-    /// A wait in memory. It gets the time with each poll, because each thread can have its own clock for a limiter.
+    /// A wait on an in-memory limiter. Each poll brings its own time, because each thread may have its own clock.
     Wait(Handle, Waiting),
 }
 
 impl State {
-    /// Adds a call and returns its number.
+    /// Registers a call and returns its ID.
     pub(crate) fn begin(&mut self, work: Work) -> u32 {
         self.calls.add(|number| (work, self.mailbox.waker(number)))
     }
 
-    /// Adds a call and polls it.
+    /// Registers a call and polls it once.
     pub(crate) fn run(&mut self, work: Work, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
         let call = self.begin(work);
         slots[CALL] = call.into();
         self.poll(call, at_ms, slots)
     }
 
-    /// Moves a call on, and returns the outcome. A call that has ended is removed.
+    /// Polls a call and returns the outcome. A finished call is removed.
     pub(crate) fn poll(&mut self, call: u32, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
         let (work, waker) = self.calls.get_mut(call)?;
         let outcome = clock::at(at_ms, || work.poll(waker, at_ms, slots));
@@ -91,7 +91,7 @@ fn write_number(number: i64, slots: &mut Slots) -> f64 {
     COUNTED
 }
 
-/// Writes the refusal, or as many decisions as fit. The others become the next answer of the call.
+/// Writes the denial, or as many decisions as fit. The rest become the call's next result.
 fn write_parts(mut parts: Decisions, call: &mut Call<Answer<Decisions>>, slots: &mut Slots) -> f64 {
     if let (Some(refusal), Some(index)) = (&parts.refusal, parts.index) {
         decision::write(refusal, 0, slots);

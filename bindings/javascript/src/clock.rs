@@ -1,4 +1,4 @@
-//! The clocks of limiters: the system's, and those of JavaScript, whose time comes with each call.
+//! Limiter clocks: the system clock, or a JavaScript clock whose time is passed with each call.
 
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use ratelimit_core::Clock;
@@ -22,7 +22,7 @@ pub(crate) fn system() -> Clock {
     Clock::from_fn(|| crate::number::saturated(system_ms()))
 }
 
-/// Returns a clock that shows the time of [`at`]. A thread that gives none reads the system's.
+/// Returns a clock that reads the time set by [`at`], or the system clock on a thread that has set none.
 pub(crate) fn given() -> Clock {
     let system = system();
     Clock::from_fn(move || match with_given(|given| given.load(Relaxed)) {
@@ -31,7 +31,7 @@ pub(crate) fn given() -> Clock {
     })
 }
 
-/// Runs a function in which limiters read their clocks themselves.
+/// Runs `run` with the clocks from [`given`] set to `now_ms`, for code that reads the clock itself.
 pub(crate) fn at<T>(now_ms: Option<u64>, run: impl FnOnce() -> T) -> T {
     with_given(|given| given.store(now_ms.unwrap_or(NOT_GIVEN), Relaxed));
     let result = run();

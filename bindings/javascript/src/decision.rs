@@ -1,33 +1,35 @@
-//! Decisions as numbers. Results are packed, because JavaScript reads them faster; arguments have one number in each
-//! place.
+//! Encodes decisions as numbers. Results are bit-packed, which JavaScript reads faster; arguments use one number per
+//! field.
 
 use crate::failure::{Failure, Result};
 use crate::number::{checked, decimal, index, shown, whole};
 use crate::slots::{DECISION_LENGTH, LIST, Slots};
 use ratelimit_core::{DecidedBy, Decision, Error, Field, Kind};
 
-/// The kinds by number.
+/// The kinds, indexed by their number.
 pub(crate) const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
 /// Flags of a decision.
 const DEGRADED: u32 = 1;
 const TIMED_OUT: u32 = 2;
 const BLOCKED: u32 = 4;
-/// Above the flags is the number of who has decided.
+/// The multiplier of `decided_by`, which occupies the bits above the flags.
 const DECIDED_BY: u32 = 8;
-/// Stands for a wait that never ends.
+/// Encodes a retry that can never succeed.
 const NEVER: f64 = -1.0;
 /// Bits of an integer that is positive in an `Int32Array`.
 const PLAIN_BITS: u32 = 31;
 
-/// Writes a decision to a place of the list, and returns its kind.
+/// Writes a decision at an index of the result list, and returns its kind.
 #[inline(never)]
 pub(crate) fn write(decision: &Decision, place: usize, slots: &mut Slots) -> f64 {
     write_inline(decision, place, slots)
 }
 
-/// Does the same for a check. The first four numbers contain eight integers of 32 bits: the kind, policy,
-/// limit, remaining permits, cost, flags, the wait until the reset, and 1 if the decision is allowed and all these are
-/// small. Then follow the two waits and the time as numbers.
+/// Writes a decision at an index of the result list, and returns its kind. Inlined for the hot path of a check.
+///
+/// The first four slots hold eight 32-bit integers: the kind, policy, limit, remaining permits, cost, flags, time until
+/// the reset, and 1 if the decision is allowed and all of these are small. The two waits and the timestamp follow as
+/// floats.
 #[allow(clippy::cast_possible_truncation, reason = "a wait that is too large is read elsewhere")]
 #[inline(always)]
 pub(crate) fn write_inline(decision: &Decision, place: usize, slots: &mut Slots) -> f64 {
@@ -53,21 +55,21 @@ pub(crate) fn write_inline(decision: &Decision, place: usize, slots: &mut Slots)
     kind.into()
 }
 
-/// Puts two integers into one number, in the order of an `Int32Array`.
+/// Packs two integers into one slot, in the order of an `Int32Array`.
 #[inline(always)]
 fn pair(first: u32, second: u32) -> f64 {
     let [low, high] = if cfg!(target_endian = "big") { [second, first] } else { [first, second] };
     f64::from_bits(u64::from(high) << u32::BITS | u64::from(low))
 }
 
-/// Reads one field by itself. Core has just written each field separately, and reading several at once would have to
-/// wait for that. In WebAssembly small code matters more.
+/// Forces a separate load of one field. The core has just stored each field separately, and one wide load would stall
+/// on store forwarding. In WebAssembly, code size matters more.
 #[inline(always)]
 fn apart<T>(field: T) -> T {
     if cfg!(target_arch = "wasm32") { field } else { core::hint::black_box(field) }
 }
 
-/// Reads a decision. JavaScript has checked its numbers, except the cost and the time.
+/// Decodes a decision. JavaScript has validated its numbers, except for the cost and the time.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the casts saturate")]
 pub(crate) fn read(from: &[f64]) -> Result<Decision> {
     let from: &[f64; DECISION_LENGTH] = from.first_chunk().ok_or_else(|| Failure::bug("a decision is cut short"))?;

@@ -1,4 +1,4 @@
-//! The state of one load of the package, and the methods about whole limiters.
+//! The state of one loaded copy of the package, and the methods that concern a limiter as a whole.
 
 use crate::calls::Work;
 use crate::failure::{Failure, Result};
@@ -23,16 +23,16 @@ use ratelimit_core::{Config, Field, Limiter, Policy};
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
 
-/// Bytes as each generator passes them to JavaScript.
+/// The byte buffer type that each binding generator passes to JavaScript.
 #[cfg(not(target_os = "unknown"))]
 pub(crate) type Bytes = napi::bindgen_prelude::Buffer;
 #[cfg(target_os = "unknown")]
 pub(crate) type Bytes = Box<[u8]>;
 
-/// The objects that JavaScript refers to by number.
+/// The objects that JavaScript refers to by ID.
 #[derive(Default)]
 pub struct State {
-    /// It is first, so that calls end before their limiters.
+    /// Declared first, so that calls are dropped before their limiters.
     pub(crate) calls: Registry<(Work, Waker)>,
     pub(crate) limiters: Registry<Handle>,
     pub(crate) clients: Registry<Box<ByIp>>,
@@ -43,7 +43,9 @@ pub struct State {
     pub(crate) failure: Option<Failure>,
 }
 
-/// Each load of the package has one. Policies are lists of numbers. A time of NaN stands for the limiter's own clock.
+/// The object through which JavaScript calls Rust, one per loaded copy of the package.
+///
+/// Policies are passed as arrays of numbers. A time of NaN means the limiter's own clock.
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 #[derive(Clone, Debug, Default)]
@@ -54,38 +56,38 @@ pub struct Engine {
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
-    /// Creates one without limiters.
+    /// Creates an engine with no limiters.
     #[cfg_attr(target_os = "unknown", wasm_bindgen(constructor))]
     #[cfg_attr(not(target_os = "unknown"), napi(constructor))]
     pub fn new() -> Engine {
         Engine::default()
     }
 
-    /// Fails as the last hot call did.
+    /// Throws the error of the last hot call, if it failed.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn raise(&self) -> Result<()> {
         self.state().failure.take().map_or(Ok(()), Err)
     }
 
-    /// Fails with the error for a value that is no integer, or is out of range.
+    /// Throws the core's error for a value that is not an integer, or is out of range.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn refuse(&self, field: String, shown: String, is_integer: bool) -> Result<()> {
         Err(number::refusal(&field, &shown, is_integer))
     }
 
-    /// Reads the system's clock.
+    /// Reads the system clock.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn now(&self) -> f64 {
         shown(clock::system().now_ms())
     }
 
-    /// Reads the text of a limit.
+    /// Parses a policy string.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn parse(&self, text: String) -> Result<Vec<f64>> {
         Ok(policy::numbers(&Policy::parse_stack(&text)?))
     }
 
-    /// Makes a limiter in memory. With `has_clock` each call brings its time.
+    /// Creates an in-memory limiter and returns its ID. With `has_clock`, each call supplies the time.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_memory(
         &self,
@@ -105,7 +107,7 @@ impl Engine {
         Ok(self.add(Arc::new(Limiter::from_config(config)?).into()))
     }
 
-    /// Makes a view of a limiter.
+    /// Creates a view of a limiter and returns its ID.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn with_limits(&self, limiter: u32, policies: &[f64]) -> Result<u32> {
         Ok(self.add(self.handle(limiter)?.with_policies(&policy::read(policies)?)?))
@@ -123,25 +125,25 @@ impl Engine {
         Ok(policy::numbers(self.handle(limiter)?.policies()))
     }
 
-    /// Returns them as text.
+    /// Returns the policy string of a limiter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn policies_text(&self, limiter: u32) -> Result<String> {
         Ok(policy::text(self.handle(limiter)?.policies()))
     }
 
-    /// Returns whether a limiter has a folder or another store.
+    /// Returns whether a limiter uses a store, including the file store.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn has_store(&self, limiter: u32) -> Result<bool> {
         Ok(self.handle(limiter)?.memory().is_none())
     }
 
-    /// Returns how many keys memory or a folder can hold.
+    /// Returns the key cap of an in-memory limiter or a file store, and infinity for other stores.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn max_identities(&self, limiter: u32) -> Result<f64> {
         Ok(self.handle(limiter)?.capabilities().max_identities().map_or(f64::INFINITY, shown))
     }
 
-    /// Returns how many decisions there were: of each kind, then with a busy and with a failed store.
+    /// Returns the number of decisions of each kind, followed by those made while the store was busy and had failed.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn stats(&self, limiter: u32) -> Result<Vec<f64>> {
         let stats = self.handle(limiter)?.stats();
@@ -149,19 +151,19 @@ impl Engine {
         Ok(counts.map(shown).into())
     }
 
-    /// Ends the calls that wait for a limiter.
+    /// Fails the calls that wait for a limiter's permits.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn close(&self, limiter: u32) -> Result<()> {
         self.handle(limiter).map(|handle| handle.close())
     }
 
-    /// Saves a limiter in memory.
+    /// Returns a snapshot of an in-memory limiter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn save(&self, limiter: u32, now_ms: f64) -> Result<Bytes> {
         clock::at(time(now_ms)?, || Ok(savable(&self.handle(limiter)?)?.save().into()))
     }
 
-    /// Restores it. Returns how many keys it has, and how many policies have changed.
+    /// Loads a snapshot into an in-memory limiter. Returns the number of keys, and the number of changed policies.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn restore(&self, limiter: u32, bytes: &[u8], now_ms: f64) -> Result<Vec<f64>> {
         let handle = self.handle(limiter)?;
@@ -178,12 +180,12 @@ impl Engine {
         self.state.borrow_mut()
     }
 
-    /// Returns the limiter with a number.
+    /// Returns the limiter with this ID.
     pub fn handle(&self, limiter: u32) -> Result<Handle> {
         self.state().limiters.get(limiter).cloned()
     }
 
-    /// Adds a limiter and returns its number.
+    /// Registers a limiter and returns its ID.
     pub fn add(&self, handle: Handle) -> u32 {
         self.state().limiters.add(|_| handle)
     }

@@ -1,4 +1,4 @@
-//! Why a call can fail, as `node/src/error.ts` reads it.
+//! Errors, in the format that `node/src/error.ts` parses.
 
 use crate::number::decimal;
 use alloc::boxed::Box;
@@ -10,20 +10,20 @@ use ratelimit_core::{Error, RestoreError, WaitError};
 /// The result of a call from JavaScript.
 pub type Result<T> = core::result::Result<T, Failure>;
 
-/// Why a call failed, in lines: its number (0 if it is no error of core), its name, field, offset and message.
+/// An error, encoded one item per line: its number (0 unless it comes from the core), name, field, offset and message.
 #[derive(Debug, PartialEq, Eq)]
 #[allow(clippy::box_collection, reason = "a result with one pointer needs less code")]
 pub struct Failure(pub(crate) Box<String>);
 
 impl Failure {
-    /// Makes a failure that only this package has.
+    /// Creates an error that is specific to this package.
     #[cold]
     #[must_use]
     pub fn new(name: &str, field: &str, message: &str) -> Failure {
         Failure::head(0, name, field, None).with(|to| to.write_str(message))
     }
 
-    /// Makes the failure for an error in this package.
+    /// Creates the error for a bug in this package.
     #[cold]
     #[must_use]
     pub fn bug(message: &str) -> Failure {
@@ -35,7 +35,7 @@ impl Failure {
         Failure::new("disposed", "limiter", "limiter was disposed of before")
     }
 
-    /// Converts the error of opening a store. `otherwise` is the name and the field for errors of the store itself.
+    /// Converts an error from opening a store. `otherwise` is the name and the field to use for the store's own errors.
     pub(crate) fn of_opening(error: OpenError, otherwise: [&str; 2]) -> Failure {
         let [name, field] = match error {
             OpenError::Config(error) => return error.into(),

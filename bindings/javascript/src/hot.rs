@@ -1,7 +1,7 @@
-//! The calls that have to be fast. Each takes the bytes of a key, reads its numbers from the slots and writes its result
+//! The hot path. Each call takes the bytes of a key, reads its numeric arguments from the slots and writes its result
 //! there. It returns the outcome, which [`finish`] passes on.
 //!
-//! A check is inlined into the crate of the WebAssembly module, which is compiled for speed.
+//! A check is inlined into the crate of the WebAssembly module, which is optimized for speed.
 
 use crate::calls::{Work, write_reply};
 use crate::engine::State;
@@ -16,7 +16,7 @@ use ratelimit_core::driver::{Operation, Step};
 use ratelimit_core::queue::Waiting;
 use ratelimit_core::{AsKey, Field, KeyRef};
 
-/// Writes an outcome to the slots, and keeps its failure.
+/// Writes an outcome to the slots, and keeps any error for `Engine::raise`.
 #[inline(always)]
 pub fn finish(state: &mut State, outcome: Result<f64>, slots: &mut Slots) {
     slots[OUTCOME] = match outcome {
@@ -28,14 +28,14 @@ pub fn finish(state: &mut State, outcome: Result<f64>, slots: &mut Slots) {
     };
 }
 
-/// Decides, and takes permits.
+/// Checks a key, and takes the permits if it is allowed.
 #[inline(always)]
 pub fn check(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     match state.limiters.get(index(slots[LIMITER]))?.memory() {
         Some(limiter) if slots[IS_LIST] == 0.0 => {
             let (key, at_ms, cost) = (KeyRef::plain(bytes), time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
             let made = match at_ms {
-                // The usual call has no `Result`. Copying a decision that was just written would let the processor wait.
+                // The common case avoids a `Result`: copying a decision that was just written would stall the CPU.
                 None if cost == 1 => return Ok(decision::write_inline(&limiter.check(key), 0, slots)),
                 None => limiter.check_cost(key, cost),
                 Some(at_ms) => limiter.check_at(key, at_ms, cost),
@@ -46,17 +46,17 @@ pub fn check(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> 
     }
 }
 
-/// Decides, and takes nothing.
+/// Checks a key without taking permits.
 pub fn peek(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     decide(state, bytes, slots, false)
 }
 
-/// Counts the largest cost that would be allowed.
+/// Computes the largest cost that would be allowed.
 pub fn remaining(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     with_key(bytes, slots, &mut |key, slots| apply(state, Operation::Remaining(key), slots))
 }
 
-/// Checks a batch of keys at one time, in a store that answers at once.
+/// Checks a batch of keys at a single timestamp. The store must be synchronous.
 pub fn check_many(state: &mut State, keys: &[&[u8]], slots: &mut Slots) -> Result<f64> {
     let handle = state.limiters.get(index(slots[LIMITER]))?;
     let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
@@ -66,7 +66,7 @@ pub fn check_many(state: &mut State, keys: &[&[u8]], slots: &mut Slots) -> Resul
     };
     let now_ms = || at_ms.unwrap_or_else(|| clock::system().now_ms());
     match handle.memory() {
-        // The code for batches would make the module larger.
+        // The core's batch code would make the WebAssembly module larger.
         Some(limiter) if cfg!(target_os = "unknown") => {
             let now_ms = now_ms();
             keys.iter().try_for_each(|key| limiter.check_at(KeyRef::plain(key), now_ms, cost).map(&mut write))?;
@@ -80,7 +80,7 @@ pub fn check_many(state: &mut State, keys: &[&[u8]], slots: &mut Slots) -> Resul
     Ok(LISTED)
 }
 
-/// Begins to wait for permits.
+/// Starts a call that waits for permits.
 pub fn consume(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     with_key(bytes, slots, &mut |key, slots| {
         let handle = state.limiters.get(index(slots[LIMITER]))?;
@@ -93,12 +93,12 @@ pub fn consume(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64
     })
 }
 
-/// Moves a call on.
+/// Polls a pending call.
 pub fn poll(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
     state.poll(index(slots[CALL]), time(slots[NOW])?, slots)
 }
 
-/// Lists the calls that can go on. The number is 1 if stores have warnings or requests.
+/// Lists the calls that were woken. The `NUMBER` slot is 1 if stores have warnings or requests to dispatch.
 pub fn news(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
     let (count, has_warnings) = state.mailbox.take_woken(&mut slots[LIST..]);
     slots[LENGTH] = shown(count as u64);
@@ -120,7 +120,7 @@ fn apply(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots)
     if handle.capabilities().max_identities().is_none() {
         return state.run(Work::Reply(call), at_ms, slots);
     }
-    // Memory and folders answer at once, so the call needs no number and no waker.
+    // Memory and the file store are synchronous, so the call needs neither an ID nor a waker.
     let Step::Done(reply) = call.poll(Waker::noop()) else { return Err(Failure::bug("a call has no answer")) };
     Ok(write_reply(reply?, slots))
 }

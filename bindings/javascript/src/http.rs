@@ -1,4 +1,4 @@
-//! Limits over HTTP, for middlewares. Lists of texts and the lines of fields are packed.
+//! HTTP support for middleware. Lists of strings and of header values are passed packed.
 
 use crate::engine::Engine;
 use crate::failure::Result;
@@ -19,7 +19,7 @@ use ratelimit_core::http::{
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
 
-/// Replaces a decision's kind if the limit was not asked.
+/// Replaces a decision's kind if the limit was not checked.
 const NOT_ASKED: f64 = -1.0;
 /// Separates the parts of a response.
 const PART: &str = "\0";
@@ -27,7 +27,7 @@ const PART: &str = "\0";
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
-    /// Makes what finds the address of clients, behind so many proxies or behind those in some networks.
+    /// Creates a client address resolver that trusts a number of proxy hops, or the proxies in some networks.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn make_client(&self, hops: Option<f64>, networks: &[u8], field: String, ipv6_prefix: f64) -> Result<u32> {
         let trusted_proxies = match hops {
@@ -39,8 +39,8 @@ impl Engine {
         Ok(self.state().clients.add(|_| Box::new(by_ip)))
     }
 
-    /// Returns the key of a client, from its peer and then the lines of the forwarding field. A `!` follows if the field
-    /// was ignored, because the peer is not trusted.
+    /// Returns a client's key. `lines` holds the peer address, then the values of the forwarding header. A `!` is
+    /// appended if the header was ignored because the peer is not trusted.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn client(&self, maker: u32, lines: &[u8]) -> Result<String> {
         let lines = unpack(lines)?;
@@ -49,13 +49,13 @@ impl Engine {
         Ok(String::from(client.key.as_str()) + if client.untrusted_field { "!" } else { "" })
     }
 
-    /// Returns the key that the lines of a header are. Each character stands for a byte.
+    /// Returns the key for the values of a header, as a binary string with one character per byte.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn header_key(&self, lines: &[u8]) -> Result<Option<String>> {
         Ok(header_key(&unpack(lines)?).map(|key| key.iter().copied().map(char::from).collect()))
     }
 
-    /// Makes the terms of a limit: the names of its policies, the style of its fields and the status for a full table.
+    /// Creates a limit's response settings: its policy names, its header style and the status for a saturated limiter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn make_terms(&self, policies: &[f64], names: &[u8], fields: String, saturated_status: f64) -> Result<u32> {
         let (policies, names, fields) = (policy::read(policies)?, texts(names)?, fields.parse()?);
@@ -64,15 +64,15 @@ impl Engine {
         Ok(self.state().terms.add(|_| Box::new(terms)))
     }
 
-    /// Removes terms.
+    /// Frees response settings.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn free_terms(&self, terms: u32) {
         self.state().terms.remove(terms);
     }
 
-    /// Returns what a response contains. Each limit is the number of its terms, and its decision.
+    /// Builds what the limits contribute to a response. Each limit is the ID of its terms, followed by its decision.
     ///
-    /// The parts are the fields, with names and values each on a line, the warning, and those of a refusal.
+    /// The parts of the result are the headers as alternating lines of names and values, the warning, and any denial.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn respond(&self, limits: &[f64], accept: &[u8]) -> Result<String> {
         let (state, mut read) = (self.state(), Vec::new());
@@ -92,13 +92,13 @@ impl Engine {
         Ok(fields + PART + &*warning.unwrap_or_default() + PART + &*refusal.map(parts).unwrap_or_default())
     }
 
-    /// Returns the refusal of a request that has no key.
+    /// Returns the denial response for a request that has no key.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn missing_key(&self, accept: &[u8]) -> Result<String> {
         Ok(parts(Refusal::missing_key(&unpack(accept)?)))
     }
 
-    /// Returns whether permits are given back. The status is 0 without a response, and -1 if a further limit refused.
+    /// Returns whether a status earns a refund. The status is 0 without a response, and -1 if an inner limit denied.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn refunds(&self, ranges: &[f64], status: i32) -> Result<bool> {
         let mut read = Vec::new();

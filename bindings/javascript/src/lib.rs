@@ -1,9 +1,10 @@
-//! What JavaScript calls. `napi` exports [`Engine`] from the native addon, and `wasm-bindgen` from the WebAssembly module.
+//! The Rust side of the npm package. `napi` exports [`Engine`] from the native addon, and `wasm-bindgen` from the
+//! WebAssembly module.
 //!
-//! The calls that have to be fast are in [`hot`]. They read and write an array of numbers, the [`Slots`].
+//! The latency-critical calls are in [`hot`]. They exchange arguments and results through a shared array, the
+//! [`Slots`].
 //!
-//! Rust never runs code of the user's. It leaves what JavaScript has to do in a [`Mailbox`], so no call begins inside
-//! another one.
+//! Rust never runs user code. It queues work for JavaScript in a [`Mailbox`], so calls are never reentrant.
 
 #![cfg_attr(target_os = "unknown", no_std)]
 #![cfg_attr(target_os = "unknown", allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]

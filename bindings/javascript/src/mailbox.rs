@@ -1,4 +1,4 @@
-//! What JavaScript has to do next. Any thread can add to it.
+//! Events for JavaScript to handle. Any thread can add to them.
 
 use crate::Mutex;
 use alloc::boxed::Box;
@@ -12,7 +12,7 @@ use core::{fmt, mem};
 
 type Bell = Box<dyn Fn() -> bool + Send>;
 
-/// The calls that can go on, and the warnings.
+/// A thread-safe queue of events for JavaScript: woken calls and warnings.
 #[derive(Default)]
 pub struct Mailbox(Mutex<Contents>);
 
@@ -25,7 +25,8 @@ struct Contents {
 }
 
 impl Mailbox {
-    /// Sets the function that is called for news. It returns whether JavaScript will look because of it.
+    /// Sets the callback for new events. It must return whether it scheduled JavaScript to drain the mailbox; if so, it
+    /// is not called again until that has happened.
     pub fn listen(&self, bell: impl Fn() -> bool + Send + 'static) {
         self.0.lock().bell = Some(Box::new(bell));
     }
@@ -36,12 +37,12 @@ impl Mailbox {
         self.add(|contents| contents.warnings.push(text));
     }
 
-    /// Returns what wakes the call with this number.
+    /// Returns a waker for the call with this ID.
     pub(crate) fn waker(self: &Arc<Mailbox>, call: u32) -> Waker {
         Arc::new(CallWaker { call, mailbox: Arc::clone(self) }).into()
     }
 
-    /// Moves woken calls to a list. Returns how many, and whether there are warnings.
+    /// Moves the IDs of woken calls into `list`. Returns their count, and whether there are warnings.
     pub(crate) fn take_woken(&self, list: &mut [f64]) -> (usize, bool) {
         let mut contents = self.0.lock();
         contents.has_rung = false;

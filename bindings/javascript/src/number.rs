@@ -8,10 +8,10 @@ use ratelimit_core::{Error, Field};
 const NS_PER_MS: f64 = 1_000_000.0;
 
 /// Converts a number to an integer in the range of `field`.
-#[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "what does not come back is refused")]
+#[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "lossy values are rejected")]
 #[inline(always)]
 pub(crate) fn checked(field: Field, value: f64) -> Result<u64> {
-    // Signed, because that conversion is one instruction. No field has greater numbers.
+    // Signed, because that conversion is one instruction. No field's range exceeds it.
     let whole = value as i64;
     match u64::try_from(whole) {
         Ok(number) if whole as f64 == value && number >= field.min() && number <= field.max() => Ok(number),
@@ -24,12 +24,12 @@ fn refuse(field: Field, value: f64) -> Result<u64> {
     Err(Error::out_of_range(field, decimal(whole(field, value)?)).into())
 }
 
-/// Converts a number to an integer. Core checks its range.
+/// Converts a number to an integer. The core checks its range.
 #[allow(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     clippy::cast_precision_loss,
-    reason = "the casts saturate, and what does not come back as it was is refused"
+    reason = "the casts saturate, and a value that does not round-trip is rejected"
 )]
 pub(crate) fn whole(field: Field, value: f64) -> Result<u64> {
     let whole = value as u64;
@@ -41,7 +41,7 @@ pub(crate) fn whole(field: Field, value: f64) -> Result<u64> {
         (_, Field::WindowMs | Field::RefillPeriodMs) => {
             Error::NotWholeMilliseconds { field, value_ns: (value * NS_PER_MS) as u128 }
         }
-        // JavaScript has refused these before, so this is only a safeguard.
+        // JavaScript has already rejected these, so this is only a safeguard.
         (shown, _) => Error::not_an_integer(field, signed(shown)),
     };
     Err(error.into())
@@ -55,7 +55,7 @@ pub(crate) fn shown(value: u64) -> f64 {
     value.cast_signed() as f64
 }
 
-/// Writes a number as text, without `core::fmt`, which would add several kilobytes to the WebAssembly module.
+/// Formats a number without `core::fmt`, which would add several kilobytes to the WebAssembly module.
 pub(crate) fn decimal(mut value: u64) -> String {
     let mut text = String::new();
     loop {
@@ -75,7 +75,7 @@ fn signed(value: i64) -> String {
     text
 }
 
-/// Converts an index or a count that this package wrote; 0 if it is wrong.
+/// Converts an index or a count that this package wrote. NaN and negative values become 0.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
 #[inline(always)]
 pub(crate) fn index(value: f64) -> u32 {
@@ -89,7 +89,8 @@ pub(crate) fn saturated(value: f64) -> u64 {
     value as u64
 }
 
-/// Converts an integer whose range core checks. A negative one becomes too large; JavaScript names the true value.
+/// Converts an integer whose range the core checks. A negative one maps to `u64::MAX`, so that it is rejected;
+/// JavaScript puts the original value into the message.
 pub(crate) fn unsigned(value: f64) -> u64 {
     if value < 0.0 { u64::MAX } else { saturated(value) }
 }
@@ -104,12 +105,12 @@ fn given_time(now_ms: f64) -> Result<Option<u64>> {
     checked(Field::NowMs, now_ms).map(Some)
 }
 
-/// Converts a timeout in milliseconds; an infinite one waits for ever.
+/// Converts a timeout in milliseconds. Infinity means no timeout.
 pub(crate) fn timeout(ms: f64) -> Option<Duration> {
     (ms < f64::INFINITY).then(|| Duration::from_millis(saturated(ms)))
 }
 
-/// Returns the error for a value of the field with this name.
+/// Returns the error for an invalid value of the named field.
 pub(crate) fn refusal(name: &str, shown: &str, is_integer: bool) -> Failure {
     use Field::{Capacity, Cost, Limit, MaxIdentities, Ms, NowMs, Refill, RefillPeriodMs, WindowMs};
     let fields = [Limit, Capacity, WindowMs, Refill, RefillPeriodMs, Cost, NowMs, MaxIdentities];

@@ -1,4 +1,4 @@
-//! The calls that need not be fast, for limiters in every store. Each returns the number of a call, which JavaScript polls.
+//! Operations outside the hot path, for every store. Each starts a call and returns its ID, which JavaScript polls.
 
 use crate::calls::Work;
 use crate::engine::Engine;
@@ -17,14 +17,14 @@ use wasm_bindgen::prelude::wasm_bindgen;
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
-    /// Gives back the permits of a decision.
+    /// Refunds the permits of a decision.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn refund(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
         let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
         self.apply(limiter, Operation::Refund { key: key.as_key(), decision }, now_ms)
     }
 
-    /// Gives them back as completely as the store can.
+    /// Rolls a decision back as completely as the store can.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn undo(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
         let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
@@ -32,14 +32,14 @@ impl Engine {
         self.begin(Work::Change(call.map(|permits| permits.map(i64::from))))
     }
 
-    /// Corrects the cost of a decision.
+    /// Replaces the estimated cost of a decision with the actual cost.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn settle(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64], cost: f64) -> Result<u32> {
         let (key, at_ms, decision) = (pack::key(key, is_list)?, time(now_ms)?, decision::read(made)?);
         self.begin(Work::Change(self.handle(limiter)?.start_settle(key.as_key(), &decision, unsigned(cost), at_ms)))
     }
 
-    /// Books a cost.
+    /// Records a cost, even above the limit.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn charge(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, cost: f64) -> Result<u32> {
         let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
@@ -77,15 +77,15 @@ impl Engine {
         self.apply(limiter, Operation::Len, f64::NAN)
     }
 
-    /// Waits until the store works.
+    /// Waits until a test write to the store succeeds.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn ready(&self, limiter: u32, timeout_ms: f64) -> Result<u32> {
         let call = self.handle(limiter)?.start_ready(timeout(timeout_ms));
         self.begin(Work::Change(call.map(|ready| ready.map(|()| 0))))
     }
 
-    /// Checks all parts, or with a timeout waits for them. Each part has a packed key and three numbers: its limiter, its
-    /// cost, and 1 if the key is a list. The time is that of the limiters that have a clock in JavaScript.
+    /// Checks all parts or, given a timeout, waits for them. Each part has a packed key and three numbers: its limiter,
+    /// its cost, and 1 if the key is a list. `now_ms` is the time of the limiters that have a JavaScript clock.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn check_all(&self, numbers: &[f64], keys: &[u8], now_ms: f64, timeout_ms: Option<f64>) -> Result<u32> {
         let (at_ms, mut owned) = (time(now_ms)?, Vec::new());
@@ -99,7 +99,7 @@ impl Engine {
         })))
     }
 
-    /// Ends a call whose caller has gone. What it has taken is given back.
+    /// Cancels a pending call, and rolls back any permits that it took.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn cancel(&self, call: u32, now_ms: f64) {
         clock::at(time(now_ms).unwrap_or_default(), || self.state().calls.remove(call));
@@ -107,7 +107,7 @@ impl Engine {
 }
 
 impl Engine {
-    /// Begins a call whose answer is that of a task, as 1 or 0.
+    /// Starts a call that returns the result of a task as 1 or 0.
     pub fn wait_for(&self, task: Task<bool>) -> Result<u32> {
         self.begin(Work::Reply(Call::of_task(task).map(|answer| Ok(Reply::Count(answer.into())))))
     }

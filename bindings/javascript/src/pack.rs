@@ -1,5 +1,5 @@
-//! A list of byte strings in one piece: how many, the length of each, then all of them. Each number has four bytes in this
-//! machine's order.
+//! Packed lists of byte strings: the count, each length, then the contents. The numbers are 32-bit, in native byte
+//! order.
 
 use crate::failure::{Failure, Result};
 use alloc::vec::Vec;
@@ -26,7 +26,7 @@ fn split(bytes: &[u8]) -> Option<Vec<&[u8]>> {
     rest.is_empty().then_some(runs)
 }
 
-/// Converts a part of a list to text. JavaScript always passes UTF-8.
+/// Converts an item of a list to a string. JavaScript always passes UTF-8.
 #[must_use]
 pub fn text(bytes: &[u8]) -> &str {
     core::str::from_utf8(bytes).unwrap_or_default()

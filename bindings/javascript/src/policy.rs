@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use ratelimit_core::{Error, Field, Policy};
 
-/// Numbers of a policy: its algorithm and its values.
+/// How many numbers encode one policy: its algorithm and its parameters.
 const POLICY_LENGTH: usize = 4;
 
 pub(crate) fn read(numbers: &[f64]) -> Result<Vec<Policy>> {
@@ -21,8 +21,8 @@ pub(crate) fn read(numbers: &[f64]) -> Result<Vec<Policy>> {
     Ok(policies)
 }
 
-/// Reads the number of an algorithm, counted from 0 as in `node/src/policy.ts`, and its numbers: the limit and the window,
-/// or the capacity, the refill and its period.
+/// Decodes one policy: the zero-based algorithm number of `node/src/policy.ts`, then the limit and the window, or the
+/// capacity, the refill and its period.
 fn read_one([algorithm, limit, second, third]: [f64; POLICY_LENGTH]) -> Result<Policy> {
     let number = u8::try_from(index(algorithm) + 1).unwrap_or(0);
     let of = |limit, window_ms, refill| {

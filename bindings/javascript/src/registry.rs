@@ -1,9 +1,9 @@
-//! Objects that JavaScript refers to by number.
+//! Objects that JavaScript refers to by numeric ID.
 
 use crate::failure::{Failure, Result};
 use alloc::vec::Vec;
 
-/// Stores items by number. 0 is never used: in JavaScript it stands for an item that was removed.
+/// A slab of items. ID 0 is never used: in JavaScript it marks an item that was removed.
 pub(crate) struct Registry<T> {
     items: Vec<Option<T>>,
     vacant: Vec<u32>,
@@ -22,7 +22,7 @@ impl<T> Registry<T> {
         self.items.get_mut(place(number)).and_then(Option::as_mut).ok_or_else(Failure::disposed)
     }
 
-    /// Adds an item, which can depend on its number, and returns that number.
+    /// Adds the item that `make` builds from its ID, and returns that ID.
     pub(crate) fn add(&mut self, make: impl FnOnce(u32) -> T) -> u32 {
         let number = self.vacant.pop().unwrap_or_else(|| {
             self.items.push(None);

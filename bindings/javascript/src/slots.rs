@@ -1,9 +1,9 @@
-//! The numbers that JavaScript and the hot calls both read and write.
+//! The layout of the array through which JavaScript and the hot calls exchange arguments and results.
 
-/// The numbers that JavaScript and the hot calls both read and write.
+/// The array through which JavaScript and the hot calls exchange arguments and results.
 pub type Slots = [f64; SLOTS];
 
-/// Defines constants that `node/src/border.ts` has too.
+/// Defines constants that are also generated into `node/src/ffi.ts`.
 macro_rules! constants {
     ($(#[doc = $comment:literal] $visibility:vis const $name:ident: $type:ty = $value:expr;)*) => {
         $(#[doc = $comment] $visibility const $name: $type = $value;)*
@@ -23,7 +23,7 @@ constants! {
     /// How many slots a decision takes.
     pub(crate) const DECISION_LENGTH: usize = 8;
 
-    /// The slot of the limiter's number.
+    /// The slot of the limiter's ID.
     pub(crate) const LIMITER: usize = 0;
     /// The slot of the cost.
     pub(crate) const COST: usize = 1;
@@ -33,29 +33,29 @@ constants! {
     pub(crate) const IS_LIST: usize = 3;
     /// The slot of the timeout.
     pub(crate) const TIMEOUT: usize = 4;
-    /// The slot of the number of a call that has no answer yet.
+    /// The slot of a pending call's ID.
     pub(crate) const CALL: usize = 5;
-    /// The slot of how long that call sleeps.
+    /// The slot of how long that call should sleep, in milliseconds.
     pub(crate) const SLEEP: usize = 6;
-    /// The slot of what the result is: the kind of its decision, or one of the outcomes.
+    /// The slot of the outcome: the kind of a decision, or one of the outcome constants.
     pub(crate) const OUTCOME: usize = 7;
-    /// The slot of a result that is a number.
+    /// The slot of a numeric result.
     pub(crate) const NUMBER: usize = 8;
-    /// The slot of how many items the list has.
+    /// The slot of the list's length.
     pub(crate) const LENGTH: usize = 9;
-    /// The first slot of the list: decisions, or numbers of calls.
+    /// The first slot of the list, which holds decisions or call IDs.
     pub(crate) const LIST: usize = 10;
 
-    /// The outcome of a call that failed. The engine has the failure.
+    /// Outcome: the call failed, and the engine holds the error.
     pub(crate) const FAILED: f64 = -1.0;
-    /// The outcome whose result is the number.
+    /// Outcome: the result is in `NUMBER`.
     pub(crate) const COUNTED: f64 = 4.0;
-    /// The outcome whose result is the list.
+    /// Outcome: the result is the list.
     pub(crate) const LISTED: f64 = 5.0;
-    /// The outcome of a list that goes on at the next call.
+    /// Outcome: the list is partial, and continues at the next call.
     pub(crate) const CONTINUED: f64 = 6.0;
-    /// The outcome of parts of which one refused. The number is its index, and the list has its decision.
+    /// Outcome: one of several parts was denied. `NUMBER` has its index, and the list has its decision.
     pub(crate) const PART_REFUSED: f64 = 7.0;
-    /// The outcome of a call that has no answer yet.
+    /// Outcome: the call is pending.
     pub(crate) const SLEEPS: f64 = 8.0;
 }

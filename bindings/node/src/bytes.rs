@@ -1,4 +1,4 @@
-//! The bytes of a key that JavaScript passes: text as UTF-8, or a `Uint8Array`.
+//! Reads the bytes of a key from JavaScript: a string as UTF-8, or a `Uint8Array`.
 
 #![allow(unsafe_code, reason = "raw calls of Node-API, each with its reason")]
 
@@ -6,13 +6,13 @@ use napi::sys::{self as napi_sys, TypedarrayType, napi_env, napi_value};
 use std::mem::MaybeUninit;
 use std::ptr::null_mut;
 
-/// Text up to this length needs no allocation.
+/// Strings up to this length need no allocation.
 const ROOM: usize = 256;
-/// Bytes that Node can leave unused at the end: it never writes a part of a character, and it adds a NUL.
+/// Bytes that Node may leave unused at the end: it never writes a partial character, and it adds a NUL.
 const LEFT: usize = 4;
 
-/// Calls a function with the bytes of a value, or with `None` if it is neither text nor bytes. The function must not
-/// run JavaScript.
+/// Calls `run` with the bytes of a value, or with `None` if it is neither a string nor bytes. `run` must not call into
+/// JavaScript.
 #[inline]
 pub(crate) fn with<R>(env: napi_env, value: napi_value, run: impl FnOnce(Option<&[u8]>) -> R) -> R {
     let mut room = [const { MaybeUninit::uninit() }; ROOM];
@@ -22,7 +22,7 @@ pub(crate) fn with<R>(env: napi_env, value: napi_value, run: impl FnOnce(Option<
     }
 }
 
-/// Appends the bytes of a value. Returns false if it is neither text nor bytes.
+/// Appends the bytes of a value. Returns false if it is neither a string nor bytes.
 #[inline]
 pub(crate) fn append(env: napi_env, value: napi_value, to: &mut Vec<u8>) -> bool {
     to.reserve(ROOM);
@@ -35,8 +35,8 @@ pub(crate) fn append(env: napi_env, value: napi_value, to: &mut Vec<u8>) -> bool
     true
 }
 
-/// Writes short ASCII texts one after the other, and where each ends. Returns `None` if one is longer or not ASCII.
-/// They are converted together.
+/// Concatenates short ASCII strings, converting them in one pass, and records where each ends. Returns `None` if they
+/// do not fit or one is not ASCII.
 #[inline]
 pub(crate) fn all<'a, const MANY: usize>(
     env: napi_env,
@@ -51,7 +51,7 @@ pub(crate) fn all<'a, const MANY: usize>(
         let status = unsafe {
             napi_sys::napi_get_value_string_utf16(env, *value, room.as_mut_ptr().cast(), room.len(), &raw mut length)
         };
-        // If the buffer is full, the text can be longer.
+        // If the buffer is full, the string may have been truncated.
         if status != 0 || length + 1 >= room.len() {
             return None;
         }
@@ -62,14 +62,14 @@ pub(crate) fn all<'a, const MANY: usize>(
     narrow(unsafe { std::slice::from_raw_parts(units.as_ptr().cast(), end) }, bytes)
 }
 
-/// Returns the bytes of a short ASCII text. Node copies UTF-16 faster than it writes UTF-8.
+/// Returns the bytes of a short ASCII string. Node copies UTF-16 faster than it encodes UTF-8.
 #[inline]
 fn ascii(env: napi_env, value: napi_value, room: &mut [MaybeUninit<u8>; ROOM]) -> Option<&[u8]> {
     let (mut units, mut length) = ([const { MaybeUninit::<u16>::uninit() }; ROOM], 0);
     let to = units.as_mut_ptr().cast();
     // SAFETY: Node writes at most as much as there is room for.
     let status = unsafe { napi_sys::napi_get_value_string_utf16(env, value, to, ROOM, &raw mut length) };
-    // If the buffer is full, the text can be longer.
+    // If the buffer is full, the string may have been truncated.
     if status != 0 || length >= ROOM - 1 {
         return None;
     }
@@ -99,7 +99,7 @@ fn with_any<R>(env: napi_env, value: napi_value, run: impl FnOnce(Option<&[u8]>)
     }
 }
 
-/// Writes as much of a text as fits, as UTF-8, and returns it; `None` if the value is not text.
+/// Writes as much of a string as fits, as UTF-8, and returns it. Returns `None` if the value is not a string.
 #[inline]
 fn write(env: napi_env, value: napi_value, room: &mut [MaybeUninit<u8>]) -> Option<&[u8]> {
     let mut length = 0;

@@ -33,14 +33,14 @@ pub fn in_cluster(engine: &Engine, policies: &[f64], options: &[u8], membership:
     engine.open(policies, &engine.options(options)?.store(Arc::new(membership.cluster.clone())))
 }
 
-/// Begins to leave a cluster. The answer of the call is 1 if that was in order.
+/// Starts leaving a cluster. The call's result is 1 if the counters were handed over, or no other member remains.
 #[napi(catch_unwind)]
 pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Result<u32> {
     let (cluster, deadline) = (membership.cluster.clone(), Duration::from_millis(deadline_ms.unsigned_abs()));
     engine.wait_for(Box::pin(async move { cluster.leave(deadline).await }))
 }
 
-/// Passes on the warnings of clusters, which go to the crate `log`.
+/// Forwards cluster warnings from the `log` crate to JavaScript.
 struct Forward;
 
 static MAILBOXES: Mutex<Vec<Weak<Mailbox>>> = Mutex::new(Vec::new());
@@ -64,7 +64,7 @@ pub(crate) fn forward_warnings(mailbox: &Arc<Mailbox>) {
     let mut mailboxes = MAILBOXES.lock().unwrap_or_else(PoisonError::into_inner);
     mailboxes.retain(|other| other.strong_count() > 0);
     mailboxes.push(Arc::downgrade(mailbox));
-    // It fails if an earlier call has done it.
+    // This fails if an earlier call has already set the logger.
     if log::set_logger(&Forward).is_ok() {
         log::set_max_level(LevelFilter::Warn);
     }

@@ -1,4 +1,4 @@
-//! The hot calls as raw callbacks of Node-API. A function that `#[napi]` makes takes several times as long as a check.
+//! The hot calls as raw Node-API callbacks. The overhead of a `#[napi]` function is several times that of a check.
 
 #![allow(unsafe_code, reason = "raw calls of Node-API, each with its reason")]
 
@@ -14,14 +14,14 @@ use std::mem::MaybeUninit;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr::null_mut;
 
-/// Bytes that JavaScript's garbage collector counts for a limiter: about those of an empty one.
+/// The external memory reported to the garbage collector per limiter: about the size of an empty one.
 const LIMITER_BYTES: i64 = 16 << 10;
 /// Most keys of a batch have at most this many bytes.
 const USUAL: usize = 64;
 
 type Callback = unsafe extern "C" fn(napi_env, napi_callback_info) -> napi_value;
 
-/// The data of the callbacks. It lives as long as the array of the slots, to which each of them refers.
+/// The state of the callbacks. It lives as long as the slots array, which each of them references.
 struct Data {
     engine: Engine,
     slots: *mut Slots,
@@ -29,11 +29,11 @@ struct Data {
     weight: Cell<i64>,
 }
 
-/// Makes the callback of a hot call, which takes a key or nothing.
+/// Defines the callback of a hot call, which takes a key or nothing.
 macro_rules! callback {
     ($call:path) => {{
         unsafe extern "C" fn callback(env: napi_env, info: napi_callback_info) -> napi_value {
-            // SAFETY: `connect` has made the function.
+            // SAFETY: `connect` created this function.
             let (data, [key], count) = unsafe { arguments(env, info) };
             data.run(|state, slots| match count {
                 0 => $call(state, &[], slots),
@@ -85,10 +85,11 @@ pub fn connect<'env>(env: &'env Env, engine: &Engine) -> napi::Result<Object<'en
     Ok(calls)
 }
 
-/// Returns the data of a callback, its first arguments and how many of them there are.
+/// Returns the state of a callback, its first `N` arguments and how many of those were passed.
 ///
 /// # Safety
-/// The function must be one that `connect` has made.
+///
+/// The function must have been created by `connect`.
 #[inline(always)]
 unsafe fn arguments<'a, const N: usize>(env: napi_env, info: napi_callback_info) -> (&'a Data, [napi_value; N], usize) {
     let (mut count, mut values, mut data) = (N, [null_mut(); N], null_mut());
@@ -100,7 +101,7 @@ unsafe fn arguments<'a, const N: usize>(env: napi_env, info: napi_callback_info)
 }
 
 impl Data {
-    /// Runs a hot call. A panic becomes a failure.
+    /// Runs a hot call, and converts a panic into an error.
     #[inline(always)]
     fn run(&self, call: impl FnOnce(&mut State, &mut Slots) -> Result<f64>) -> napi_value {
         // SAFETY: the array lives, and no JavaScript runs until the call ends.
@@ -115,14 +116,14 @@ impl Data {
 
     fn report(&self, env: napi_env, limiters: usize) {
         let weight = LIMITER_BYTES * i64::try_from(limiters).unwrap_or(0);
-        // It only tells the garbage collector when to run.
+        // Errors are ignored, because this is only a hint to the garbage collector.
         let _ = Env::from_raw(env).adjust_external_memory(weight - self.weight.replace(weight));
     }
 }
 
-/// Checks a batch. Each key is an argument, because reading the items of a list is slow.
+/// Checks a batch. Each key is a separate argument, because reading array elements through Node-API is slow.
 unsafe extern "C" fn check_many(env: napi_env, info: napi_callback_info) -> napi_value {
-    // SAFETY: `connect` has made the function.
+    // SAFETY: `connect` created this function.
     let (data, values, count) = unsafe { arguments::<BATCH>(env, info) };
     data.run(|state, slots| {
         let (values, mut ends, mut long) = (&values[..count], [0; BATCH], Vec::new());
@@ -146,15 +147,15 @@ unsafe extern "C" fn check_many(env: napi_env, info: napi_callback_info) -> napi
 
 /// Tells the garbage collector about new or removed limiters.
 unsafe extern "C" fn weigh(env: napi_env, info: napi_callback_info) -> napi_value {
-    // SAFETY: `connect` has made the function.
+    // SAFETY: `connect` created this function.
     let (data, [], _) = unsafe { arguments(env, info) };
     data.report(env, data.engine.limiters());
     null_mut()
 }
 
-/// Runs when the thread ends, or when a test runner has dropped its copy of the package.
+/// The finalizer. It runs when the thread exits, or when a test runner drops its copy of the package.
 unsafe extern "C" fn end(env: napi_env, data: *mut c_void, _: *mut c_void) {
-    // SAFETY: `connect` has made it, this runs once, and none of its functions is left.
+    // SAFETY: `connect` allocated the box, this runs once, and none of its callbacks is left.
     unsafe { Box::from_raw(data.cast::<Data>()) }.report(env, 0);
 }
 

@@ -22,25 +22,25 @@ const PANICKED: u8 = 101;
 #[napi]
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Runs the command line, and returns its exit status.
+/// Runs the CLI, and returns its exit status.
 #[napi]
 pub fn command(arguments: Vec<String>) -> u8 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
     panic::catch_unwind(|| ratelimit_cli::run(arguments)).unwrap_or(PANICKED)
 }
 
-/// Opens a limiter in a folder.
+/// Opens a limiter in a file store.
 #[napi(catch_unwind)]
 pub fn in_folder(engine: &Engine, policies: &[f64], options: &[u8], path: String) -> Result<u32> {
     engine.open_folder(policies, options, &path)
 }
 
-/// Sets the function that is called when another thread has news for an engine. It does not keep the process alive.
+/// Sets the callback for events that other threads post to an engine. It does not keep the process alive.
 #[napi(catch_unwind)]
 pub fn listen(engine: &Engine, look: Function<'_, (), ()>) -> napi::Result<()> {
     let (look, own) = (look.build_threadsafe_function::<()>().weak::<true>().build()?, thread::current().id());
     let mailbox = engine.mailbox();
-    // JavaScript looks after each of its own calls.
+    // The JavaScript thread needs no notification: it drains the events after each of its own calls.
     mailbox.listen(move || thread::current().id() != own && look.call((), NonBlocking) == napi::Status::Ok);
     cluster::forward_warnings(&mailbox);
     Ok(())

@@ -7,14 +7,14 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{LazyLock, Mutex, PoisonError};
 
-/// The shared limiters, by a number that other processes cannot guess. They are never removed, because another thread
-/// can open them at any time.
+/// The shared limiters, by an ID that other processes cannot guess. They are never removed, because another thread can
+/// open them at any time.
 static SHARED: LazyLock<Mutex<HashMap<i64, Handle>>> = LazyLock::new(Mutex::default);
 
 /// Bits of an integer that is exact in JavaScript.
 const BITS: u32 = 53;
 
-/// Returns the number by which other threads open a limiter.
+/// Returns the ID with which other threads open a limiter.
 #[napi(catch_unwind)]
 pub fn share(engine: &Engine, limiter: u32) -> Result<i64> {
     let (handle, random) = (engine.handle(limiter)?, RandomState::new());
@@ -25,7 +25,7 @@ pub fn share(engine: &Engine, limiter: u32) -> Result<i64> {
     Ok(number)
 }
 
-/// Adds the limiter with that number to an engine.
+/// Adds the shared limiter with this ID to an engine.
 #[napi(catch_unwind)]
 pub fn open_shared(engine: &Engine, number: i64) -> Result<u32> {
     let handle = SHARED.lock().unwrap_or_else(PoisonError::into_inner).get(&number).cloned();

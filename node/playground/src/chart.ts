@@ -3,7 +3,7 @@ import { BARS, POINTS, type Result } from "./simulation.js";
 
 const WIDTH = 240;
 const HEIGHT = 100;
-/** The least height of a bar that is not empty, so that one request among thousands can be seen. */
+/** The minimum height of a bar that is not empty, so that one request among thousands is visible. */
 const LEAST = 2;
 const GAP = 0.8;
 /** About as many steps as a scale has. */

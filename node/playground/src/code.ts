@@ -16,7 +16,7 @@ export class Code {
     return this.#root.querySelector(`#${id}`) as E;
   }
 
-  /** Takes the text of each limit; undefined for one that is empty or wrong. */
+  /** Takes each limit's policy string, or undefined for one that is empty or invalid. */
   show(limits: readonly (string | undefined)[]): void {
     this.#limits = limits;
     const index = this.#part("chosen").selectedIndex;

@@ -1,4 +1,4 @@
-// One limit: its text, what the text means or what is wrong with it, and what it did to the traffic.
+// One limit: its policy string, an explanation or a syntax error, and its effect on the traffic.
 import { Limiter, type Details } from "ratelimit-rs/wasm";
 import { type Scale, bars, marks, steps } from "./chart.js";
 import { MOST_REQUESTS } from "./requests.js";
@@ -27,7 +27,10 @@ export class Lane {
     return this.#root.querySelector(selector) as E;
   }
 
-  /** Makes a limiter of the text and shows what it means. For an error, shows that and returns undefined. */
+  /**
+   * Creates a limiter from the policy string and explains it. If that is invalid, shows the error and returns
+   * undefined.
+   */
   makeLimiter(): Limiter | undefined {
     const text = this.input.value;
     try {
@@ -101,7 +104,7 @@ export class Lane {
     this.#root.querySelectorAll(".axis span").forEach((span, index) => (span.textContent = axis[index] as string));
   }
 
-  /** Returns the result in words, for people who do not see the chart. */
+  /** The result in words, for screen readers. */
   get summary(): string | undefined {
     const result = this.#result;
     const name = this.#part("label").textContent;
@@ -110,7 +113,7 @@ export class Lane {
   }
 }
 
-/** Makes a number of a scale, short enough for its margin. */
+/** Creates a scale label, short enough for the margin. */
 function label(requests: number): HTMLElement {
   return paragraph(requests.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 }));
 }

@@ -1,4 +1,4 @@
-// Reads an access log in pieces, also a packed one. It never leaves the browser.
+// Streams an access log, gzipped or not. It never leaves the browser.
 import { readLine } from "./line.js";
 import { makePauses } from "./pause.js";
 import { MOST_REQUESTS, Requests } from "./requests.js";
@@ -8,7 +8,7 @@ import type { Traffic } from "./traffic.js";
 const LONGEST_LINE = 1 << 20;
 /** Lines without any request after which a file is not a log. */
 const ENOUGH_LINES = 1000;
-/** Lines between two looks at the clock. */
+/** Lines between two checks of whether to yield. */
 const STEP = 256;
 
 export interface Log {
@@ -21,7 +21,10 @@ export interface Log {
   readonly isCut: boolean;
 }
 
-/** Reads a file; undefined if it is not a log, or when `signal` ends the work. Gives `progress` the part read. */
+/**
+ * Reads a file, and reports the fraction read to `progress`. Returns undefined if it is not a log or `signal` is
+ * aborted.
+ */
 export async function readLog(
   file: File, signal: AbortSignal, progress: (part: number) => void,
 ): Promise<Log | undefined> {
@@ -66,7 +69,7 @@ async function* pieces(file: File, progress: (part: number) => void): AsyncGener
   try {
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       const lines = (rest + piece.value).split("\n");
-      // Of a line that is too long, enough is kept to see that.
+      // Keep just enough of an overlong line to detect that it is too long.
       rest = (lines.pop() as string).slice(0, LONGEST_LINE + 1);
       yield lines;
     }

@@ -1,4 +1,4 @@
-// Joins the parts of the page: what a person changes leads to new traffic or limits, and then to new charts.
+// Wires up the page: user input updates the traffic or the limits, and then the charts.
 import { scaleOf } from "./chart.js";
 import { Code } from "./code.js";
 import { Lane } from "./lane.js";
@@ -12,7 +12,7 @@ import { count, moment, plural } from "./words.js";
 
 /** Clients that can be chosen: the busiest. */
 const MOST_CHOICES = 50;
-/** How long to wait for more changes before they are read aloud and written to the address. */
+/** The debounce delay before changes are announced to screen readers and written to the URL. */
 const SETTLED_MS = 500;
 
 const find = <E extends HTMLElement = HTMLElement>(id: string): E => document.getElementById(id) as E;
@@ -28,7 +28,7 @@ const sliders = (["rate", "burst", "clients", "seconds"] as const).map((name) =>
 const code = new Code(find("code"));
 const source = new Source(changed);
 let traffic: Traffic | undefined;
-/** What the traffic was made of: a log, or settings as text. */
+/** The source of the current traffic: a log, or the serialized settings. */
 let origin: Log | string | undefined;
 let running = new AbortController();
 let settled = 0;
@@ -52,7 +52,7 @@ function setState(state: State): void {
   lanes.forEach((lane, index) => (lane.input.value = state.limits[index] as string));
 }
 
-/** Shows the value of each slider beside it, and says it. */
+/** Shows each slider's value beside it, and exposes it to screen readers. */
 function labelSliders(): void {
   const { rate, burst, clients } = state();
   const words = { rate: count(rate), burst: burst === 1 ? "none" : `of ${burst}`, clients: plural(clients, "client") };
@@ -62,7 +62,7 @@ function labelSliders(): void {
   }
 }
 
-/** Ends earlier work, and returns the signal that ends the next. */
+/** Cancels the work in progress, and returns the abort signal for the next. */
 function restart(): AbortSignal {
   running.abort();
   running = new AbortController();
@@ -94,7 +94,7 @@ async function update(): Promise<void> {
   settled = window.setTimeout(settle, SETTLED_MS);
 }
 
-/** Takes the traffic of the log, or makes some, and lists its clients; undefined when `signal` ends the work. */
+/** Takes the log's traffic or generates some, and lists its clients. Returns undefined if `signal` is aborted. */
 async function changeTraffic(signal: AbortSignal): Promise<Traffic | undefined> {
   const { limits: _, ...settings } = state();
   const wanted = source.log ?? JSON.stringify(settings);
@@ -110,13 +110,13 @@ async function changeTraffic(signal: AbortSignal): Promise<Traffic | undefined> 
   return made;
 }
 
-/** Writes the state to the address, and the result to what a screen reader says. */
+/** Writes the state to the URL, and the result to the screen reader summary. */
 function settle(): void {
   history.replaceState(null, "", writeState(state()));
   find("summary").textContent = lanes.map(({ summary }) => summary).join(" ");
 }
 
-/** Shows an error that nobody expects, such as no memory for the clients of a log. */
+/** Updates the page, and shows unexpected errors such as running out of memory for a log's clients. */
 function changed(): void {
   update().catch((error: Error) => {
     find("log-status").textContent = `The page has to be loaded again: ${error.message}`;

@@ -1,4 +1,4 @@
-// The part of the package that its types leave out: how middlewares make a key of an address.
+// The package's internal API, which its types omit: how middleware derives a key from an IP address.
 import * as api from "ratelimit-rs/wasm";
 import type * as Internal from "../../src/internal.js";
 

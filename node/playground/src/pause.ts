@@ -1,9 +1,9 @@
-// Long work in short pieces, so that the page keeps reacting.
+// Time slicing for long work, so that the page stays responsive.
 
-/** The longest piece. From 50 ms on, people notice a delay. */
+/** The longest slice. From 50 ms on, people notice a delay. */
 const PIECE_MS = 25;
 
-/** Returns a function that long work calls often. It waits for the browser when a piece has taken its time. */
+/** Returns a function for long work to call often. It yields to the browser when the current slice is used up. */
 export function makePauses(): () => Promise<void> | undefined {
   let sinceMs = performance.now();
   return () => {

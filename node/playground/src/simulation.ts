@@ -1,4 +1,4 @@
-// Sends traffic to a limiter and counts its answers. The package decides; nothing here knows how a limit works.
+// Replays traffic through a limiter and counts its decisions. The package decides; no algorithm is implemented here.
 import type { Limiter } from "ratelimit-rs/wasm";
 import { makePauses } from "./pause.js";
 import type { Traffic } from "./traffic.js";
@@ -25,7 +25,7 @@ export interface Result {
   readonly waitMs: Float64Array;
 }
 
-/** Requests between two looks at the clock. */
+/** Requests between two checks of whether to yield. */
 const STEP = 512;
 
 /** Replays traffic. `shown` is the client whose remaining requests are recorded. Ends early when `signal` says so. */

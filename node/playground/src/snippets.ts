@@ -1,4 +1,4 @@
-// A first program with a limit, in each language. `limit` is its text in double quotes.
+// A first program with a limit, in each language. `limit` is the policy string in double quotes.
 
 export const SNIPPETS: Readonly<Record<string, (limit: string) => string>> = {
   Python: (limit) => `from ratelimit import Limiter

@@ -5,7 +5,7 @@ import { count, date, plural } from "./words.js";
 const find = <E extends HTMLElement = HTMLElement>(id: string): E => document.getElementById(id) as E;
 
 export class Source {
-  /** The log that is used in place of made-up traffic. */
+  /** The log that is used instead of synthetic traffic. */
   log: Log | undefined;
   readonly #changed: () => void;
   #reading = new AbortController();
@@ -30,7 +30,7 @@ export class Source {
     });
   }
 
-  /** Goes back to made-up traffic. */
+  /** Goes back to synthetic traffic. */
   close(): void {
     this.#reading.abort();
     this.#say("");

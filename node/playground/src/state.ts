@@ -1,4 +1,4 @@
-// What the page shows, as the part of its address after `#`: so a link shares it.
+// The page's state, kept in the URL fragment so that a link shares it.
 import type { Settings } from "./traffic.js";
 
 /** The values that each slider and the choice of a length can have. */
@@ -10,7 +10,7 @@ export const STEPS = {
 } as const;
 
 export interface State extends Settings {
-  /** The texts of the two limits, as they were typed. */
+  /** The two policy strings, as typed. */
   readonly limits: readonly [string, string];
 }
 

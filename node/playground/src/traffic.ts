@@ -1,4 +1,4 @@
-// Requests to replay: from a log, or made by these settings. Both limits get the same ones.
+// Requests to replay, from a log or generated from these settings. Both limits get the same ones.
 import { makePauses } from "./pause.js";
 
 /** Requests in the order of time. `clients[i]` is the index in `names` of the client that sent request `i`. */
@@ -9,7 +9,7 @@ export interface Traffic {
   readonly startMs: number;
   /** The first millisecond after the time that is shown. */
   readonly endMs: number;
-  /** Whether times are dates. Made-up traffic begins at 0. */
+  /** Whether times are dates. Synthetic traffic starts at 0. */
   readonly isDated: boolean;
 }
 
@@ -24,13 +24,12 @@ export interface Settings {
 
 /** The time between two requests of a burst. */
 const GAP_MS = 20;
-/** Bursts between two looks at the clock. */
+/** Bursts between two checks of whether to yield. */
 const STEP = 512;
 
 /**
- * Makes traffic. The same settings always give the same requests, so that a link shows the same result. Bursts are
- * evenly spaced, each moved by a random part of the space: otherwise all of them could begin with a window. Returns
- * undefined when `signal` ends the work.
+ * Generates traffic. It is deterministic, so that a link shows the same result. Bursts are evenly spaced with random
+ * jitter, because otherwise they could all align with the start of a window. Returns undefined if `signal` is aborted.
  */
 export async function makeTraffic(
   { rate, burst, clients, seconds }: Settings, signal: AbortSignal,

@@ -1,10 +1,10 @@
-// The address of a client as a key.
+// Derives a key from the client's IP address.
 import type { ClientOptions } from "../http.js";
 import { checkOptions, client, makeClient, mistake } from "../internal.js";
 import type { Platform } from "./platform.js";
 import type { Warn } from "./warnings.js";
 
-/** Clients whose keys are kept, so that a further request of theirs need not ask for it. */
+/** The size of the address-to-key cache, which saves a call into the engine for repeat clients. */
 const KEPT = 1000;
 
 const UNTRUSTED = "a request has a forwarding header, but its peer is not trusted, so the limit counts the peer. " +
@@ -14,7 +14,7 @@ const UNKNOWN = "a request does not have its client's address, and all such requ
 const ALL_TRUSTED = "the application trusts every proxy, so a client can choose its address and has no limit. Set " +
   "trust proxy or trustProxy to the networks of your proxies, or write key: byIp({ trustedProxies: 1 })";
 
-/** Finds the addresses of clients. */
+/** Resolves client IP addresses to keys. */
 export class Addresses {
   readonly #client: number;
   readonly #field: string;
@@ -45,7 +45,7 @@ export class Addresses {
     };
   }
 
-  /** Throws, because the text would be the same for all clients. */
+  /** Throws, because the resulting string would be the same key for all clients. */
   toString(): never {
     mistake("key", 'byIp() cannot be part of a text. Return a list: ["guest", byIp()]');
   }
@@ -70,7 +70,7 @@ export class Addresses {
 
 const made = new Map<string, Addresses>();
 
-/** Returns the same object for equal options, because a key function can ask for it at each request. */
+/** Returns the same object for equal options, because a key function may call `byIp` on every request. */
 export function addressesOf(options: ClientOptions): Addresses {
   checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
   const { trustedProxies, forwardingField, ipv6Prefix } = options;

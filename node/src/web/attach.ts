@@ -1,4 +1,4 @@
-// Makes a limit from what a program gives to a middleware.
+// Builds a limit from the arguments of a middleware.
 import { asWritten, attached, show, wrongType } from "../internal.js";
 import { type CompatibleLimit, type CompatibleOptions, isCompatible, separated, translated } from "./compatible.js";
 import { type Denial, FixedLimit } from "./limit.js";
@@ -7,17 +7,33 @@ import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from
 import { type MaybePromise, type Platform, then } from "./platform.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
-/** What a middleware is made of: a limit and options, or both in one object. */
+/**
+ * The arguments of a middleware: a limit followed by options, or one options object that includes `limit`.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ * @typeParam O - The framework's options.
+ */
 export type Arguments<R, C, O> =
   | [limit: Limit<R, C>, options?: O & CompatibleOptions<R, C>]
-  | [options: (CompatibleLimit<R, C> | { readonly limit: Limit<R, C> }) & O & CompatibleOptions<R, C>];
+  | [
+      options: (
+        | CompatibleLimit<R, C>
+        | {
+            /** A policy string such as `"100/minute"`, policy objects, a limiter, or a function that chooses per request. */
+            readonly limit: Limit<R, C>;
+          }
+      ) & O & CompatibleOptions<R, C>,
+    ];
 
-/** Where a middleware carries its limit, so that a plan function can return the middleware. */
+/** The property under which a middleware carries its limit, so that a plan function can return the middleware. */
 const LIMIT = Symbol.for("ratelimit-rs.limit");
 
 type Choose<R, C> = (request: R, context: C) => unknown;
 
-/** Makes the limit of a middleware. Throws if anything is wrong. `defaults` are what a route has from its application. */
+/**
+ * Validates a middleware's arguments and creates its limit. `defaults` are what a route inherits from the application.
+ */
 export function attach<R, C, O extends Options<R, C>>(
   platform: Platform<R, C>,
   [first, second]: readonly unknown[],
@@ -35,7 +51,7 @@ export function attach<R, C, O extends Options<R, C>>(
   return new AttachedLimit(platform, source, options, warn);
 }
 
-/** Returns the options that were given, checked and with our names. */
+/** Validates the options, and translates those of other libraries to ours. */
 function optionsOf<R, C, O extends Options<R, C>>(platform: Platform<R, C>, given: O, warn: Warn): O {
   const [common, own] = platform.translate?.(given, warn) ?? [given, {}];
   const options = translated(common, warn);
@@ -43,12 +59,12 @@ function optionsOf<R, C, O extends Options<R, C>>(platform: Platform<R, C>, give
   return Object.fromEntries(Object.entries({ ...options, ...own }).filter(([, value]) => value !== undefined)) as object as O;
 }
 
-/** A limit that is attached to an application, a group or a route. It chooses which limiter decides, if any. */
+/** A limit attached to an application, a group or a route. It chooses which limiter, if any, checks a request. */
 export class AttachedLimit<R, C, O extends Options<R, C>> {
   readonly #platform: Platform<R, C>;
   /** `null` if a function chooses the limit. */
   readonly #fixed: FixedLimit<R, C, O> | null = null;
-  /** The limits for what that function has returned. */
+  /** Caches the limit for each value that the plan function has returned. */
   readonly #chosen = new WeakMap<object, AttachedLimit<R, C, O>>();
   readonly #plans: Plans;
 
@@ -70,7 +86,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     return Object.assign(middleware, { [LIMIT]: this });
   }
 
-  /** Decides about a request. Returns `null` if it goes on. The fields to set are then in its charges. */
+  /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
   ask(request: R, context: C): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
@@ -84,12 +100,12 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     });
   }
 
-  /** Returns the limiter, or those that were made for plans. */
+  /** Returns the limiter, or all those created for plans. */
   limiters(): RequestLimiter[] {
     return typeof this.source === "function" ? this.#plans.all() : [this.source];
   }
 
-  /** Says whether a browser asks what a script may send. That is no request of the script. */
+  /** Returns whether the request is a CORS preflight, which the browser sends on its own. */
   #isPreflight(request: R): boolean {
     if (this.#platform.method(request) !== "OPTIONS") return false;
     return ["origin", "access-control-request-method"].every((name) => this.#platform.lines(request, name).length > 0);
@@ -126,7 +142,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     return this.#chosen.get(limiter) ?? this.#add(limiter, plan, {});
   }
 
-  /** Makes and keeps the limit of a plan. Its own options replace those of this limit. */
+  /** Creates and caches the limit of a plan. The plan's options override those of this limit. */
   #add(plan: object, limit: unknown, own: Options<R, C>): AttachedLimit<R, C, O> {
     const names = own.name === undefined ? this.options.names : undefined;
     const options = { ...this.options, skip: undefined, names, ...own };

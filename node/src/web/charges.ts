@@ -1,4 +1,4 @@
-// What the limits of one request took, between nested middlewares.
+// Tracks the permits that a request took, across nested middleware.
 import type { Decision } from "../decision.js";
 import type { Field } from "../http.js";
 import type { Key } from "../key.js";
@@ -7,7 +7,7 @@ import type { RefundIf, RequestLimiter } from "./options.js";
 import { isPromise, then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
 
-/** What a refund needs of a limit. */
+/** What a refund needs from a limit. */
 interface Charged {
   readonly limiter: RequestLimiter;
   readonly refundIf: RefundIf<never, never> | undefined;
@@ -16,10 +16,10 @@ interface Charged {
 
 /** What one limit took for a request. */
 export interface Charge {
-  /** Referenced also if it took nothing, because its terms are freed with it. */
+  /** Referenced even if it took nothing, because its terms are freed when it is collected. */
   readonly limit: Charged;
   readonly terms: number;
-  /** `null` if the response does not show the limit: it was not asked, or only in a dry run. */
+  /** `null` if the response does not show the limit: it was not checked, or only as a dry run. */
   readonly decision: Decision | null;
   readonly taken: Taken | null;
 }
@@ -30,7 +30,7 @@ export interface Taken<R = unknown, C = unknown> {
   readonly context: C;
   readonly key: Key;
   readonly decision: Decision;
-  /** Whether the permits can still be given back. */
+  /** Whether the permits can still be refunded. */
   isOpen: boolean;
 }
 
@@ -39,24 +39,24 @@ const refund = (limiter: RequestLimiter, key: Key, decision: Decision) => limite
 /** Holds what the limits of a request took, the outermost first. */
 export class Charges {
   readonly all: Charge[] = [];
-  /** The fields of the response, as the last limit that was asked has them. */
+  /** The response headers, as computed by the last limit that was checked. */
   fields: readonly Field[] = [];
-  /** The names of fields that an outer limit had, and the response must not have any more. */
+  /** The names of headers that an outer limit set, and that must now be removed. */
   stale: readonly string[] = [];
-  /** Whether the status of the response can give permits back: then `settle` has to be called. */
+  /** Whether the response status can trigger a refund. If so, `settle` must be called. */
   hasRefunds = false;
-  /** Refunds that have not ended. A worker has to wait for them, because it ends all work with its response. */
+  /** Refunds in flight. An edge worker must await them, because sending the response cancels all its work. */
   pending: PromiseLike<unknown> | undefined;
   #isEntered = false;
 
-  /** Returns whether this is the first call: that of the outermost middleware. */
+  /** Returns whether this is the first call, which comes from the outermost middleware. */
   enter(): boolean {
     const isOutermost = !this.#isEntered;
     this.#isEntered = true;
     return isOutermost;
   }
 
-  /** Takes the fields of a further limit, which are for all limits. */
+  /** Replaces the headers with those computed by an inner limit, which cover all limits so far. */
   show(fields: readonly Field[]): void {
     if (this.fields.length > 0) {
       const isGone = (name: string) => !fields.some(([other]) => other === name);
@@ -65,14 +65,14 @@ export class Charges {
     this.fields = fields;
   }
 
-  /** Gives everything back, for a request that is refused. A refund would leave out what a bucket has refilled since. */
+  /** Rolls everything back for a denied request. A plain refund would leave out what a bucket has refilled since. */
   refund(): void {
     for (const { limit, taken } of this.all) if (taken?.isOpen) this.#refundIf(limit, taken, () => true, undo);
   }
 
   /**
-   * Gives back what the status of the handler's response says. Later calls do nothing. The status is `undefined` if the
-   * response is made out of sight, as after a middleware of Next.
+   * Applies `refundIf` to the status of the handler's response. Later calls do nothing. The status is `undefined` if
+   * the middleware cannot see the response, as in Next middleware.
    */
   settle(status: number | undefined): void {
     for (const { limit, taken } of this.all) {
@@ -84,7 +84,9 @@ export class Charges {
     }
   }
 
-  /** Gives permits back if `ask` says so. An error is a warning, because the response is decided already. */
+  /**
+   * Refunds the permits if `shouldRefund` agrees. An error becomes a warning, because the response is already decided.
+   */
   #refundIf({ limiter, warn }: Charged, taken: Taken, ask: () => unknown, giveBack = refund): void {
     taken.isOpen = false;
     const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
@@ -102,7 +104,7 @@ export class Charges {
   }
 }
 
-/** Where a request carries its charges. Every copy of this code uses the same place. */
+/** The property under which a request carries its charges. Every loaded copy of this code uses the same one. */
 const CHARGES = Symbol.for("ratelimit-rs.charges");
 
 /** Returns the charges of a request. */
@@ -112,12 +114,15 @@ export function chargesOf(request: object): Charges {
 }
 
 /**
- * Returns what the limits of a request have decided, the outermost first. Give it what the handler gets: the request of
- * Express, Fastify or a `fetch` handler, or the context of Koa or Hono.
+ * Returns the decisions that rate limit middleware has made for a request, outermost first.
  *
  * ```js
  * app.get("/", (request, response) => response.json({ remaining: decisions(request)[0]?.remaining }));
  * ```
+ *
+ * @param request - What your handler receives: the request in Express, Fastify or a `fetch` handler, or the context
+ *   in Koa or Hono.
+ * @returns One decision per limit that checked the request.
  */
 export function decisions(request: object): Decision[] {
   // Fastify has Node's request in `raw`, Koa in `req`; Hono has the standard one in `req.raw`.

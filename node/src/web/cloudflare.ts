@@ -1,43 +1,71 @@
-// The Durable Object that keeps counts. Core decides; this stores what it returns.
+// The Durable Object that stores counters. The core makes the decisions; this class persists the resulting records.
 import type { RecordRequest } from "../stores.js";
 import { applyToRecord } from "../internal.js";
 
-/** What is used of Cloudflare's `DurableObjectStorage`. */
+/** The subset of Cloudflare's `DurableObjectStorage` that is used here. */
 interface Storage {
-  readonly sql: { exec(query: string, ...values: unknown[]): Iterable<Record<string, unknown>> };
+  /** The object's SQLite database. */
+  readonly sql: {
+    /**
+     * Runs a statement and returns its rows.
+     *
+     * @param query - The SQL statement.
+     * @param values - The values of its placeholders.
+     */
+    exec(query: string, ...values: unknown[]): Iterable<Record<string, unknown>>;
+  };
+  /** Returns the time of the alarm in Unix milliseconds, or `null` if none is set. */
   getAlarm(): Promise<number | null>;
+  /**
+   * Sets or replaces the alarm.
+   *
+   * @param atMs - When it fires, in Unix milliseconds.
+   */
   setAlarm(atMs: number): Promise<void>;
+  /** Deletes all of the object's data. */
   deleteAll(): Promise<void>;
 }
 
-/** It has no index of the ends, which would double the rows that Cloudflare bills as written. */
+/** There is no index on `ends_at_ms`, because it would double the row writes that Cloudflare bills. */
 const TABLE = `CREATE TABLE IF NOT EXISTS records (
   key TEXT PRIMARY KEY, record BLOB NOT NULL, ends_at_ms INTEGER NOT NULL
 ) WITHOUT ROWID`;
 
-/** The least time between two sweeps. */
+/** The minimum interval between sweeps. */
 const SWEEP_MS = 60_000;
 
 /**
- * Keeps the counts of any number of limits. Export it from your worker, bind it as a Durable Object with SQLite storage,
- * and give the binding as `store`.
+ * A Durable Object that stores the counters of any number of limits. Export it from your worker, bind it with SQLite
+ * storage, and pass the binding as `store`. With `onStoreError: "local"`, each isolate still enforces the limit while
+ * the object is unreachable.
  *
  * ```js
  * import { env } from "cloudflare:workers";
  * import { rateLimit } from "ratelimit-rs/fetch";
  * export { RateLimitStore } from "ratelimit-rs/cloudflare";
- * const limited = rateLimit("100/minute", { name: "site", store: env.LIMITS });
+ * const limited = rateLimit("100/minute", { name: "site", store: env.LIMITS, onStoreError: "local" });
  * export default { fetch: limited(() => new Response("hello")) };
  * ```
  */
 export class RateLimitStore {
   readonly #storage: Storage;
 
+  /**
+   * Called by the Workers runtime. Do not construct it yourself.
+   *
+   * @param state - The Durable Object's state.
+   * @param state.storage - Its storage, which must be backed by SQLite.
+   * @param _env - The worker's bindings, which are not used.
+   */
   constructor(state: { readonly storage: Storage }, _env?: unknown) {
     this.#storage = state.storage;
   }
 
-  /** Answers a limiter. Cloudflare sends the response only after the change is stored. */
+  /**
+   * Handles an operation sent by a limiter. Cloudflare releases the response only after the change is durable.
+   *
+   * @param request - The operation, in this package's internal format.
+   */
   async fetch(request: Request): Promise<Response> {
     const { key, message } = (await request.json()) as Pick<RecordRequest, "key" | "message">;
     if (key !== undefined) return new Response(await this.#apply(key, message));
@@ -45,7 +73,7 @@ export class RateLimitStore {
     return new Response();
   }
 
-  /** Deletes the keys that have their full limit again, and with the last one the database. */
+  /** The alarm handler. It deletes the keys that are back at their full limit, and the database once it is empty. */
   async alarm(): Promise<void> {
     const sql = this.#open();
     sql.exec("DELETE FROM records WHERE ends_at_ms <= ?", Date.now());
@@ -53,7 +81,7 @@ export class RateLimitStore {
     await (typeof first?.ms === "number" ? this.#sweepAt(first.ms) : this.#storage.deleteAll());
   }
 
-  /** Awaits nothing between reading and writing, so the step is atomic. */
+  /** Awaits nothing between the read and the write, so the update is atomic. */
   async #apply(key: string, message: string): Promise<string> {
     const sql = this.#open();
     const [row] = sql.exec("SELECT record FROM records WHERE key = ?", key);
@@ -63,7 +91,7 @@ export class RateLimitStore {
       if (record === undefined) sql.exec("DELETE FROM records WHERE key = ?", key);
       else sql.exec("REPLACE INTO records VALUES (?, ?, ?)", key, record, endsAtMs);
     }
-    // Also without a record, because the database may be empty now.
+    // Also schedule a sweep if there is no record, because the database may now be empty.
     if (isChanged || stored === undefined) await this.#sweepAt(record === undefined ? 0 : endsAtMs);
     return reply;
   }
@@ -74,7 +102,7 @@ export class RateLimitStore {
     return sql;
   }
 
-  /** Sets the alarm, unless it comes earlier. */
+  /** Sets the alarm, unless an earlier one is already set. */
   async #sweepAt(endsAtMs: number): Promise<void> {
     const atMs = Math.max(endsAtMs, Date.now() + SWEEP_MS);
     if (atMs < ((await this.#storage.getAlarm()) ?? Infinity)) await this.#storage.setAlarm(atMs);

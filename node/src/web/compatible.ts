@@ -1,4 +1,5 @@
-// Options of express-rate-limit. Those that mean the same here are accepted; for others an error names ours.
+// Compatibility with express-rate-limit. Options with the same meaning are accepted; the others throw an error that
+// names the replacement.
 import type { FixedWindow } from "../policy.js";
 import { Limiter, asWritten, mistake, show, wrongType } from "../internal.js";
 import { type Addresses, addressesOf } from "./address.js";
@@ -7,26 +8,48 @@ import type { LimitOptions, RefundIf } from "./options.js";
 import { type MaybePromise, then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
 
-/** Options of express-rate-limit that are accepted. */
+/**
+ * The options of express-rate-limit that are accepted for compatibility.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface CompatibleOptions<R, C> {
-  /** The same as `key` with a function. */
+  /** Returns the key of a request. An alias of `key` with a function. */
   readonly keyGenerator?: ReadKey<R, C> | undefined;
-  /** The same as `key: byIp({ ipv6Prefix })`. */
+  /**
+   * The prefix length in bits by which IPv6 clients are grouped, or `false` for the full address. Equivalent to
+   * `key: byIp({ ipv6Prefix })`. Defaults to 64.
+   */
   readonly ipv6Subnet?: number | false | undefined;
-  /** The same as `refundIf: (status) => status >= 400`. */
+  /** Refunds requests whose response status is 400 or above. Defaults to `false`. */
   readonly skipFailedRequests?: boolean | undefined;
-  /** The same as `refundIf: (status) => status < 400`. */
+  /** Refunds requests whose response status is below 400. Defaults to `false`. */
   readonly skipSuccessfulRequests?: boolean | undefined;
-  /** Replaces `status < 400` for these two options. */
+  /**
+   * Decides whether a request succeeded, for `skipFailedRequests` and `skipSuccessfulRequests`. By default a status
+   * below 400 is a success.
+   *
+   * @param request - The framework's request, or its context in Koa and Hono.
+   * @param context - The framework's second argument, such as Express's response or a worker's `env`.
+   */
   readonly requestWasSuccessful?: ((request: R, context: C) => MaybePromise<boolean>) | undefined;
-  /** `"draft-8"` is the default here; `false` is the same as `fields: "off"`. */
+  /** `"draft-8"`, the default, sends the `RateLimit` and `RateLimit-Policy` headers. `false` omits them. */
   readonly standardHeaders?: "draft-8" | false | undefined;
+  /** Only `false` is accepted. To send the `X-RateLimit-*` headers, set `fields: "legacy"`. */
   readonly legacyHeaders?: false | undefined;
 }
 
-/** A limit as express-rate-limit has it: the same as `fixedWindow({ limit, windowMs })`. */
+/**
+ * A fixed window limit in the form that express-rate-limit uses.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface CompatibleLimit<R, C> {
+  /** The window length in milliseconds. */
   readonly windowMs: number;
+  /** Requests per window, or a function that returns that number for each request. */
   readonly limit: number | ((request: R, context: C) => MaybePromise<number>);
 }
 
@@ -36,7 +59,7 @@ const LIMIT = 'write the limit as text, such as "100/minute"';
 const ON_STORE_ERROR = 'write onStoreError: "allow", "deny" or "local" beside store';
 const BY_IP = "write key: byIp({ … }), which has this option";
 
-/** What to write in place of options that mean something else, or nothing, here. */
+/** The replacement for each option that has a different meaning here, or none. */
 const INSTEAD: Readonly<Record<string, string>> = {
   handler: ON_DENIED,
   message: ON_DENIED,
@@ -63,7 +86,7 @@ const INSTEAD: Readonly<Record<string, string>> = {
   ipv6Prefix: BY_IP,
 };
 
-/** Returns the options with our names, or throws an error that has them. */
+/** Translates the options to ours, or throws an error that names the replacement. */
 export function translated<R, C>(given: LimitOptions<R, C> & CompatibleOptions<R, C>, warn: Warn): LimitOptions<R, C> {
   const {
     keyGenerator, ipv6Subnet, skipFailedRequests, skipSuccessfulRequests, requestWasSuccessful, standardHeaders,
@@ -73,7 +96,7 @@ export function translated<R, C>(given: LimitOptions<R, C> & CompatibleOptions<R
     const instead = INSTEAD[name];
     if (value !== undefined && instead !== undefined) mistake(name, `${name} is not an option here: ${instead}`);
   }
-  // Their older styles have other names, and their X-RateLimit-Reset has another time.
+  // Their older styles use other header names, and their X-RateLimit-Reset is a Unix time.
   if (![undefined, false, "draft-8"].includes(standardHeaders)) wrongFields("standardHeaders", standardHeaders);
   if (![undefined, false].includes(legacyHeaders)) wrongFields("legacyHeaders", legacyHeaders);
 
@@ -108,7 +131,7 @@ export function translated<R, C>(given: LimitOptions<R, C> & CompatibleOptions<R
   return options;
 }
 
-/** Returns what finds addresses for the option `ipv6Subnet`. */
+/** Returns the address resolver for the `ipv6Subnet` option. */
 export function bySubnet(subnet: number | false): Addresses {
   const ipv6Prefix = subnet === false ? 128 : subnet;
   return asWritten({ ipv6_prefix: ["ipv6Subnet", subnet] }, () => addressesOf({ ipv6Prefix }));
@@ -119,20 +142,20 @@ function wrongFields(name: string, value: unknown): never {
   mistake(name, `${is}. Leave it out for the current format, or ${FIELDS}`);
 }
 
-/** Options with a limit among them. */
+/** An options object that includes the limit. */
 interface Joined {
   readonly limit?: unknown;
   readonly max?: unknown;
   readonly windowMs?: unknown;
 }
 
-/** Whether these are options with a limit among them, as express-rate-limit has it. */
+/** Returns whether this is an options object that includes the limit, as in express-rate-limit. */
 export function isCompatible(limit: unknown): limit is Joined {
   const isObject = typeof limit === "object" && limit !== null && !Array.isArray(limit);
   return isObject && !("algorithm" in limit) && !("check" in limit);
 }
 
-/** Returns such options with a `limit` of ours in place of a count and a window. */
+/** Converts the count and the window of such an object into a `limit` of ours. */
 export function separated(given: Joined): { readonly limit: unknown } {
   const { windowMs, limit, max: count = limit, ...options } = given;
   if (windowMs === undefined && typeof count !== "number" && count !== undefined) return { ...options, limit: count };

@@ -1,4 +1,4 @@
-// What every framework's entry point exports beside its own `rateLimit`.
+// What every framework's entry point exports in addition to its own `rateLimit`.
 export type { Decision } from "../decision.js";
 export type { ClientOptions } from "../http.js";
 export type { Key } from "../key.js";

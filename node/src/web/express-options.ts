@@ -1,4 +1,4 @@
-// The options of express-rate-limit that need the response of Express.
+// The options of express-rate-limit that need Express's response object.
 import type { NextFunction, Request, Response } from "express";
 import type { Decision } from "../decision.js";
 import type { Key } from "../key.js";
@@ -10,54 +10,84 @@ import { type LimitOptions, checkTypes } from "./options.js";
 import { then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
 
-/** What `request.rateLimit` has: the decision of the last limit that was asked. */
+/** The value of `request.rateLimit`: the decision of the last limit that checked the request. */
 export interface RateLimitInfo {
+  /** The limit, or bucket capacity, of the deciding policy. */
   readonly limit: number;
-  /** Permits that are taken. A refused request takes none, so it is never above `limit`. */
+  /** The permits in use. A denied request takes none, so this never exceeds `limit`. */
   readonly used: number;
+  /** The permits left after this request. */
   readonly remaining: number;
+  /** When `remaining` next increases or, for a denied request, when a retry would be allowed. */
   readonly resetTime: Date;
+  /** The key that was checked. Pass it to `resetKey` to reset this client. */
   readonly key: Key;
 }
 
-/** A request after a limit. */
-export type AugmentedRequest = Request & { readonly rateLimit: RateLimitInfo };
+/** An Express request that has passed through `rateLimit`. */
+export type AugmentedRequest = Request & {
+  /** The decision of the last limit that checked the request. */
+  readonly rateLimit: RateLimitInfo;
+};
 
-/** What `handler` gets as its last argument. */
+/** The last argument of `handler`: the settings in effect for the denied request. */
 export interface OptionsUsed {
+  /** The status of the denial. */
   readonly statusCode: number;
+  /** The `message` option, or its default. */
   readonly message: any;
+  /** The limit of the policy that denied the request. */
   readonly limit: number;
+  /** An alias of `limit`. */
   readonly max: number;
+  /** That policy's window in milliseconds. For a token bucket, it is the time to refill from empty. */
   readonly windowMs: number;
 }
 
+/** Options of the Express middleware, including those of express-rate-limit. */
 export interface ExpressOptions
   extends LimitOptions<Request, Response>, Omit<CompatibleOptions<Request, Response>, "standardHeaders" | "legacyHeaders"> {
-  /** Writes the response to a refused request. Its status and fields are already set. */
+  /**
+   * Writes a custom response to a denied request. The status and the rate limit headers are already set.
+   *
+   * @param request - The denied request.
+   * @param response - The response to write.
+   * @param decision - The denial.
+   * @param next - Lets the request through anyway, or passes an error to Express.
+   */
   readonly onDenied?: ((request: Request, response: Response, decision: Decision, next: NextFunction) => unknown) | undefined;
-  /** The same as `onDenied`, with the arguments of express-rate-limit. */
+  /**
+   * Writes a custom response to a denied request, with the signature of express-rate-limit.
+   *
+   * @param request - The denied request.
+   * @param response - The response to write.
+   * @param next - Lets the request through anyway, or passes an error to Express.
+   * @param options - The status, message and limit in effect.
+   */
   readonly handler?: ((request: Request, response: Response, next: NextFunction, options: OptionsUsed) => unknown) | undefined;
-  /** The body of a refusal: text, JSON, or a function that returns it. */
+  /** The body of a denial: a string, an object to send as JSON, or a function that returns either. */
   readonly message?: string | object | ((request: Request, response: Response) => unknown) | undefined;
-  /** The status of a refusal. */
+  /** The status of a denial, from 200 to 599. Defaults to 429. */
   readonly statusCode?: number | undefined;
-  /** The draft whose fields are sent; `"draft-8"` by default. `true` is `"draft-6"`. */
+  /**
+   * Which IETF draft the `RateLimit` headers follow. `true` means `"draft-6"`, and `false` omits them. Defaults to
+   * `"draft-8"`.
+   */
   readonly standardHeaders?: boolean | "draft-6" | "draft-7" | "draft-8" | undefined;
-  /** Adds `X-RateLimit-Limit`, `-Remaining` and `-Reset`, which is a Unix time in seconds. */
+  /** Adds `X-RateLimit-Limit`, `-Remaining` and `-Reset`, the last as a Unix time in seconds. Defaults to `false`. */
   readonly legacyHeaders?: boolean | undefined;
-  /** The property of the request that has the decision; `rateLimit` by default. */
+  /** The request property that receives the `RateLimitInfo`. Defaults to `"rateLimit"`. */
   readonly requestPropertyName?: string | undefined;
-  /** The same as `name`. */
+  /** The name shown in the `RateLimit` headers. An alias of `name`. */
   readonly identifier?: string | undefined;
-  /** Chooses the checks of express-rate-limit, so it changes nothing here. */
+  /** Accepted for compatibility with express-rate-limit, and ignored. */
   readonly validate?: boolean | Readonly<Record<string, boolean>> | undefined;
 }
 
 const MESSAGE = "Too many requests, please try again later.";
 const OLDER_DRAFTS: readonly unknown[] = [true, "draft-6", "draft-7"];
 
-/** Returns the options that all frameworks have, and those that `decided` reads. */
+/** Splits the options into those common to all frameworks and those that `decided` reads. */
 export function translate(given: ExpressOptions, warn: Warn): [common: ExpressOptions, own: ExpressOptions] {
   const {
     handler, message, statusCode, standardHeaders, legacyHeaders, requestPropertyName, identifier, validate: _, ...rest
@@ -82,10 +112,10 @@ export function translate(given: ExpressOptions, warn: Warn): [common: ExpressOp
   return [hasOurFields ? rest : { ...rest, standardHeaders: false }, own];
 }
 
-/** The window of the policy that has refused, for `handler`. */
+/** The window of the policy that denied, for `handler`. */
 const windows = new WeakMap<Decision, number>();
 
-/** Makes `onDenied` from `handler`, `message` and `statusCode`. */
+/** Builds `onDenied` from `handler`, `message` and `statusCode`. */
 function answering(options: ExpressOptions): ExpressOptions["onDenied"] {
   const { handler, message = MESSAGE } = options;
   return (request, response, decision, next) => {
@@ -100,7 +130,7 @@ function answering(options: ExpressOptions): ExpressOptions["onDenied"] {
   };
 }
 
-/** Sets `request.rateLimit`, and the fields of older drafts. */
+/** Sets `request.rateLimit`, and the headers of older drafts. */
 export function decided(taken: Taken<Request, Response>, policy: Policy, options: ExpressOptions): void {
   const { request, context: response, key, decision } = taken;
   const { standardHeaders, legacyHeaders, requestPropertyName = "rateLimit", dryRun, onDenied } = options;
@@ -108,7 +138,7 @@ export function decided(taken: Taken<Request, Response>, policy: Policy, options
   const waitMs = decision.retryAfterMs || decision.resetAfterMs;
   const resetAtMs = decision.atMs + waitMs;
   const properties = request as unknown as Record<string, RateLimitInfo>;
-  // A limit on trial must not hide the one that is in force.
+  // A dry run must not overwrite the information of an enforced limit.
   if (dryRun && requestPropertyName in request) return;
   properties[requestPropertyName] = { limit, used: limit - remaining, remaining, resetTime: new Date(resetAtMs), key };
   if (!decision.allowed && onDenied !== undefined) windows.set(decision, windowOf(policy));

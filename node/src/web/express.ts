@@ -1,4 +1,5 @@
-// Express 4 and 5, and servers that call middlewares in the same way: Connect, Restify, or `node:http` itself.
+// Middleware for Express 4 and 5, and for servers with the same calling convention: Connect, Restify or plain
+// `node:http`.
 import type { NextFunction, Request, RequestHandler, Response } from "express";
 import { isIP } from "node:net";
 import type { KeyLike } from "../key.js";
@@ -20,16 +21,26 @@ export type { AugmentedRequest, ExpressOptions, RateLimitInfo } from "./express-
 
 type Count = CompatibleLimit<Request, Response>["limit"];
 
-/** A limit and its options in one object. As in express-rate-limit, the defaults are 5 requests and a minute. */
+/** A limit and its options in one object. As in express-rate-limit, the default is 5 requests per minute. */
 export interface Options extends ExpressOptions {
+  /** The window length in milliseconds, for a numeric `limit`. Defaults to 60,000. */
   readonly windowMs?: number | undefined;
+  /**
+   * Requests per window, a function that returns that number for each request, or a policy string such as
+   * `"100/minute"`. Defaults to 5.
+   */
   readonly limit?: Count | string | undefined;
-  /** An older name of `limit`. */
+  /** Requests per window: express-rate-limit's older name for `limit`. */
   readonly max?: Count | undefined;
 }
 
+/** The Express middleware that `rateLimit` returns. */
 export interface RateLimitRequestHandler extends RequestHandler {
-  /** Gives a key its full limit again. The key of a request is `request.rateLimit.key`. */
+  /**
+   * Restores a key's full limit.
+   *
+   * @param key - The key, as in `request.rateLimit.key`. If the limit is keyed by IP address, `request.ip` works too.
+   */
   resetKey(key: KeyLike): Promise<void>;
 }
 
@@ -42,21 +53,25 @@ const express: Platform<Request, Response> = {
 };
 
 /**
- * Returns a middleware that limits requests. By default the key is `request.ip`, which follows the setting
- * `trust proxy`.
+ * Creates Express middleware that rate-limits requests, and responds with 429 to those over the limit. The default key
+ * is `request.ip`, which follows Express's `trust proxy` setting.
  *
  * ```js
  * app.use(rateLimit("100/minute"));
  * app.post("/login", rateLimit("5/minute", { refundIf: (status) => status < 400 }), login);
  * ```
+ *
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit(
-  ...[first, second]: [limit: Limit<Request, Response>, options?: ExpressOptions] | [options: Options]
+  ...given: [limit: Limit<Request, Response>, options?: ExpressOptions] | [options: Options]
 ): RateLimitRequestHandler {
-  const limit = attach<Request, Response, ExpressOptions>(express, [withDefaults(first), second]);
+  const limit = attach<Request, Response, ExpressOptions>(express, [withDefaults(given[0]), given[1]]);
 
   function goOn(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
-    if (response.headersSent) return; // Something else has answered while the key was looked for.
+    if (response.headersSent) return; // Something else responded while the limit was being checked.
     const charges = chargesOf(request);
     setFields(charges, response);
     if (denial !== null) return refuse(denial, request, response, next);
@@ -76,7 +91,7 @@ export function rateLimit(
       next(error);
     });
     return then(answered, () => {
-      // Only a warning: if the function still answers after a response of ours, that would end the process.
+      // Only warn: if we responded and `onDenied` did so afterwards, the process would crash.
       unlessAnswered(response, () => isPassedOn || noResponse(limit.warn, '(request, response) => response.json("slow down")'));
     });
   }
@@ -87,7 +102,7 @@ export function rateLimit(
   }
 
   rateLimit.resetKey = async (key: KeyLike) => {
-    // Programs give `request.ip`, which is not the key of an IPv6 client.
+    // Users pass `request.ip`, but an IPv6 client's key is its network.
     const { key: source = byIp() } = limit.options;
     const own = source instanceof Addresses && isIP(key as string) ? source.keyOf(key as string) : key;
     await Promise.all(limit.limiters().map((limiter) => (limiter as SharedLimiter).reset(own)));
@@ -97,14 +112,20 @@ export function rateLimit(
 
 export default rateLimit;
 
-/** Adds the count or the window that express-rate-limit has by default. */
+/** Fills in express-rate-limit's default count and window. */
 function withDefaults(given: unknown): unknown {
   if (!isCompatible(given)) return given;
   const { windowMs = 60_000, max, limit = max ?? 5 } = given;
   return ["number", "function"].includes(typeof limit) ? { ...given, windowMs, limit } : given;
 }
 
-/** Returns the key of an address, for a `keyGenerator`. As in express-rate-limit, IPv6 is cut to 56 bits by default. */
+/**
+ * Converts an IP address to a key, for use in a custom `keyGenerator`. IPv6 addresses are grouped by network.
+ *
+ * @param ip - The client's address, such as `request.ip`.
+ * @param ipv6Subnet - The IPv6 prefix length in bits, from 32 to 128, or `false` for the full address. Defaults to
+ *   56, as in express-rate-limit.
+ */
 export function ipKeyGenerator(ip: string, ipv6Subnet: number | false = 56): string {
   return bySubnet(ipv6Subnet).keyOf(ip ?? "");
 }

@@ -15,30 +15,47 @@ export * from "./exports.js";
 const HOOKS = ["onRequest", "preParsing", "preValidation", "preHandler"] as const;
 type HookName = (typeof HOOKS)[number];
 
+/** Options of a Fastify limit, for the plugin or for a single route. */
 export interface FastifyOptions
   extends LimitOptions<FastifyRequest, FastifyReply>, CompatibleOptions<FastifyRequest, FastifyReply> {
-  /** Sends the response to a refused request, or returns its body. Its status and fields are already set. */
+  /**
+   * Sends a custom response to a denied request, or returns its body. The status and the rate limit headers are already
+   * set.
+   *
+   * @param request - The denied request.
+   * @param reply - The reply to send.
+   * @param decision - The denial.
+   */
   readonly onDenied?: ((request: FastifyRequest, reply: FastifyReply, decision: Decision) => unknown) | undefined;
-  /** When the limit is asked; `"onRequest"` by default. A key from the body needs `"preHandler"`. */
+  /**
+   * The lifecycle hook in which the limit is checked. A key from the body needs `"preHandler"`. Defaults to
+   * `"onRequest"`.
+   */
   readonly hook?: HookName | undefined;
-  /** Whether each route has counts of its own. */
+  /** Gives each route separate counters. Defaults to `false`. */
   readonly perRoute?: boolean | undefined;
 }
 
-/** A limit with its options. */
+/** A limit with its options, for the plugin or for a route's `config.rateLimit`. */
 export interface FastifyLimit extends FastifyOptions {
+  /** A policy string such as `"100/minute"`, policy objects, a limiter, or a function that chooses per request. */
   readonly limit: Limit<FastifyRequest, FastifyReply>;
 }
 
-/** The options of the plugin that also apply to the limits of routes. */
+/** The plugin options that route limits inherit. */
 type RouteDefaults = Defaults & Pick<FastifyOptions, "hook">;
 
-/** What the plugin is registered with. Without `limit` only routes that have a limit of their own are limited. */
-export type PluginOptions = FastifyLimit | (RouteDefaults & { readonly limit?: undefined });
+/** Options of the Fastify plugin. Without `limit`, only routes with their own `config.rateLimit` are limited. */
+export type PluginOptions =
+  | FastifyLimit
+  | (RouteDefaults & {
+      /** Omit it to limit only the routes that configure their own limit. */
+      readonly limit?: undefined;
+    });
 
 declare module "fastify" {
   interface FastifyContextConfig {
-    /** A limit of this route, which applies after those of the application. `false`: this route has no limit at all. */
+    /** This route's own limit, checked after the application's. `false` exempts the route from all limits. */
     rateLimit?: FastifyLimit | string | false;
   }
 }
@@ -56,18 +73,18 @@ const fastify: Platform<FastifyRequest, FastifyReply> = {
   runLater: 'write hook: "preHandler"',
 };
 
-/** Whether any route has no limit. If not, `routeOptions` need not be read, which Fastify makes for each request. */
+/** Whether any route is exempt. If none is, we skip reading `routeOptions`, which Fastify builds per request. */
 let hasUnlimitedRoutes = false;
 
 type Done = (error?: Error) => void;
 
-/** A limit, and when it is asked. */
+/** A limit, and the hook in which it is checked. */
 interface Hook {
   readonly name: HookName;
   run(request: FastifyRequest, reply: FastifyReply, done: Done): void;
 }
 
-/** Returns a limit with its options, also if only the limit was given. */
+/** Normalizes a bare limit to an options object. */
 function withOptions(given: unknown): Partial<FastifyLimit> {
   return (isCompatible(given) ? given : { limit: given }) as Partial<FastifyLimit>;
 }
@@ -80,7 +97,7 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
     if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
     const asked = then(limit.ask(request, reply), (denial) => {
-      if (reply.sent) return; // Something else has answered while the key was looked for.
+      if (reply.sent) return; // Something else responded while the limit was being checked.
       const charges = chargesOf(request.raw);
       for (const name of charges.stale) reply.removeHeader(name);
       for (const [name, value] of charges.fields) reply.header(name, value);
@@ -95,12 +112,12 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
 
 function refuse(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
   const { refusal, decision, onDenied } = denial;
-  // As bytes: to text Fastify adds a charset.
+  // Sent as bytes, because Fastify adds a charset to a string's content type.
   const send = () => void reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
   reply.code(refusal.status);
   if (onDenied === undefined || decision === null) return send();
   const answer = onDenied(request, reply, decision);
-  // A reply is like a promise that waits until it is sent.
+  // A reply is a thenable that settles only once it is sent, so it must not be awaited here.
   return then(answer === reply ? undefined : answer, (body) => {
     const isBody = typeof body === "string" || body instanceof Error || body?.constructor === Object;
     if (isBody && !reply.sent) return void reply.send(body);
@@ -111,20 +128,20 @@ function refuse(request: FastifyRequest, reply: FastifyReply, denial: Denial<Fas
   });
 }
 
-/** Returns the function with the arguments that Fastify gives to this hook. */
+/** Adapts the function to the signature of its Fastify hook. */
 function handlerOf({ name, run }: Hook): never {
   const withPayload = (request: FastifyRequest, reply: FastifyReply, _: unknown, done: Done) => run(request, reply, done);
   return (name === "preParsing" ? withPayload : run) as never;
 }
 
-/** Where a scope has the defaults of its routes. The plugin may be registered several times. */
+/** The property that holds a scope's route defaults. The plugin may be registered several times. */
 const LIMITED = Symbol.for("ratelimit-rs.limited");
-/** Marks the configuration of a route that has its hook. */
+/** Marks the config of a route whose hook is already installed. */
 const HOOKED = Symbol.for("ratelimit-rs.hooked");
 
 type Scope = FastifyInstance & { [LIMITED]?: RouteDefaults };
 
-/** Adds the limits that routes have in their configuration. */
+/** Installs the limits from the routes' `config.rateLimit`. */
 function limitRoutes(app: FastifyInstance, warn: Warn): void {
   let last: { readonly name: string; readonly hook: Hook } | undefined;
   app.addHook("onRoute", function (this: Scope, route: RouteOptions) {
@@ -145,8 +162,9 @@ function limitRoutes(app: FastifyInstance, warn: Warn): void {
 }
 
 /**
- * Limits routes that were added before the plugin ran, as after `register` without `await`. Fastify shows them only with
- * their requests. `preParsing` is the first hook after the route's own `onRequest`, which can be its login.
+ * Limits routes that were added before the plugin ran, as happens after `register` without `await`. Fastify exposes
+ * those only through their requests. `preParsing` is the first hook after the route's own `onRequest`, which may
+ * authenticate.
  */
 function limitEarlierRoutes(app: FastifyInstance, warn: Warn): void {
   const hooks = new Map<unknown, Map<string, Hook | null>>();
@@ -189,7 +207,7 @@ function addHook(app: FastifyInstance, hook: Hook): void {
   app.addHook(hook.name as "onRequest", handlerOf(hook));
 }
 
-/** What the plugin can have without a limit. The last three are Fastify's own. */
+/** The plugin options that are valid without a limit. The last three are Fastify's own. */
 const WITHOUT_LIMIT = [...DEFAULTS, "hook", "prefix", "logLevel", "logSerializers"];
 
 function register(app: Scope, options: Partial<FastifyLimit>): void {
@@ -206,11 +224,18 @@ function register(app: Scope, options: Partial<FastifyLimit>): void {
     if (app.printRoutes() !== "(empty tree)") limitEarlierRoutes(app, warn);
   }
   if (Object.hasOwn(app, LIMITED)) return;
-  // A scope inherits the properties of its parent. Beside a limit, `enabled` is about that limit only.
+  // A scope inherits its parent's properties. When given with a limit, `enabled` applies to that limit only.
   const enabled = (options.limit === undefined ? options.enabled : undefined) ?? app[LIMITED]?.enabled;
   app[LIMITED] = { ...app[LIMITED], ...options, enabled };
 }
 
+/**
+ * Registers the rate limit hooks. Pass it to `app.register` instead of calling it.
+ *
+ * @param app - The Fastify instance or scope to limit.
+ * @param options - The limit and its options.
+ * @param done - Fastify's completion callback.
+ */
 function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void {
   if (typeof app?.addHook !== "function") {
     mistake("limit", 'here rateLimit is a plugin. Write await app.register(rateLimit, { limit: "100/minute" })');
@@ -224,16 +249,20 @@ function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void 
 }
 
 /**
- * Limits requests: a plugin for the application, or for the part of it in which it is registered. By default the key is
- * `request.ip`, which follows the setting `trustProxy`. Register it before the routes.
+ * A Fastify plugin that rate-limits the scope it is registered in, and responds with 429 to requests over the limit.
+ * Register it before the routes. The default key is `request.ip`, which follows Fastify's `trustProxy` setting.
  *
  * ```js
  * await app.register(rateLimit, { limit: "100/minute" });
  * app.post("/login", { config: { rateLimit: "5/minute" } }, login);
  * ```
+ *
+ * @param app - The Fastify instance or scope to limit, which `app.register` supplies.
+ * @param options - The limit and its options.
+ * @param done - Fastify's completion callback, which `app.register` supplies.
  */
 export const rateLimit = Object.assign(plugin, {
-  // Registered in the caller's own scope, not in one of the plugin.
+  // Skip Fastify's encapsulation, so that the hooks apply to the caller's scope.
   [Symbol.for("skip-override")]: true,
   [Symbol.for("fastify.display-name")]: "ratelimit-rs",
 });

@@ -15,14 +15,21 @@ const platform: Platform<Request, unknown> = {
 };
 
 /**
- * Returns a function that limits a handler. By default the key is the client's address, as the runtime gives it:
- * Cloudflare's `cf-connecting-ip` in a worker, the address of the connection in Deno and Bun. Elsewhere `key` is
- * needed.
+ * Creates a wrapper that rate-limits `fetch` handlers, and responds with 429 to requests over the limit.
+ *
+ * The default key is the client's IP address: `cf-connecting-ip` in Cloudflare Workers, or the peer address in Deno and
+ * Bun. Other runtimes require `key`.
  *
  * ```js
  * const limited = rateLimit("100/minute");
  * export default { fetch: limited((request) => new Response("hello")) };
  * ```
+ *
+ * @typeParam C - The handler's second argument, such as a worker's `env`.
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @returns A function that takes a handler and returns the rate-limited handler.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit<C = unknown>(...given: Arguments<Request, C, FetchOptions<Request, C>>) {
   return limitHandlers(platform, given);

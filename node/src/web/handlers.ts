@@ -9,26 +9,48 @@ import type { Platform } from "./platform.js";
 import { goesOn, headersOf, ownRefusal, withFields } from "./response.js";
 import { noResponse } from "./warnings.js";
 
+/**
+ * Options of the `fetch` and Next wrappers.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface FetchOptions<R, C> extends LimitOptions<R, C> {
-  /** Returns the response to a refused request. The fields are added to it. */
+  /**
+   * Returns a custom response to a denied request. The rate limit headers are added to it, and a status of 200 is
+   * replaced by that of the denial.
+   *
+   * @param request - The denied request.
+   * @param decision - The denial.
+   */
   readonly onDenied?: ((request: R, decision: Decision) => Response | Promise<Response>) | undefined;
 }
 
-/** A handler. What follows the request depends on the platform: `env` and `ctx` in a worker, `info` in Deno. */
+/**
+ * A `fetch` handler.
+ *
+ * @typeParam R - The request type.
+ * @typeParam A - The types of the remaining arguments.
+ * @param request - The incoming request.
+ * @param others - The runtime's remaining arguments: `env` and `ctx` in a worker, or `info` in Deno.
+ */
 export type Handler<R, A extends readonly unknown[]> = (request: R, ...others: A) => Response | Promise<Response>;
 
-/** The parts of a platform that are the same for all that have a `Request`. */
+/** The parts of a platform that are common to all runtimes with a standard `Request`. */
 export const standard = {
   method: ({ method }: Request) => method,
   lines({ headers }: Request, name: string): string[] {
     const joined = headers.get(name);
-    // All lines are in one. Of an empty line only the comma is left, which is no part of the value.
+    // `Headers` joins repeated values. An empty one leaves only a comma, which is not part of the value.
     return joined === null ? [] : [joined.split(",").filter((part) => part.trim() !== "").join(",")];
   },
   identity: (request: Request) => request,
 };
 
-/** Returns a function that limits handlers. `otherwise` answers if there is no handler, or if it returns nothing. */
+/**
+ * Returns a wrapper that limits handlers. `otherwise` supplies the response if the handler is absent or returns
+ * nothing.
+ */
 export function limitHandlers<R extends Request, C>(
   platform: Platform<R, C>,
   given: Arguments<R, C, FetchOptions<R, C>>,

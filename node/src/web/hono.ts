@@ -14,8 +14,15 @@ import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
+/** Options of the Hono middleware. */
 export interface HonoOptions extends LimitOptions<Context, undefined> {
-  /** Returns the response to a refused request. The context has its status already, and the fields are added to it. */
+  /**
+   * Returns a custom response to a denied request. The status is already set on the context, and the rate limit headers
+   * are added afterwards.
+   *
+   * @param context - The context of the denied request.
+   * @param decision - The denial.
+   */
   readonly onDenied?: ((context: Context, decision: Decision) => Response | Promise<Response>) | undefined;
 }
 
@@ -25,18 +32,18 @@ interface NodeBindings {
 }
 
 function address({ env, req }: Context): string | undefined {
-  // In Deno and Bun the adapter's own object, or one that has it.
+  // In Deno and Bun, `env` is the runtime's own object, or holds it as `server`.
   const given = env?.server ?? env;
   return runtime === "other" ? (given as NodeBindings)?.incoming?.socket?.remoteAddress : addressOf(req.raw, given);
 }
 
-/** A `Request` has all lines of a header in one. On Node.js the single lines are known. */
+/** A `Request` joins the values of a repeated header. On Node.js the individual values are still available. */
 function lines({ env, req }: Context, name: string): readonly string[] {
   const joined = standard.lines(req.raw, name);
   const incoming = joined[0]?.includes(",") ? ((env?.server ?? env) as NodeBindings | undefined)?.incoming : undefined;
   if (incoming?.rawHeaders === undefined) return joined;
   const single = linesOf(incoming, name);
-  // A middleware can have replaced what the client sent.
+  // Another middleware may have replaced what the client sent.
   return single.join(", ").trim() === req.raw.headers.get(name)?.trim() ? single : joined;
 }
 
@@ -50,13 +57,17 @@ const hono: Platform<Context, undefined> = {
 };
 
 /**
- * Returns a middleware that limits requests. By default the key is the client's address, as the runtime gives it:
- * Cloudflare's `cf-connecting-ip` in a worker, else the address of the connection.
+ * Creates Hono middleware that rate-limits requests, and responds with 429 to those over the limit. The default key is
+ * the client's IP address: `cf-connecting-ip` in Cloudflare Workers, or else the peer address.
  *
  * ```js
  * app.use(rateLimit("100/minute"));
  * app.post("/login", rateLimit("5/minute", { refundIf: (status) => status < 400 }), login);
  * ```
+ *
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler {
   const limit = attach<Context, undefined, HonoOptions>(hono, given);

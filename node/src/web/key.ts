@@ -6,50 +6,73 @@ import type { Options } from "./options.js";
 import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
 import type { Warn } from "./warnings.js";
 
-/** A key, where to find it, or nothing if the request has none. A list with a missing part is no key. */
+/**
+ * What a key function returns: a key, `byIp()` or `byHeader(name)`, an array of these, or `null` or `undefined` if the
+ * request has no key. An array with a missing part counts as no key.
+ */
 export type FoundKey = KeyLike | FromRequest | null | undefined | readonly FoundKey[];
 
-/** Returns the key of a request for a limiter; `null` if there is none. */
+/** Returns the key to check for a request, or `null` if it has none. */
 export type KeyReader<R, C> = (request: R, context: C) => MaybePromise<Key | null>;
 
-/** Reads the key of a request. */
+/**
+ * A function, sync or async, that returns the key of a request.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ * @param request - The framework's request, or its context in Koa and Hono.
+ * @param context - The framework's second argument, such as Express's response or a worker's `env`.
+ */
 export type ReadKey<R, C> = (request: R, context: C) => MaybePromise<FoundKey>;
 
-/** Where the key of a request comes from: `byIp()`, `byHeader(name)`, a function, or a list of these. */
+/**
+ * Where the key of a request comes from: `byIp()`, `byHeader(name)`, a function, or an array of these for a composite
+ * key.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export type KeySource<R, C> = FromRequest | ReadKey<R, C> | readonly KeySource<R, C>[];
 
-/** What `byIp` and `byHeader` return. */
+/** An opaque key source, as returned by `byIp` and `byHeader`. */
 export interface FromRequest {
   /** @internal */
   reader<R, C>(platform: Platform<R, C>, warn: Warn): (request: R, context: C) => Key | null;
-  /** @internal The header that has to be there. */
+  /** @internal The header without which a request has no key. */
   readonly header?: string;
 }
 
 /**
- * Uses the client's address as the key. This is the default.
+ * Keys requests by the client's IP address. This is the default key. IPv6 addresses are grouped by their /64 network,
+ * unless you set `ipv6Prefix`.
  *
- * Behind proxies set `trustedProxies`: their number, or their networks such as `["10.0.0.0/8"]`. Without it the address
- * is the one that the framework gives. IPv6 addresses are cut to a network of `ipv6Prefix` bits, 64 by default.
+ * Behind a proxy or load balancer, set `trustedProxies`. Without it the key is the address that the framework reports,
+ * which may be the proxy's for all clients.
  *
  * ```js
  * app.use(rateLimit("100/minute", { key: byIp({ trustedProxies: 1 }) }));
  * app.use(rateLimit("100/minute", { key: (request) => request.user?.id ?? byIp() }));
  * ```
+ *
+ * @param options - The trusted proxies, their forwarding header, and the IPv6 prefix length.
+ * @returns A value for the `key` option, which a key function can also return.
  */
 export function byIp(options: ClientOptions = {}): FromRequest {
   return addressesOf(options);
 }
 
 /**
- * Uses the value of a header as the key. Without that header a request has no key, and is not limited unless
- * `onMissingKey` is `"deny"`.
+ * Keys requests by the value of a header. A request without that header is not limited, unless `onMissingKey` is
+ * `"deny"`.
  *
- * Only use a header that has been verified: a client that can choose its key has no limit.
+ * Only use a header that has been authenticated: a client that can choose its key can evade the limit.
  *
  * ```js
  * app.use(rateLimit("1000/hour", { key: byHeader("x-api-key"), onMissingKey: "deny" }));
  * ```
+ *
+ * @param name - The name of the header, in any case.
+ * @returns A value for the `key` option, which a key function can also return.
  */
 export function byHeader(name: string): FromRequest {
   if (typeof name !== "string" || name === "") wrongType("name", name, "the name of a header");
@@ -57,13 +80,13 @@ export function byHeader(name: string): FromRequest {
   return { header, reader: (platform) => (request) => headerKey(platform.lines(request, header).map(received)) };
 }
 
-/** Returns the bytes that a header's value had, which servers show as one character each. */
+/** Recovers the raw bytes of a header value, which servers decode as Latin-1. */
 function received(line: string): string | Uint8Array {
   if (!/[^\0-\x7f]/.test(line) || /[^\0-\xff]/.test(line)) return line;
   return Uint8Array.from(line, (character) => character.charCodeAt(0));
 }
 
-/** Makes the function that reads the key of a request. */
+/** Builds the function that reads the key of a request. */
 export function keyReader<R, C>({ key = byIp(), perRoute }: Options<R, C>, platform: Platform<R, C>, warn: Warn) {
   return readerOf(perRoute && platform.route ? [platform.route, key] : key, platform, warn);
 }
@@ -74,7 +97,7 @@ function readerOf<R, C>(source: KeySource<R, C>, platform: Platform<R, C>, warn:
   if (!Array.isArray(source)) wrongType("key", source, "byIp(), byHeader(name), a function or a list of these");
   const readers = source.map((part) => readerOf(part, platform, warn));
   return (request, context) => {
-    // One after the other: if a function throws, no promise of another is left without a handler.
+    // Sequential, so that if one function throws, no other's promise is left unhandled.
     let parts: MaybePromise<(Key | null)[]> = [];
     for (const read of readers) {
       parts = then(parts, (found) => then(read(request, context), (part) => (found.push(part), found)));
@@ -89,7 +112,7 @@ function fromFunction<R, C>(read: ReadKey<R, C>, platform: Platform<R, C>, warn:
   function keyOf(found: FoundKey, request: R, context: C): Key | null {
     if (typeof found === "string") return found;
     if (Array.isArray(found)) return join(found.map((part) => keyOf(part, request, context)));
-    // The limiter refuses what is no key.
+    // The limiter rejects values that are not keys.
     if (!isFromRequest(found)) return readKey(found as KeyLike) ?? null;
     let reader = readers.get(found);
     if (reader === undefined) readers.set(found, (reader = found.reader(platform, warn)));
@@ -102,7 +125,7 @@ function fromFunction<R, C>(read: ReadKey<R, C>, platform: Platform<R, C>, warn:
   };
 }
 
-/** Returns the header without which requests have no key, if that depends on a header alone. */
+/** Returns the header that the key comes from, if it comes from a header alone. */
 export function headerOf(source: unknown): string | undefined {
   return isFromRequest(source) ? source.header : undefined;
 }
@@ -111,10 +134,10 @@ function isFromRequest(source: unknown): source is FromRequest {
   return typeof source === "object" && typeof (source as FromRequest | null)?.reader === "function";
 }
 
-/** Joins parts to one key; without one of them there is no key. */
+/** Joins parts into a composite key. If any part is missing, there is no key. */
 function join(parts: readonly (Key | null)[]): Key | null {
   if (parts.includes(null)) return null;
   if (!parts.some(Array.isArray)) return parts as Key;
-  // With their lengths, so that [["a", "b"], "c"] is not ["a", ["b", "c"]].
+  // Prefix nested arrays with their length, so that [["a", "b"], "c"] differs from ["a", ["b", "c"]].
   return parts.flatMap((part) => (Array.isArray(part) ? [String(part.length), ...part] : ["", part]));
 }

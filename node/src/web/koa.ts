@@ -9,8 +9,14 @@ import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
+/** Options of the Koa middleware. */
 export interface KoaOptions extends LimitOptions<Context, undefined> {
-  /** Writes the response to a refused request. Its status and fields are already set. */
+  /**
+   * Writes a custom response to a denied request. The status and the rate limit headers are already set.
+   *
+   * @param context - The context of the denied request.
+   * @param decision - The denial.
+   */
   readonly onDenied?: ((context: Context, decision: Decision) => unknown) | undefined;
 }
 
@@ -19,19 +25,23 @@ const koa: Platform<Context, undefined> = {
   isWorker: node.isWorker,
   method: ({ method }) => method,
   lines: ({ req }, name) => node.lines(req, name),
-  // Without `maxIpsCount` Koa takes the address that the client itself can write.
+  // Without `maxIpsCount`, Koa uses the leftmost forwarded address, which the client can spoof.
   address: ({ app, ip, req }) => (app.proxy && app.maxIpsCount > 0 ? ip : node.peer(req)),
   peer: ({ req }) => node.peer(req),
   identity: ({ req }) => req,
 };
 
 /**
- * Returns a middleware that limits requests. By default the key is the address of the connection, or `ctx.ip` if the
- * application has `proxy` and `maxIpsCount`.
+ * Creates Koa middleware that rate-limits requests, and responds with 429 to those over the limit. The default key is
+ * the peer address, or `ctx.ip` if the application sets both `proxy` and `maxIpsCount`.
  *
  * ```js
  * app.use(rateLimit("100/minute"));
  * ```
+ *
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): Middleware {
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
@@ -42,7 +52,7 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
     if (denial === null) {
       settleLater(charges, context.res);
       return next().catch((error: unknown) => {
-        // Koa answers an error without the fields that were set, but with those that the error has.
+        // Koa's error handler drops the headers already set, and sends those on the error instead.
         const { fields } = charges;
         const given = (error as KoaError | null)?.headers;
         if (error instanceof Error) Object.assign(error, { headers: { ...Object.fromEntries(fields), ...given } });

@@ -10,9 +10,9 @@ import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./opt
 import { type MaybePromise, type Platform, then } from "./platform.js";
 import { type Warn, warnOnce } from "./warnings.js";
 
-/** Why a request is refused. */
+/** Why a request is denied. */
 export type Denial<O extends { readonly onDenied?: unknown }> = {
-  /** What to answer with, unless the program has an answer of its own. */
+  /** The default response, used unless `onDenied` supplies one. */
   readonly refusal: Refusal;
 } & (
   | { readonly decision: Decision; readonly onDenied: O["onDenied"] }
@@ -32,7 +32,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly #key: KeyReader<R, C>;
   readonly #onlyCounts: boolean;
   readonly #usage: Usage;
-  /** What writes the fields of allowed requests, for each policy that a decision can be about. */
+  /** Header templates for allowed requests, indexed by policy. */
   readonly #templates: Template[] = [];
 
   constructor(platform: Platform<R, C>, readonly limiter: RequestLimiter, options: O, readonly warn: Warn) {
@@ -51,10 +51,10 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     }
   }
 
-  /** Checks options at start, although a plan function chooses the limiter later. */
+  /** Validates the options at startup, even though a plan function chooses the limiter later. */
   static checkOptions<R, C>(platform: Platform<R, C>, options: Options<R, C>, warn: Warn): void {
     const { fields, saturatedStatus, store, name, lockoutMs } = options;
-    // Under another name, because a folder warns about other policies with the same name.
+    // Use another name, because the file store warns about different policies under the same name.
     const tried = store === undefined ? { lockoutMs } : { ...options, name: name && "ratelimit-start" };
     const limiter = makeLimiter("1/second", tried);
     keyReader(options, platform, warn);
@@ -62,7 +62,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     onlyCounts(limiter, options, warn);
   }
 
-  /** Finds the key and the cost of a request, and decides. Returns `null` if it goes on. */
+  /** Computes the key and the cost of a request, and checks it. Returns `null` if it may proceed. */
   ask(request: R, context: C): MaybePromise<Denial<O> | null> {
     return then(this.#key(request, context), (key) => {
       if (key === null) return this.#answerMissing(request);
@@ -77,7 +77,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     });
   }
 
-  /** Lets a request go on without asking the limiter. The limit's names stay reserved. */
+  /** Lets a request through without checking the limiter. The limit's policy names stay reserved. */
   pass(request: R): null {
     this.#charges(request).all.push({ limit: this, terms: this.terms, decision: null, taken: null });
     return null;
@@ -87,7 +87,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     return chargesOf(this.#platform.identity(request));
   }
 
-  /** Asks the limiter. No other code of the middlewares does. */
+  /** The only place where middleware checks a limiter. */
   #check(request: R, context: C, key: Key, cost: number): MaybePromise<Denial<O> | null> {
     this.#usage.note();
     const decided = this.limiter.check(key, this.#onlyCounts ? 1 : cost);
@@ -102,11 +102,11 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.#platform.decided?.(taken, this.#policies[decision.policy] as Policy, this.#options);
     if (dryRun) {
-      // Without the key, which can be a secret.
+      // The key is not logged, because it may be a secret.
       if (!decision.allowed) reportDryRun(`${decision.kind}, policy ${decision.policy}`);
       return null;
     }
-    // A degraded decision can have other fields than the next ones.
+    // A degraded decision may have different headers, so it must not use or seed a template.
     if (decision.allowed && !decision.degraded && charges.all.length === 1) {
       charges.fields = (this.#templates[decision.policy] ??= this.#template(decision)).fields(decision);
       return null;

@@ -1,11 +1,11 @@
-// Makes the limiters of middlewares, and notices those that cannot limit.
+// Creates the limiters of middleware, and detects setups that cannot limit anything.
 import type { Policy } from "../policy.js";
 import { Limiter, countsOnly, isShared, mistake, originalOf, shared, wrongType } from "../internal.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { register } from "./testing.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
-/** A limit without counts: text such as `"100/minute"`, a policy or a list of them. */
+/** A policy string such as `"100/minute"`, a policy object, or an array of policy objects. */
 export type Policies = string | Policy | readonly Policy[];
 
 type Options = LimitOptions<never, never>;
@@ -14,7 +14,7 @@ export function isLimiter(limit: unknown): limit is RequestLimiter {
   return typeof limit === "object" && limit !== null && "check" in limit;
 }
 
-/** Makes a limiter in the store of the options, or in memory. */
+/** Creates a limiter in the configured store, or in memory. */
 export function makeLimiter(policies: Policies, options: Options): RequestLimiter {
   if (typeof policies !== "string" && (typeof policies !== "object" || policies === null)) {
     wrongType("limit", policies, 'text such as "100/minute", a policy or a Limiter');
@@ -26,7 +26,7 @@ export function makeLimiter(policies: Policies, options: Options): RequestLimite
   return shared(policies, { name, store, lockoutMs, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
 }
 
-/** Checks a limiter that the program has made, and reports the options that are too late for it. */
+/** Validates a user-supplied limiter, and warns about options that apply only when creating one. */
 export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Warn): RequestLimiter {
   if (typeof limiter.check !== "function" || !Array.isArray(limiter.policies)) {
     wrongType("limit", limiter, "a Limiter, or an object with policies, check and refund");
@@ -38,7 +38,7 @@ export function checkLimiter(limiter: RequestLimiter, options: Options, warn: Wa
   return limiter;
 }
 
-/** Returns whether the store can only count single calls, and reports the options that need more. */
+/** Returns whether the store is an increment function, and warns about the options that it cannot support. */
 export function onlyCounts(limiter: RequestLimiter, { cost = 1, refundIf }: Options, warn: Warn): boolean {
   if (!countsOnly(limiter)) return false;
   const instead = 'Write store: "redis://…", or leave the option out';
@@ -51,10 +51,12 @@ export function isInMemory(limiter: RequestLimiter): boolean {
   return limiter instanceof Limiter && !isShared(limiter);
 }
 
-/** For each limiter its views, by their policies. An entry ends when `withLimits` drops these from its bounded cache. */
+/**
+ * Each limiter's views, by their policies. An entry is collected once `withLimits` evicts those from its bounded cache.
+ */
 const views = new WeakMap<RequestLimiter, WeakMap<readonly Policy[], RequestLimiter>>();
 
-/** Returns one object for equal views, so that their fields are prepared once and not for each request. */
+/** Returns one object for equal views, so that their headers are prepared once instead of per request. */
 export function canonicalView(limiter: RequestLimiter): RequestLimiter {
   const original = originalOf(limiter);
   if (original === limiter) return limiter;
@@ -64,10 +66,10 @@ export function canonicalView(limiter: RequestLimiter): RequestLimiter {
   return known.get(limiter.policies) as RequestLimiter;
 }
 
-/** More plans than this are probably made from a value that changes. */
+/** More plans than this are probably derived from a value that keeps changing. */
 const MANY_PLANS = 1000;
 
-/** The limiters for what a plan function returns. None is dropped, because its clients would get a new limit. */
+/** The limiters for a plan function's results. None is evicted, because that would reset its clients' counters. */
 export class Plans {
   readonly #limiters = new Map<string, RequestLimiter>();
   readonly #warn: Warn;
@@ -99,16 +101,16 @@ export class Plans {
   }
 }
 
-/** After so many limiters that each decided one request only, they were probably made in a handler. */
+/** After this many consecutive limiters that each checked a single request, they are probably created in a handler. */
 const MANY_IN_A_ROW = 10;
-/** For each limit as text: how many limiters in a row appeared after the last had decided its only request. */
+/** Per policy string: how many consecutive limiters were created after the previous one had checked its only request. */
 const inARow = new Map<string, number>();
 const usages = new WeakMap<RequestLimiter, Usage>();
 const warnProcess = warnOnce();
 
-/** Notices limiters in memory that are made for each request, and so never refuse. */
+/** Detects in-memory limiters that are created per request, and so never deny. */
 export class Usage {
-  /** The limit; `undefined` when there is nothing more to notice. */
+  /** The policy string, or `undefined` once there is nothing left to detect. */
   #text: string | undefined;
   readonly #earlier: number;
   #isUsed = false;
@@ -118,7 +120,7 @@ export class Usage {
     this.#earlier = inARow.get(this.#text ?? "") ?? 0;
   }
 
-  /** Notes that the limiter decides a request. */
+  /** Records that the limiter checks a request. */
   note(): void {
     if (this.#text === undefined) return;
     if (this.#isUsed) {
@@ -134,7 +136,7 @@ export class Usage {
   }
 }
 
-/** Notes that a middleware has this limiter, and returns what watches it. */
+/** Registers a limiter that middleware uses, and returns its usage tracker. */
 export function usageOf(limiter: RequestLimiter): Usage {
   let usage = usages.get(limiter);
   if (usage === undefined) {

@@ -19,21 +19,47 @@ import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
+/**
+ * Options of the Nest guard, decorator and module.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface NestOptions<R, C> extends LimitOptions<R, C> {
-  /** Returns the exception that is thrown for a refused request. */
+  /**
+   * Returns the exception to throw for a denied request, instead of `RateLimitException`.
+   *
+   * @param context - The execution context of the denied request.
+   * @param decision - The denial.
+   */
   readonly onDenied?: ((context: ExecutionContext, decision: Decision) => MaybePromise<Error>) | undefined;
-  /** Whether each route has counts of its own. */
+  /** Gives each route separate counters. Defaults to `false`. */
   readonly perRoute?: boolean | undefined;
   /**
-   * Asks the limit after all guards, so that the key can come from a login. Requests that a guard refuses are then not
-   * counted. For `RateLimitModule` and `@RateLimit`.
+   * Checks the limit after all guards, so that the key can come from authentication. Requests that a guard rejects are
+   * then not counted. Only for `RateLimitModule` and `@RateLimit`. Defaults to `false`.
    */
   readonly afterGuards?: boolean | undefined;
 }
 
-/** How `forRootAsync` gets its limit from other providers. */
+/**
+ * Options of `RateLimitModule.forRootAsync`, which builds the limit from other providers.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface AsyncOptions<R, C> extends Pick<ModuleMetadata, "imports">, Pick<FactoryProvider, "inject"> {
-  useFactory(...injected: any[]): MaybePromise<NestOptions<R, C> & { readonly limit: Limit<R, C> }>;
+  /**
+   * Returns the options, including `limit`.
+   *
+   * @param injected - The providers listed in `inject`, in order.
+   */
+  useFactory(...injected: any[]): MaybePromise<
+    NestOptions<R, C> & {
+      /** A policy string such as `"100/minute"`, policy objects, a limiter, or a function that chooses per request. */
+      readonly limit: Limit<R, C>;
+    }
+  >;
 }
 
 /** The request or the response of Express, or of Fastify, which has Node's in `raw`. */
@@ -69,12 +95,18 @@ const nest: Platform<Routed, unknown> = {
   },
 };
 
-/** Is thrown for a refused request. */
+/** The exception thrown for a denied request. Catch it in an exception filter to customize the response. */
 export class RateLimitException extends HttpException {
+  /**
+   * Creates the exception for a denied request.
+   *
+   * @param refusal - The default response: its status, content type and body.
+   * @param decision - The denial, or `null` if the request was denied for having no key.
+   */
   constructor(
-    /** The response: status, content type and body. */
+    /** The default response: its status, content type and body. */
     readonly refusal: Refusal,
-    /** The decision; `null` if the request has no key. */
+    /** The denial, or `null` if the request was denied for having no key. */
     readonly decision: Decision | null,
   ) {
     const isJson = refusal.contentType.endsWith("json");
@@ -83,12 +115,18 @@ export class RateLimitException extends HttpException {
 }
 
 /**
- * Returns a guard that limits requests: for the application, a controller or a route. By default the key is
- * `request.ip`, which follows the proxy setting of Express or Fastify. Only HTTP requests are limited.
+ * Creates a Nest guard that rate-limits an application, a controller or a route. Only HTTP requests are limited. The
+ * default key is `request.ip`, which follows the proxy setting of Express or Fastify.
  *
  * ```js
  * app.useGlobalGuards(rateLimit("100/minute"));
  * ```
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): CanActivate {
   const limit: NestLimit = attach(nest, given);
@@ -96,7 +134,7 @@ export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOption
   return limit.mark<CanActivate>({ canActivate: (context) => enforce(limit, context) });
 }
 
-/** Throws if the limit refuses the request. */
+/** Throws if the limit denies the request. */
 async function enforce(limit: NestLimit, context: ExecutionContext): Promise<true> {
   if (context.getType() !== "http") {
     limit.warn("not_attached", `calls of the type ${context.getType()} are not limited. Use a Limiter in their handlers`);
@@ -120,17 +158,20 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   throw new RateLimitException(refusal, decision);
 }
 
-/** The limit of a decorator. It is made when the defaults of the module are known. */
+/** A decorator's limit. It is created lazily, once the module's defaults are known. */
 type Rule = (defaults: Defaults) => NestLimit;
 
 /** The metadata with the rules of a route or a controller. */
 const RULES = "ratelimit-rs.rules";
-/** Where a request has the limits of decorators that wait for the guards. Its other such limits have been asked. */
+/**
+ * The request property that lists the decorator limits deferred until after the guards. If set, the others were
+ * checked.
+ */
 const WAITING = Symbol.for("ratelimit-rs.waiting");
 const NO_DEFAULTS: Defaults = {};
 const reflector = new Reflector();
 
-/** Asks the limits of a route's decorators, else of its controller's, else the default. */
+/** Checks the limits of a route's decorators, or else its controller's, or else the module's default. */
 class Limits implements CanActivate, NestInterceptor {
   constructor(readonly byDefault?: NestLimit) {}
 
@@ -142,7 +183,7 @@ class Limits implements CanActivate, NestInterceptor {
 
   async #askRules(rules: readonly Rule[], context: ExecutionContext): Promise<true> {
     const request = carrierOf(context);
-    // The module and each decorator add a guard. The first one asks all limits.
+    // The module and each decorator add a guard. The first to run checks all limits.
     if (request[WAITING] !== undefined) return true;
     const waiting: NestLimit[] = (request[WAITING] = []);
     for (const rule of rules) {
@@ -168,7 +209,7 @@ function carrierOf(context: ExecutionContext): { [WAITING]?: NestLimit[] } {
   return context.getType() === "http" ? context.switchToHttp().getRequest() : {};
 }
 
-/** Makes a decorator that adds rules to a route or a controller. */
+/** Creates a decorator that adds rules to a route or a controller. */
 function adding(rules: (place: string) => Rule[], ...others: MethodDecorator[]): ClassDecorator & MethodDecorator {
   return (target: object, method?: string | symbol, descriptor?: PropertyDescriptor) => {
     const place = method === undefined ? (target as Function).name : `${target.constructor.name}.${String(method)}`;
@@ -180,11 +221,17 @@ function adding(rules: (place: string) => Rule[], ...others: MethodDecorator[]):
 }
 
 /**
- * Gives a route or a controller a limit that replaces the one of `RateLimitModule`. It has `enabled` and the store from
- * the module.
+ * A decorator that gives a route or a controller its own limit, replacing that of `RateLimitModule`. It inherits
+ * `enabled` and the store options from the module.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @throws If the limit or an option is invalid.
  */
 export function RateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): ClassDecorator & MethodDecorator {
-  // These two throw at start if an option or the store is wrong.
+  // These two calls throw at startup if an option or the store is invalid.
   const { afterGuards, store } = attach<Routed, unknown, Options>(nest, given, { enabled: false, store: undefined }).options;
   if (store !== undefined) attach(nest, given);
   const limits = new Limits();
@@ -198,12 +245,15 @@ export function RateLimit<R = any, C = any>(...given: Arguments<R, C, NestOption
   return adding((place) => [ruleAt(place)], UseGuards(limits), ...(afterGuards ? [UseInterceptors(limits)] : []));
 }
 
-/** Exempts a route or a controller from the limit of `RateLimitModule`, and a route from `@RateLimit` of its controller. */
+/**
+ * A decorator that exempts a route or a controller from the limit of `RateLimitModule`, and a route from its
+ * controller's `@RateLimit`.
+ */
 export function SkipRateLimit(): ClassDecorator & MethodDecorator {
   return adding(() => []);
 }
 
-/** Answers a refused request as the other frameworks do. Without it Nest writes the exception in its own format. */
+/** Sends the same denial response as the other frameworks. Without it, Nest would use its own exception format. */
 class RateLimitFilter implements ExceptionFilter<RateLimitException> {
   constructor(readonly config: ApplicationConfig) {}
 
@@ -218,27 +268,43 @@ class RateLimitFilter implements ExceptionFilter<RateLimitException> {
     if (response.raw === undefined) {
       sendRefusal(response, refusal);
     } else {
-      // As bytes: to text Fastify adds a charset.
+      // Sent as bytes, because Fastify adds a charset to a string's content type.
       response.code(refusal.status).header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
     }
   }
 }
 
 /**
- * Limits all requests of an application.
+ * A Nest module that rate-limits all HTTP requests of an application.
  *
  * ```js
  * Module({ imports: [RateLimitModule.forRoot("100/minute")] })(AppModule);
  * ```
  */
 export class RateLimitModule {
+  /**
+   * Configures the application-wide limit. `@RateLimit` replaces it for a route or a controller, and `@SkipRateLimit`
+   * turns it off.
+   *
+   * @typeParam R - The framework's request, or its context in Koa and Hono.
+   * @typeParam C - The second argument of callbacks, such as Express's response.
+   * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+   *   object that includes `limit`.
+   * @throws If the limit or an option is invalid.
+   */
   static forRoot<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): DynamicModule {
     const limit: NestLimit = attach(nest, given);
     const providers = providersOf({ useFactory: () => new Limits(limit) }, limit.options.afterGuards === true);
     return { module: RateLimitModule, providers };
   }
 
-  /** Does the same as `forRoot` with what `useFactory` returns: the options, and the `limit` among them. */
+  /**
+   * Configures the application-wide limit from other providers, such as a `ConfigService`.
+   *
+   * @typeParam R - The framework's request, or its context in Koa and Hono.
+   * @typeParam C - The second argument of callbacks, such as Express's response.
+   * @param options - `useFactory`, which returns the options including `limit`, and its `imports` and `inject`.
+   */
   static forRootAsync<R = any, C = any>(options: AsyncOptions<R, C>): DynamicModule {
     checkOptions(options, "imports", "inject", "useFactory");
     const { imports = [], inject = [], useFactory } = options;
@@ -250,9 +316,9 @@ export class RateLimitModule {
 
 let modules = 0;
 
-/** An interceptor makes each request slower, so there is one only if it can be needed. */
+/** An interceptor adds latency to every request, so it is registered only if it may be needed. */
 function providersOf(factory: Omit<FactoryProvider<Limits>, "provide">, intercepts: boolean): Provider[] {
-  // Nest 10 takes modules that look equal for one.
+  // Nest 10 deduplicates modules that look equal, so each gets a unique token.
   const provide = `ratelimit-rs.limits.${(modules += 1)}`;
   return [
     { provide, ...factory },
@@ -262,6 +328,6 @@ function providersOf(factory: Omit<FactoryProvider<Limits>, "provide">, intercep
   ];
 }
 
-// As decorators do it, which this file is compiled without.
+// Applied by hand, because this file is compiled without decorator support.
 Catch(RateLimitException)(RateLimitFilter);
 Module({})(RateLimitModule);

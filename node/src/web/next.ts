@@ -5,7 +5,7 @@ import type { Platform } from "./platform.js";
 
 export * from "./exports.js";
 
-/** Next does not give the address of the connection. */
+/** Next does not expose the peer address. */
 const next: Platform<NextRequest, unknown> = {
   ...standard,
   hasAddress: false,
@@ -13,7 +13,12 @@ const next: Platform<NextRequest, unknown> = {
   peer: () => undefined,
 };
 
-/** Limits a handler. A middleware of Next can return nothing. */
+/**
+ * Wraps a Next middleware or route handler in a rate limit.
+ *
+ * @param handler - The handler to run for allowed requests. If it is omitted or returns nothing, Next continues to
+ *   the page or route.
+ */
 type Limited = <A extends readonly unknown[]>(
   handler?: (request: NextRequest, ...others: A) => Response | void | Promise<Response | void>,
 ) => (request: NextRequest, ...others: A) => Promise<Response>;
@@ -24,14 +29,21 @@ function goOn(): Response {
 }
 
 /**
- * Returns a function that limits a middleware or a route handler. Without either it makes a middleware that only
- * limits. `key` is needed, because Next does not give the client's address.
+ * Creates a wrapper that rate-limits a Next middleware or route handler, and responds with 429 to requests over the
+ * limit. `key` is required, because Next does not expose the client's IP address.
  *
  * ```js
  * const limited = rateLimit("100/minute", { key: byIp({ trustedProxies: 1 }) });
  * export const middleware = limited(); // In middleware.js, or `proxy` in proxy.js: for all requests.
  * export const GET = limited((request) => Response.json("hello")); // In route.js: for one route.
  * ```
+ *
+ * @typeParam C - The handler's second argument.
+ * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
+ *   object that includes `limit`.
+ * @returns A function that takes a handler and returns the rate-limited handler. Called without one, it returns a
+ *   middleware that only limits.
+ * @throws If the limit or an option is invalid.
  */
 export function rateLimit<C = unknown>(...given: Arguments<NextRequest, C, FetchOptions<NextRequest, C>>) {
   return limitHandlers(next as Platform<NextRequest, C>, given, goOn) as Limited;

@@ -6,12 +6,14 @@ import type { Charges } from "./charges.js";
 import { linesOf } from "./lines.js";
 import type { Platform } from "./platform.js";
 
-/** An address that no proxy has (RFC 5737), and the one that it claims. */
+/**
+ * Documentation addresses (RFC 5737) that no real proxy has: an untrusted peer, and the client address that it claims.
+ */
 const [STRANGER, CLAIMED] = ["192.0.2.1", "192.0.2.2"];
 
 /**
- * Returns whether Express or Fastify believes every forwarding header. Fastify does not show its setting, so this reads
- * `ip` of an object that looks like a request through ten strangers.
+ * Returns whether Express or Fastify trusts every proxy. Fastify does not expose its setting, so this reads `ip` from a
+ * fake request that passed through ten untrusted proxies.
  */
 export function trustsAll(request: object): boolean {
   const headers = { "x-forwarded-for": [CLAIMED, ...Array(10).fill(STRANGER)].join() };
@@ -21,7 +23,7 @@ export function trustsAll(request: object): boolean {
   return ip !== CLAIMED && Object.create(request, parts).ip === CLAIMED;
 }
 
-/** Names a route. HEAD belongs to GET. */
+/** Returns the name of a route. HEAD counts as GET. */
 export function routeName(methods: string | readonly string[] = [], pattern: unknown = ""): string {
   const all = [methods].flat().map((method) => method.toUpperCase());
   return `${all.includes("GET") || all.includes("HEAD") ? "GET" : all[0]} ${String(pattern).replace(/(.)\/$/, "$1")}`;
@@ -37,19 +39,19 @@ export const node = {
   identity: (request: IncomingMessage) => request,
 } satisfies Omit<Platform<IncomingMessage, unknown>, "address">;
 
-/** Sets the fields of the request's limits, before anything of the response is sent. */
+/** Sets the rate limit headers. Call it before any of the response is sent. */
 export function setFields({ fields, stale }: Charges, response: ServerResponse): void {
   for (const name of stale) response.removeHeader(name);
   for (const [name, value] of fields) response.setHeader(name, value);
 }
 
-/** Answers a refused request. */
+/** Sends the default response to a denied request. */
 export function sendRefusal(response: ServerResponse, { status, contentType, body }: Refusal): void {
-  // The body is ASCII. Its length is also that of an answer to HEAD.
+  // The body is ASCII, so its length is the byte count. The header is set explicitly so that HEAD gets it too.
   response.writeHead(status, { "content-type": contentType, "content-length": body.length }).end(body);
 }
 
-/** Gives permits back when the status of the response is known. */
+/** Applies `refundIf` once the status of the response is known. */
 export function settleLater(charges: Charges, response: ServerResponse): void {
   if (!charges.hasRefunds) return;
   charges.hasRefunds = false;
@@ -58,15 +60,15 @@ export function settleLater(charges: Charges, response: ServerResponse): void {
   });
 }
 
-/** How long `onDenied` may take to begin its response after it has returned, as `response.render` does. */
+/** How long `onDenied` may take to start its response after returning, as with `response.render`. */
 const ANSWER_MS = 1000;
 
-/** Calls `action` unless the response begins soon. */
+/** Calls `action` unless the response starts within the grace period. */
 export function unlessAnswered(response: ServerResponse, action: () => void): void {
   if (!response.headersSent) setTimeout(() => response.headersSent || action(), ANSWER_MS).unref();
 }
 
-/** Returns an error for a callback of Express or Fastify. Without one they would go on, and the request would pass. */
+/** Returns a truthy error for an Express or Fastify callback. A falsy one would let the request through. */
 export function errorOf(thrown: unknown): Error {
   return (thrown as Error) || new Error(`a function of a rate limit threw ${thrown}`);
 }

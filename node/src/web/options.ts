@@ -11,76 +11,157 @@ import type { MaybePromise, Platform } from "./platform.js";
 import { runtime } from "./runtime.js";
 import { type Warn, ignored } from "./warnings.js";
 
-/** What a middleware needs of a limiter. A `Limiter` has it. */
+/** What middleware needs from a limiter. `Limiter` and `SharedLimiter` implement it, and so can your own object. */
 export interface RequestLimiter {
+  /** The policies, which the response headers describe. A decision's `policy` is an index into this array. */
   readonly policies: readonly Policy[];
-  /** The name that clients see, unless the options have one. */
+  /** The name shown in the `RateLimit` headers, unless the middleware's options give one. */
   readonly name?: string;
+  /**
+   * Takes permits for a key if they are available, and returns the decision.
+   *
+   * @param key - The key of the request.
+   * @param cost - The number of permits.
+   */
   check(key: Key, cost: number): MaybePromise<Decision>;
+  /**
+   * Refunds an allowed decision, because `refundIf` matched or an inner limit denied the request.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision to refund.
+   * @returns The number of permits refunded.
+   */
   refund(key: Key, decision: Decision): MaybePromise<number>;
-  /** Removes all counts, for `clearLimits`. */
+  /** Forgets all keys. Only `clearLimits` calls it. */
   clear?(): unknown;
 }
 
 /**
- * A limit: text such as `"100/minute"`, a policy or a list of them, a limiter, or a function that returns the limit of a
- * request. A request for which the function returns `null` is not limited. It can return `limiter.withLimits(…)`, so that a
- * client keeps its counts when its plan changes.
+ * What middleware enforces: a policy string such as `"100/minute"`, policy objects, a limiter, or a function that
+ * chooses the limit for each request.
+ *
+ * The function can return `null` to leave a request unlimited, or `limiter.withLimits(…)` so that a client keeps its
+ * counters when its plan changes.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
  */
 export type Limit<R, C> = Policies | RequestLimiter | ((request: R, context: C) => MaybePromise<Plan<R, C>>);
 
-/** The limit of one request. It can have options of its own, and it can be what `rateLimit` returned. */
+/**
+ * The limit that a function chooses for one request: policies, a limiter, an options object with `limit`, or middleware
+ * returned by `rateLimit`. `null` means unlimited; so does `undefined`, with a warning.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export type Plan<R, C> =
   | Policies
   | RequestLimiter
-  | (Options<R, C> & { readonly limit: Policies | RequestLimiter })
+  | (Options<R, C> & {
+      /** The plan's policies or limiter. The other properties override the middleware's options. */
+      readonly limit: Policies | RequestLimiter;
+    })
   | ((...middleware: never[]) => unknown)
-  | { canActivate(context: never): unknown }
+  | {
+      /**
+       * Identifies a Nest guard returned by `rateLimit`.
+       *
+       * @param context - Nest's execution context.
+       */
+      canActivate(context: never): unknown;
+    }
   | null
   | undefined;
 
-/** Statuses: a function, or ranges such as `[[200, 399]]` with both ends included. */
+/**
+ * Selects the response statuses that earn a refund: a predicate, or inclusive ranges such as `[[200, 399]]`.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export type RefundIf<R = unknown, C = unknown> =
   | ((status: number, request: R, context: C) => MaybePromise<boolean>)
   | readonly (readonly [number, number])[];
 
-/** Where a limit counts, and what happens if that store fails. */
+/** Where middleware keeps its counters, and what happens if that store fails. */
 export interface StoreOptions extends Pick<SharedOptions, "deadlineMs" | "onStoreError" | "refusalMemoryMs"> {
-  /** A store as for `shared`, such as `"redis://127.0.0.1:6379"`. It needs `name`. Without it this process counts. */
+  /**
+   * The store, such as `"redis://127.0.0.1:6379"` or anything else that `shared` accepts. Requires `name`. By default
+   * the counters are in this process's memory.
+   */
   readonly store?: SharedOptions["store"] | undefined;
 }
 
-/** What can be set beside a limit, whatever the framework. Functions get the framework's own arguments. */
+/**
+ * The middleware options common to all frameworks. Callbacks receive the framework's own arguments.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
-  /** `false` turns the limit off: nothing is counted, and no function of yours is called. */
+  /** `false` turns the limit off: nothing is counted, and none of your callbacks run. Defaults to `true`. */
   readonly enabled?: boolean | undefined;
-  /** The name that clients see. In a stack its policies get numbers: `login-0`, `login-1`. */
+  /**
+   * The name shown in the `RateLimit` headers. Several policies are numbered: `login-0`, `login-1`. With `store` it is
+   * required, and separates this limit from others. Defaults to the name of a shared limiter, or `default`.
+   */
   readonly name?: string | undefined;
-  /** Where the key comes from: `byIp()`, which is the default, `byHeader(name)`, a function, or a list of these. */
+  /**
+   * Which requests share a counter: `byIp()`, `byHeader(name)`, a function of the request, or an array of these.
+   * Defaults to `byIp()`.
+   */
   readonly key?: KeySource<R, C> | undefined;
-  /** Permits that a request takes; 1 by default. A function can return 0 for a free request. */
+  /** The permits that a request takes, or a function that returns them, with 0 for a free request. Defaults to 1. */
   readonly cost?: number | ((request: R, context: C) => MaybePromise<number>) | undefined;
-  /** Returns whether a request is not limited. */
+  /**
+   * Returns `true` to exempt a request from this limit.
+   *
+   * @param request - The framework's request, or its context in Koa and Hono.
+   * @param context - The framework's second argument, such as Express's response or a worker's `env`.
+   */
   readonly skip?: ((request: R, context: C) => MaybePromise<boolean>) | undefined;
-  /** Gives the permits back if the handler answers with such a status: `(status) => status < 400` counts failures. */
+  /**
+   * Refunds a request whose response status matches. For example, `(status) => status < 400` counts only failures. By
+   * default nothing is refunded.
+   */
   readonly refundIf?: RefundIf<R, C> | undefined;
-  /** Whether to count and report only: every request goes on, and no fields are sent. */
+  /**
+   * Counts requests and reports would-be denials as warnings, but denies nothing and sends no headers. Defaults to
+   * `false`.
+   */
   readonly dryRun?: boolean | undefined;
-  /** What happens to a request without a key: `"allow"`, or `"deny"` with status 403. By default it passes and warns. */
+  /**
+   * What to do with a request that has no key: `"allow"` it unlimited, or `"deny"` it with status 403. By default it is
+   * allowed, with a warning the first time.
+   */
   readonly onMissingKey?: "allow" | "deny" | undefined;
-  /** Whether to count the requests by which browsers ask for permission (CORS preflight). */
+  /** Also counts CORS preflight requests. Defaults to `false`. */
   readonly countPreflight?: boolean | undefined;
-  /** Refuses a key for so long once it goes over the limit. For a limiter that is made here. */
+  /**
+   * How long a key is blocked once it exceeds the limit, in milliseconds. By default there is no lockout. Ignored if
+   * you pass an existing limiter.
+   */
   readonly lockoutMs?: number | undefined;
-  /** How many keys a limiter that is made here can hold. */
+  /** The maximum number of keys to store. Defaults to 100,000. Ignored if you pass an existing limiter. */
   readonly maxIdentities?: number | undefined;
-  /** The clock of a limiter that is made here. */
+  /**
+   * The time source, such as a `ManualClock` in tests. Defaults to the system clock. Cannot be combined with `store`,
+   * and is ignored if you pass an existing limiter.
+   */
   readonly clock?: Clock | undefined;
 }
 
-/** Options with those that depend on the framework. */
+/**
+ * The middleware options, including those that depend on the framework.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
 export interface Options<R, C> extends LimitOptions<R, C> {
+  /** Produces a custom response to a denied request. Its signature depends on the framework. */
   readonly onDenied?: unknown;
+  /** Gives each route separate counters, in Fastify and Nest. Defaults to `false`. */
   readonly perRoute?: boolean | undefined;
 }
 
@@ -90,7 +171,7 @@ const NAMES = [
   "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];
 
-/** Throws if an option is wrong. */
+/** Throws if an option is invalid. */
 export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platform<R, C>, warn: Warn): void {
   checkOptions(options, ...NAMES, ...(platform.route ? ["perRoute"] : []));
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
@@ -121,7 +202,7 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
   }
 }
 
-/** Throws if one of these options is given and has another type. */
+/** Throws if one of these options is set to a value of another type. */
 export function checkTypes<O>(options: O, type: "boolean" | "function" | "string", ...names: (keyof O & string)[]): void {
   for (const name of names) {
     const value = options[name];
@@ -129,20 +210,23 @@ export function checkTypes<O>(options: O, type: "boolean" | "function" | "string
   }
 }
 
-/** Returns the names of a limiter's policies; none for the usual ones. */
+/** Returns the names of a limiter's policies, or `undefined` for the default names. */
 export function namesOf<R, C>({ policies, name: own }: RequestLimiter, { name = own, names }: LimitOptions<R, C>) {
   if (name === undefined || names !== undefined) return names;
   if (policies.length > 1) return policies.map((_, index) => `${name}-${index}`);
   return typeof name === "string" ? [name] : wrongType("name", name, "a string");
 }
 
-/** What the limits of routes take from the plugin of Fastify or the module of Nest. */
+/** The options that route limits inherit from the Fastify plugin or the Nest module. */
 export type Defaults = StoreOptions & Pick<LimitOptions<never, never>, "enabled">;
 
 /** The names of these options. */
 export const DEFAULTS: readonly string[] = ["enabled", "store", ...OF_A_STORE];
 
-/** Returns the options that a route takes from the application. In a store the route is also its name. */
+/**
+ * Returns the options that a route inherits from the application. With a store, the route also becomes the limit's
+ * name.
+ */
 export function inherited(defaults: Defaults, route: string): Defaults & { readonly name?: string } {
   const taken = Object.fromEntries(Object.entries(defaults).filter(([name]) => DEFAULTS.includes(name)));
   return defaults.store === undefined ? taken : { ...taken, name: route.replace(/[^ -~]+/g, encodeURIComponent) };

@@ -3,47 +3,49 @@ import type { Taken } from "./charges.js";
 import type { Options } from "./options.js";
 import type { Warn } from "./warnings.js";
 
-/** A value, or a promise of it. */
+/**
+ * A value, or a promise of it.
+ *
+ * @typeParam T - The type of the value.
+ */
 export type MaybePromise<T> = T | PromiseLike<T>;
 
-/**
- * Calls `next` with the value: at once, unless it is a promise. So a request waits only if something is asynchronous.
- */
+/** Calls `next` with the value, synchronously unless it is a promise, so that in-memory checks do not cost a tick. */
 export function then<T, U>(value: MaybePromise<T>, next: (value: T) => MaybePromise<U>): MaybePromise<U> {
   return isPromise(value) ? value.then(next) : next(value);
 }
 
 export function isPromise<T>(value: MaybePromise<T>): value is PromiseLike<T> {
-  // Promises of a worker's remote calls are functions.
+  // The promises of Workers RPC calls are functions.
   return ((typeof value === "object" && value !== null) || typeof value === "function") && "then" in value;
 }
 
 /**
- * How a framework gives a request. `R` is what it calls the request; `C` is its second argument, such as the response
- * of Express or the environment of a worker.
+ * Adapts a framework to the common middleware code. `R` is its request type. `C` is its second argument, such as
+ * Express's response or a worker's environment.
  */
 export interface Platform<R, C> {
-  /** Whether requests have a client address. If not, an option has to say where the key comes from. */
+  /** Whether requests carry a client address. If not, the `key` option is required. */
   readonly hasAddress: boolean;
   method(request: R): string;
-  /** Returns the lines of a header in their order. The name is in lower case. */
+  /** Returns the values of a header in order. `name` is lowercase. */
   lines(request: R, name: string): readonly string[];
-  /** Returns the client's address as the framework knows it, which may have been told to trust proxies. */
+  /** Returns the client's address as the framework reports it, which may be configured to trust proxies. */
   address(request: R, context: C): string | undefined;
   /** Returns the address of the connection, which no header can change. */
   peer(request: R, context: C): string | undefined;
-  /** Returns the object that stands for the request in every middleware, whatever framework it is for. */
+  /** Returns the object that identifies the request across all middleware, whatever their framework. */
   identity(request: R): object;
   /** Whether this is one of several processes that serve the same clients. */
   readonly isWorker?: boolean;
-  /** Returns whether the framework believes every forwarding header. */
+  /** Returns whether the framework trusts every proxy. */
   trustsAll?(request: R): boolean;
-  /** Returns the method and the pattern of the request's route, where a limit for all routes can know it. */
+  /** Returns the method and the pattern of the request's route, if an application-wide limit can know them. */
   readonly route?: (request: R) => string;
-  /** What to write so that a limit runs after a login, for a warning. */
+  /** Advice for a warning: how to run the limit after authentication. */
   readonly runLater?: string;
-  /** Checks the options that only this framework has, and separates them from the others. */
+  /** Validates the framework-specific options, and separates them from the common ones. */
   translate?(options: Options<R, C>, warn: Warn): [common: Options<R, C>, own: object];
-  /** Is called with each decision, and the policy that it refers to. */
+  /** Called with each decision, and the policy that it refers to. */
   decided?(taken: Taken<R, C>, policy: Policy, options: Options<R, C>): void;
 }

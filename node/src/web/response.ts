@@ -1,30 +1,30 @@
 import type { Field, Refusal } from "../http.js";
 
-/** Returns the headers of a refusal. Its body is ASCII; the length is also that of an answer to HEAD. */
+/** Returns the content headers of a denial. The body is ASCII; its length is set explicitly so that HEAD gets it too. */
 export function headersOf({ contentType, body }: Refusal): Record<string, string> {
   return { "content-type": contentType, "content-length": String(body.length) };
 }
 
-/** Returns what `onDenied` has returned, if it is a response. One without a status of its own gets that of the refusal. */
+/** Returns the result of `onDenied` if it is a response. A status of 200 is replaced by that of the denial. */
 export function ownRefusal(answer: unknown, { status }: Refusal): Response | undefined {
-  // Not by `instanceof`: adapters replace the class.
+  // Not `instanceof`, because adapters replace the class.
   const response = answer as Response | undefined;
   if (typeof response?.headers?.get !== "function") return undefined;
   if (response.status !== 200 || goesOn(response)) return response;
   return new Response(response.body, { status, headers: response.headers });
 }
 
-/** Returns whether a middleware of Next lets the request go on to a page or a route. */
+/** Returns whether a Next middleware response lets the request continue to a page or a route. */
 export function goesOn({ headers }: Response): boolean {
   return headers.has("x-middleware-next") || headers.has("x-middleware-rewrite");
 }
 
-/** Lists to which the application can have added, from another server. */
+/** List headers that the application may have forwarded from an upstream server. */
 const LISTS = ["ratelimit-policy", "ratelimit"];
-/** Fields that belong together. */
+/** The legacy headers, which only make sense as a set. */
 const OLDER = ["x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"];
 
-/** Returns the fields to set. What the application has passed on from another server stays, after ours. */
+/** Returns the headers to set. Items forwarded from an upstream server are kept, after ours. */
 export function joined(headers: Headers, fields: readonly Field[]): Field[] {
   const hasOlder = fields.some(([name]) => OLDER.includes(name)) && OLDER.some((name) => headers.has(name));
   return fields.flatMap(([name, value]): Field[] => {
@@ -34,14 +34,14 @@ export function joined(headers: Headers, fields: readonly Field[]): Field[] {
   });
 }
 
-/** Returns the response with the fields: the same one, unless its headers cannot be changed. */
+/** Adds the headers to a response, copying it if its headers are immutable. */
 export function withFields(response: Response, fields: readonly Field[]): Response {
   const all = joined(response.headers, fields);
   try {
     for (const [name, value] of all) response.headers.set(name, value);
     return response;
   } catch {
-    // As fetch() and Response.redirect() return them. What only opens a connection cannot be made again.
+    // Responses from fetch() and Response.redirect() are immutable. A protocol upgrade cannot be copied.
     if (response.status < 200) return response;
     const changeable = new Response(response.body, response);
     for (const [name, value] of all) changeable.headers.set(name, value);

@@ -1,6 +1,6 @@
-// Where each runtime has a client's address. Never in a header that the client can write.
+// Where each runtime provides the client's IP address. It never comes from a header that the client controls.
 
-/** Names the runtime, by what only it has. */
+/** Detects the runtime by its globals. */
 function find(): "workerd" | "deno" | "bun" | "other" {
   if ("Deno" in globalThis) return "deno";
   if ("Bun" in globalThis) return "bun";
@@ -9,17 +9,17 @@ function find(): "workerd" | "deno" | "bun" | "other" {
 
 export const runtime = find();
 
-/** What Deno hands to a handler beside the request. */
+/** Deno's second argument to a handler. */
 interface DenoInfo {
   readonly remoteAddr?: { readonly hostname?: string };
 }
 
-/** What Bun hands to a handler beside the request. */
+/** Bun's second argument to a handler. */
 interface BunServer {
   requestIP?(request: Request): { readonly address: string } | null;
 }
 
-/** Returns the client's address. `context` is what the runtime hands to the handler after the request. */
+/** Returns the client's address. `context` is the handler's second argument. */
 export function addressOf(request: Request, context: unknown): string | undefined {
   switch (runtime) {
     case "workerd":

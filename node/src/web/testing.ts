@@ -6,14 +6,18 @@ import { warnOnce } from "./warnings.js";
 const collected = new FinalizationRegistry<WeakRef<RequestLimiter>>((gone) => attached.limiters.delete(gone));
 const warn = warnOnce();
 
-/** Notes that a middleware uses this limiter. */
+/** Records that middleware uses this limiter, for `clearLimits`. */
 export function register(limiter: RequestLimiter): void {
   const reference = new WeakRef(limiter);
   attached.limiters.add(reference);
   collected.register(limiter, reference);
 }
 
-/** Turns the limits of all middlewares off, and returns the function that turns them on again. For tests. */
+/**
+ * Turns off all rate limit middleware in this process, for tests.
+ *
+ * @returns A function that turns it back on.
+ */
 export function disableLimits(): () => void {
   let isDisabled = true;
   attached.disabled += 1;
@@ -23,7 +27,11 @@ export function disableLimits(): () => void {
   };
 }
 
-/** Removes the counts of all middlewares, also those in a store that other processes use. For tests. */
+/**
+ * Resets the counters of all rate limit middleware, for tests.
+ *
+ * This also clears their counters in a shared store, which other processes may be using.
+ */
 export async function clearLimits(): Promise<void> {
   for (const reference of [...attached.limiters]) {
     const limiter = reference.deref();

@@ -1,6 +1,6 @@
 import { report } from "../internal.js";
 
-/** Reports a problem and what to write instead. `about` separates problems that have the same code. */
+/** Reports a problem and how to fix it. `about` distinguishes problems that have the same code. */
 export type Warn = (code: string, message: string, about?: string) => void;
 
 /** Returns a function that reports each problem once. */
@@ -9,7 +9,7 @@ export function warnOnce(): Warn {
   return (code, message, about = "") => {
     if (reported.has(code + about)) return;
     reported.add(code + about);
-    // The texts of core begin with their code.
+    // Messages from the core already start with their code.
     report({ code, message: message.startsWith(code) ? message : `${code}: ${message}` });
   };
 }

@@ -1,4 +1,4 @@
-//! The way from a store to its function in JavaScript and back. All of it runs in JavaScript's thread.
+//! Carries requests from a store to its JavaScript callback, and replies back. It all runs on the JavaScript thread.
 
 use super::recent::Recent;
 use crate::number::decimal;
@@ -17,12 +17,12 @@ use ratelimit_redis_script::Client;
 type Answer = Result<String, String>;
 type Woken = Mutex<VecDeque<u64>>;
 
-/// The requests of all such stores, and the tasks that wait for answers without a caller.
+/// The requests of all callback stores, and the background tasks that await replies without a caller.
 #[derive(Default)]
 pub(super) struct Exchange {
     unsent: Mutex<VecDeque<Vec<String>>>,
     open: Mutex<Recent<(Option<Answer>, Option<Waker>)>>,
-    /// Each with the time at which it is given up. A task is not there while it runs.
+    /// Each task with its expiry time. A task is taken out while it is polled.
     tasks: Mutex<Recent<(u64, Option<Task<()>>)>>,
     woken: Arc<Woken>,
 }
@@ -32,7 +32,7 @@ impl Exchange {
         !(self.unsent.lock().is_empty() && self.woken.lock().is_empty())
     }
 
-    /// Runs the tasks that can go on, and returns the next request.
+    /// Polls the woken tasks, and returns the next request.
     pub(super) fn next_request(&self) -> Vec<String> {
         let next_woken = || self.woken.lock().pop_front();
         while let Some(task) = next_woken() {
@@ -59,7 +59,7 @@ impl Exchange {
     }
 }
 
-/// Leads to one function. It is weak, because the tasks of the exchange hold it.
+/// The channel to one callback. It references the exchange weakly, because the exchange's tasks hold channels.
 #[derive(Clone)]
 pub(super) struct Channel {
     exchange: Weak<Exchange>,
@@ -85,7 +85,7 @@ impl Client for Channel {
         Box::pin(Request(number, self.exchange.clone()))
     }
 
-    /// Old tasks end when a new one comes, so they need no timer.
+    /// Expired tasks are dropped when a new one is spawned, so they need no timer.
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let Some(exchange) = self.exchange.upgrade() else { return };
         let now_ms = clock::system().now_ms();

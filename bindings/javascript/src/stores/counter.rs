@@ -1,4 +1,4 @@
-//! A store that is a function which counts calls. Unlike core's `Function`, it also learns of answers that come late.
+//! A store backed by an increment function. Unlike the core's `Function`, it also sees replies that arrive late.
 
 use super::Opened;
 use super::channel::Channel;

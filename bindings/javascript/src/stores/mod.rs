@@ -1,4 +1,4 @@
-//! Opens limiters in stores: at an address, or behind a function in JavaScript.
+//! Opens limiters in stores: by URL, or behind a JavaScript callback.
 
 mod channel;
 mod counter;
@@ -26,7 +26,7 @@ use wasm_bindgen::prelude::wasm_bindgen;
 /// What the stores of an engine share.
 #[derive(Clone)]
 pub(crate) struct Stores {
-    /// Tells the senders of this engine from those of others in the process.
+    /// Distinguishes this engine's callbacks from those of other engines in the process.
     number: u64,
     defaults: Options,
     exchange: Arc<Exchange>,
@@ -42,24 +42,24 @@ static ENGINES: AtomicU64 = AtomicU64::new(0);
 
 type Opened = core::result::Result<Arc<dyn Backend>, OpenError>;
 
-/// Options are a packed list of names and values, as `ratelimit-any` reads them. `sender` is the number of a function in
-/// JavaScript, which gets the store's requests.
+/// Options are a packed list of names and values, as `ratelimit-any` parses them. `sender` is the ID of the JavaScript
+/// callback that receives the store's requests.
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
-    /// Opens a limiter at an address.
+    /// Opens a limiter in the store at a URL.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn at_address(&self, policies: &[f64], options: &[u8], address: String) -> Result<u32> {
         self.open(policies, &self.options(options)?.address(&address))
     }
 
-    /// Opens a limiter whose function counts calls.
+    /// Opens a limiter whose callback increments a counter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_counter(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
         self.behind(policies, options, sender, counter::open)
     }
 
-    /// Opens a limiter whose function sends commands to Redis.
+    /// Opens a limiter whose callback sends commands to Redis.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_redis(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
         self.behind(policies, options, sender, |channel, name, policies| {
@@ -67,7 +67,7 @@ impl Engine {
         })
     }
 
-    /// Opens a limiter whose function takes messages to where the records of its keys are.
+    /// Opens a limiter whose callback delivers messages to remote records, such as those of a Durable Object.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_records(&self, policies: &[f64], options: &[u8], sender: f64, description: String) -> Result<u32> {
         self.behind(policies, options, sender, move |channel, name, policies| {
@@ -75,20 +75,20 @@ impl Engine {
         })
     }
 
-    /// Applies such a message to a record, which is empty for a new key. Returns the reply, when the record ends, and the
-    /// new record, in which each character stands for a byte.
+    /// Applies a message from `in_records` to a record, which is empty for a new key. Returns the reply, the record's
+    /// expiry time, and the new record as a binary string.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn apply_to_record(&self, message: String, record: &[u8], now_ms: f64) -> Result<Vec<String>> {
         records::apply(&message, record.into(), now_ms)
     }
 
-    /// Returns the next request: its number, its sender and its words. It is empty if there is none.
+    /// Returns the next request: its ID, its sender and its arguments. It is empty if there is none.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn next_request(&self) -> Vec<String> {
         self.stores().exchange.next_request()
     }
 
-    /// Takes the answer to a request, or the message of its error.
+    /// Delivers the reply to a request, or its error message.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn answer(&self, request: f64, text: String, is_error: bool) {
         self.stores().exchange.answer(saturated(request), if is_error { Err(text) } else { Ok(text) });
@@ -102,18 +102,18 @@ impl Engine {
 }
 
 impl Engine {
-    /// Reads options.
+    /// Parses packed options.
     pub fn options(&self, packed: &[u8]) -> Result<Options> {
         let set = |options: Options, [name, value]: &[&[u8]; 2]| options.set(text(name), text(value));
         Ok(unpack(packed)?.as_chunks().0.iter().try_fold(self.stores().defaults, set)?)
     }
 
-    /// Opens a limiter and returns its number.
+    /// Opens a limiter and returns its ID.
     pub fn open(&self, policies: &[f64], options: &Options) -> Result<u32> {
         Ok(self.add(options.open(&policy::read(policies)?)?))
     }
 
-    /// Does the same for `new Limiter` with a path, whose errors name that option.
+    /// Opens a limiter in a file store for `new Limiter` with `path`, so that errors name that option.
     #[cfg(not(target_os = "unknown"))]
     pub fn open_folder(&self, policies: &[f64], options: &[u8], path: &str) -> Result<u32> {
         let opened = self.options(options)?.folder(path).open(&policy::read(policies)?);

@@ -1,4 +1,4 @@
-//! Items that live for a short time, by numbers that are never used again.
+//! A queue of short-lived items, addressed by IDs that are never reused.
 
 use alloc::collections::VecDeque;
 
@@ -26,7 +26,7 @@ impl<T> Recent<T> {
         item
     }
 
-    /// Removes the oldest item, if it has ended.
+    /// Removes the oldest item if it has expired.
     pub(super) fn remove_oldest(&mut self, has_ended: impl FnOnce(&T) -> bool) -> Option<T> {
         has_ended(self.get(self.first)?).then(|| self.remove(self.first))?
     }

@@ -1,8 +1,8 @@
-//! A store whose records are elsewhere, such as in a Durable Object. Each operation travels there as a message.
+//! A store whose records are remote, such as in a Durable Object. Each operation is sent there as a message.
 //!
-//! A message has five lines: the operation, its numbers, the time of a test or nothing, the policies, and those of the
-//! view. A reply is one number, or those of a decision. The two sides can have different versions during a deployment, so
-//! the meaning of a message never changes.
+//! A message has five lines: the operation, its numbers, a test's timestamp or nothing, the policies, and the view's
+//! policies. A reply is one number, or the numbers of a decision. The two sides may run different versions during a
+//! deployment, so the meaning of a message must never change.
 
 use super::channel::Channel;
 use crate::decision::KINDS;
@@ -17,16 +17,17 @@ use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent
 use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
 use ratelimit_redis_script::Client;
 
-/// The shards of one limit. With one for each key, `clear` could not find them, and each key would take a database.
+/// The number of shards per limit. With one object per key, `clear` could not find them all, and each key would need
+/// its own database.
 ///
-/// This number, the hash and the names of keys say where stored counters are, so they cannot change.
+/// This number, the hash and the key names locate stored counters, so they must never change.
 const SHARDS: usize = 16;
 
 #[derive(Clone)]
 struct Elsewhere {
     channel: Channel,
     description: String,
-    /// Names the counts. It is stored data, as the names of keys are.
+    /// The name and the policy string. It is part of the storage key, so its format must never change.
     limit: String,
     policies: String,
     view: String,
@@ -101,7 +102,7 @@ fn name_of(key: KeyRef<'_>) -> String {
     ratelimit_redis_script::key::name("", key).escape_ascii().to_string()
 }
 
-/// Chooses by the hash FNV-1a, with its halves folded.
+/// Picks the shard by FNV-1a, with the halves of the hash folded.
 fn shard_of(name: &str) -> usize {
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     (hash ^ (hash >> 16)) as usize % SHARDS
@@ -121,7 +122,7 @@ pub(super) fn apply(message: &str, mut record: Vec<u8>, now_ms: f64) -> Result<V
         Reply::Decision(decision) => write_decision(&decision),
         reply => decimal(reply.count()),
     };
-    // The end is by the store's clock, also if a test has given another time.
+    // The expiry uses the store's clock, even if a test supplied another time.
     let ends_at_ms = now_ms + records.ends_at(&record).map_err(damaged)?.saturating_sub(at_ms);
     Ok([reply, decimal(ends_at_ms), record.into_iter().map(char::from).collect()].into())
 }
@@ -139,7 +140,7 @@ fn read_operation(name: &str, numbers: &str) -> Option<Operation<()>> {
     })
 }
 
-/// The wait is last, and left out if waiting never helps.
+/// Encodes a decision for a message. `retry_after_ms` is last, and omitted if waiting never helps.
 fn write_decision(made: &Decision) -> String {
     let small = [made.kind as u32, made.blocked.into(), made.policy.into(), made.limit, made.remaining, made.cost];
     let numbers = small.into_iter().map(u64::from).chain([made.at_ms, made.reset_after_ms]).chain(made.retry_after_ms);

@@ -1,5 +1,5 @@
-//! Cuts one part out of the whole module. All parts share the memory, the stack and the table of functions of the first one,
-//! and call each other through that table.
+//! Extracts one part from the whole module. All parts share the first one's memory, stack and function table, and call
+//! each other through that table.
 
 use crate::Result;
 use crate::reach::Owners;
@@ -77,7 +77,7 @@ fn called_across(module: &Module, owner: &impl Fn(FunctionId) -> usize) -> BTree
     called
 }
 
-/// Replaces a function by a call of its entry in the table.
+/// Replaces a function's body with an indirect call through its table entry.
 fn forward(module: &mut Module, function: FunctionId, table: TableId, place: i32) {
     let signature = module.types.get(module.funcs.get(function).ty()).clone();
     let arguments: Vec<_> = signature.params().iter().map(|kind| module.locals.add(*kind)).collect();
@@ -100,7 +100,7 @@ fn keep_constants(module: &mut Module, part: usize, owners: &[Option<usize>]) ->
         return Err("expected constants at a fixed address".into());
     };
     if part == 0 {
-        // Zeros take almost no room once they are compressed.
+        // Zeros cost almost nothing after compression.
         let others = read_only.value.iter_mut().zip(owners).filter(|(_, owner)| **owner > Some(0));
         others.for_each(|(byte, _)| *byte = 0);
         return Ok(());

@@ -17,7 +17,7 @@ fn main() -> Result<()> {
     let bytes = fs::read(input)?;
     let owners = reach::owners(&bytes, &Module::from_buffer(&bytes)?)?;
     fs::create_dir_all(format!("{folder}/parts"))?;
-    // A module cannot be copied, so each part begins with the file again.
+    // A module cannot be cloned, so each part parses the file again.
     for (part, (name, _)) in reach::PARTS.iter().enumerate() {
         let mut module = Module::from_buffer(&bytes)?;
         // With the list of features wasm-bindgen would add a second table, which wasm-opt before version 110 damages.

@@ -21,10 +21,10 @@ const STORES: usize = 3;
 
 /// Functions with these words in their mangled names run only after a store was opened, whoever calls them.
 const NEED_A_STORE: [&str; 4] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange"];
-/// The compiler may have merged a shorter function with an equal one of another name.
+/// The compiler may have merged a shorter function with an identical one of another name.
 const DISTINCT_BYTES: usize = 80;
 
-/// A function by its index, or a constant by its place in the file.
+/// A function by its index, or a constant by its byte range in the file.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Item {
     Function(usize),
@@ -33,7 +33,7 @@ enum Item {
 
 /// Indexes into [`PARTS`].
 pub struct Owners {
-    /// By the index of a function in the file of the linker.
+    /// Keyed by a function's index in the linker's output.
     pub functions: HashMap<usize, usize>,
     /// For each byte of the first segment of data, which is read-only.
     pub constants: Vec<Option<usize>>,
@@ -88,13 +88,13 @@ pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
     Ok(owners)
 }
 
-/// What the linker has written. All places are offsets in the file.
+/// The linker's output. All positions are file offsets.
 #[derive(Default)]
 struct Linked {
     bodies: Vec<Range<usize>>,
     segments: Vec<Range<usize>>,
     symbols: Vec<Option<Item>>,
-    /// The symbol that each place refers to.
+    /// The symbol referenced at each offset.
     references: BTreeMap<usize, usize>,
 }
 
