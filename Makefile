@@ -41,6 +41,10 @@ playground: build-javascript ## Build the page that shows limits at work, and se
 	node node/playground/build.mjs "$(TARGET)/playground"
 	node node/playground/serve.mjs "$(TARGET)/playground" "$(or $(PORT),0)"
 
+docs: check-docs ## Build the documentation site, with API references and the playground, in target/site
+	@echo "To view it, run this and open http://127.0.0.1:8000/"
+	@echo "  $(PYTHON) -m http.server --bind 127.0.0.1 --directory $(TARGET)/site"
+
 test: ## Test Rust, C, Python and JavaScript, with Redis
 	@$(RUN) test
 
@@ -126,5 +130,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground test test-all check tools fix fix-node library install npm release-check
+.PHONY: help demo demo-shared playground docs test test-all check tools fix fix-node library install npm release-check
 include tests/rules.mk benches/rules.mk

@@ -74,10 +74,10 @@ def venv(name: str, requirements: str) -> str:
     fi\n"""
 
 
-def npm_ci(omit: str, *marks: str) -> str:
-    """Installs node/test/package.json, unless one of the marks says that it is. Leaves the first mark."""
+def npm_ci(omit: str, *marks: str, directory: str = "node/test") -> str:
+    """Installs a directory's package.json, unless one of the marks says that it is. Leaves the first mark."""
     is_ready = " || ".join(f"cmp -s package-lock.json node_modules/.{mark}" for mark in marks)
-    return f"cd node/test; {is_ready} || {{ npm ci {omit}; cp package-lock.json node_modules/.{marks[0]}; }}"
+    return f"cd {directory}; {is_ready} || {{ npm ci {omit}; cp package-lock.json node_modules/.{marks[0]}; }}"
 
 
 def unittest(folder: str, pattern: str = "test*.py", python: str = "$PYTHON") -> str:
@@ -150,6 +150,10 @@ BUILDS = {
     # The package for users needs nothing of the tests.
     "build-bundler": build(npm_ci("--omit=dev", "for-builds", "for-tests"), needs="node"),
     "build-javascript": build("node node/test/build.mjs", "build-wasm build-bundler"),
+    "build-rustdoc": build(f'RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going', needs="cargo cc"),
+    "build-site-tools": build(
+        venv("site", "site/requirements.txt") + npm_ci("", "for-site", directory="site"), needs="python3.11 venv node"
+    ),
 }
 
 if IS_RELEASE:
@@ -247,13 +251,22 @@ CHECK = {
         cargo clippy --locked --package ratelimit-core -- --deny warnings --deny clippy::float_arithmetic
         cargo clippy {NO_STD} -- --deny warnings
         cargo clippy {NO_STD} --features serde -- --deny warnings
-        cargo clippy --locked --package ratelimit-tower --no-default-features -- --deny warnings
-        RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going""",
+        cargo clippy --locked --package ratelimit-tower --no-default-features -- --deny warnings""",
         needs="cargo cc rustfmt clippy",
     ),
+    "check-docs": Step(
+        """tools="$CARGO_TARGET_DIR/python/site/bin" parts="$CARGO_TARGET_DIR/site-parts"
+        node node/playground/build.mjs "$parts/playground"
+        cd site; export NO_COLOR=1
+        "$tools/python" python_api.py
+        node_modules/.bin/typedoc --out "$parts/typescript"
+        # With ruff on the PATH, mkdocstrings wraps long signatures.
+        PATH="$tools:$PATH" mkdocs build --site-dir "$CARGO_TARGET_DIR/site" """,
+        "build-rustdoc build-javascript build-site-tools",
+    ),
     "check-python": Step(
-        f""""$BIN/ruff" check --quiet scripts benches tests/released tests/docs tests/soak tests/web
-        "$BIN/ruff" format --check --quiet scripts benches tests
+        f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
+        "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
@@ -270,7 +283,7 @@ PACKAGES = {
 }
 
 FORMAT = build(
-    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts benches tests
+    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts site benches tests
     cd python; {RUFF} check --fix {PYTHON_SOURCES}; {RUFF} format {PYTHON_SOURCES}""",
     "build-venv",
     "cargo rustfmt",

@@ -59,6 +59,7 @@ TOOLS = {
     "php": Tool("php-cli", "php"),
     "pkg-config": Tool("pkg-config", "pkgconf"),
     "postgresql": Tool("postgresql", "postgresql", "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"),
+    "python3.11": Tool(probe='"$PYTHON" -c "import tomllib"', advice="Python 3.11 or later"),
     "redis-server": Tool("redis-server", "redis"),
     "ruby": Tool("ruby ruby-ffi ruby-rack puma", probe="command -v puma && ruby -rffi -rrack -e 1"),
     "rustfmt": Tool(probe="cargo fmt --version", rustup="component add rustfmt"),

@@ -1,0 +1,96 @@
+# The site of `make docs`. hooks.py supplies the pages, each at its path in the repository, and expands the * in `nav`.
+site_name: ratelimit
+docs_dir: static
+use_directory_urls: false
+hooks: [hooks.py]
+extra_css: [site.css]
+extra: { generator: false }
+
+# Every warning fails the build.
+strict: true
+validation: { omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn }
+
+theme:
+  name: material
+  font: false
+  favicon: playground/icon.svg
+  icon: { logo: material/speedometer }
+  palette:
+    - { media: "(prefers-color-scheme: light)", scheme: default, primary: custom, accent: custom }
+    - { media: "(prefers-color-scheme: dark)", scheme: slate, primary: custom, accent: custom }
+  features: [content.code.copy, navigation.footer, search.highlight, toc.follow]
+
+markdown_extensions:
+  - attr_list
+  - pymdownx.highlight
+  - pymdownx.superfences
+  # The same anchors as on GitHub.
+  - toc: { permalink: true, toc_depth: 4, slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } }
+
+plugins:
+  - search:
+      separator: '[\s\-,:;!=\[\]()"`/]+|\.(?!\d)|&[lg]t;'
+      # With the default of 1000, one word in a title outranks a text that has all the words.
+      fields: { title: { boost: 4 } }
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [../python]
+          options:
+            extensions: [python_api.py]
+            filters: ["!^_"]
+            inherited_members: true
+            merge_init_into_class: true
+            show_if_no_docstring: true
+            summary: { classes: true, functions: true }
+            show_bases: false
+            show_source: false
+            show_root_toc_entry: false
+            show_symbol_type_heading: true
+            separate_signature: true
+            show_signature_annotations: true
+            docstring_section_style: list
+            line_length: 100
+
+nav:
+  - Home: README.md
+  - Quick start for Python: docs/quickstart/python.md
+  - Quick start for JavaScript: docs/quickstart/javascript.md
+  - Concepts: docs/concepts.md
+  - All pages: docs/README.md
+  - Guides:
+      - docs/guides/login.md
+      - docs/guides/plans.md
+      - docs/guides/pacing.md
+      - docs/guides/*
+      - examples/README.md
+  - Languages:
+      - docs/languages/python.md
+      - docs/languages/python-web.md
+      - docs/languages/javascript.md
+      - docs/languages/javascript-web.md
+      - docs/languages/rust.md
+      - docs/languages/*
+  - Reference:
+      - docs/reference/limits.md
+      - docs/reference/operations.md
+      - docs/reference/http.md
+      - docs/reference/stores.md
+      - docs/reference/redis.md
+      - docs/reference/file-store.md
+      - docs/reference/cluster.md
+      - docs/reference/*
+      - docs/decisions-format.md
+  - Python API: [api/python/*]
+  - TypeScript API: [api/typescript/*]
+  - Rust API: api/rust.md
+  - Playground: playground/index.html
+  - Comparison: docs/comparison.md
+  - Performance: docs/performance.md
+  - Upgrading: docs/upgrading.md
+  - Changelog: CHANGELOG.md
+  - Internals:
+      - ARCHITECTURE.md
+      - CONTRIBUTING.md
+      - docs/internals/*
+      - Design decisions: [docs/decisions/*]
