@@ -8,7 +8,7 @@ CARGO ?= cargo
 PYTHON ?= python3
 PREFIX ?= /usr/local
 TARGET := $(or $(CARGO_TARGET_DIR),target)
-# The tests set RATELIMIT_BUILT. Then `demo` and `install` use the files in that folder, and build nothing.
+# The tests set RATELIMIT_BUILT. Then `demo` and `install` use the files in that directory, and build nothing.
 BUILT := $(or $(RATELIMIT_BUILT),$(TARGET)/release)
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 RUN := $(PYTHON) scripts/run.py
@@ -16,13 +16,13 @@ RUN := $(PYTHON) scripts/run.py
 override LOG := $(value LOG)
 export LOG
 
-##@ Start
+##@ Getting started
 
 help: ## List the targets
 	@awk 'BEGIN { FS = ":[^#]*## " } /^##@/ { print "\n" substr($$0, 5) } \
 		/^[a-z][a-z-]*:.*## / { printf "  make %-23s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: ## Test three limits on a made-up log, or on yours with LOG=FILE
+demo: ## Replay a generated access log, or yours with LOG=FILE, against three limits
 ifndef RATELIMIT_BUILT
 	@command -v $(CARGO) >/dev/null || { echo "needs Rust: see https://rustup.rs" >&2; exit 1; }
 	$(CARGO) build --locked --release --package ratelimit-cli --no-default-features
@@ -33,11 +33,11 @@ endif
 		--limit "bucket 20 + 1/s; 2000/hour" -- "$${LOG:-$(TARGET)/demo/access.log}"
 	@echo; echo "The plot is $(TARGET)/demo/plot.svg."
 
-demo-shared: build-wheel ## Start Redis and three web workers, and show that they allow one limit together
+demo-shared: build-wheel ## Start Redis and three web workers, and show that they enforce one shared limit
 	@command -v redis-server >/dev/null || $(RUN) --tools test-redis
 	$(TARGET)/python/venv/bin/python examples/shared-workers/demo.py
 
-playground: build-javascript ## Build the page that shows limits at work, and serve it on 127.0.0.1 (PORT, or a free one)
+playground: build-javascript ## Build the interactive playground and serve it on 127.0.0.1 (PORT, or a free port)
 	node node/playground/build.mjs "$(TARGET)/playground"
 	node node/playground/serve.mjs "$(TARGET)/playground" "$(or $(PORT),0)"
 
@@ -51,18 +51,18 @@ test: ## Test Rust, C, Python and JavaScript, with Redis
 test-all: ## Run every test
 	@$(RUN) test test-rest
 
-check: ## Check format, lints, types, documentation and generated files. Changes nothing
+check: ## Check formatting, lints, types, the documentation site and generated files. Changes no source file
 	@$(RUN) check
 
-tools: ## Install what `make test` needs, with sudo or brew. FOR=test-rest names other targets
+tools: ## Install the tools for `make test`, with sudo or brew. FOR=test-rest selects another target
 	@$(RUN) --tools $(or $(FOR),test)
 
-fix: fix-node ## Format the code and write the generated files: vectors and C headers
+fix: fix-node ## Format the code, and regenerate the test vectors and C headers
 	$(PYTHON) tests/reference/generate.py
 	$(CARGO) xtask header
 	@$(RUN) format
 
-fix-node: ## Write what the JavaScript of the npm package shares with its Rust
+fix-node: ## Regenerate the constants that the npm package's JavaScript shares with its Rust
 	RATELIMIT_WRITE=1 $(CARGO) test --locked --package ratelimit-javascript --all-features border
 
 ##@ Packages
@@ -72,7 +72,7 @@ library: ## Build the C library
 	$(CARGO) rustc --locked --release --package ratelimit-c --lib --crate-type cdylib,staticlib
 
 # Under sudo there is no cargo, as a rule. Then what `make library` has built is installed.
-install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) ## Install the C library to PREFIX (/usr/local). DESTDIR is put before it
+install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) ## Install the C library under PREFIX (/usr/local). DESTDIR is prepended
 	DESTDIR="$(DESTDIR)" bindings/c/install/install.sh "$(BUILT)" "$(VERSION)" "$(PREFIX)"
 
 npm: build-javascript ## Pack the npm package with this platform's addon, as one archive in target/npm
@@ -80,26 +80,26 @@ npm: build-javascript ## Pack the npm package with this platform's addon, as one
 	rm -rf "$(TARGET)/npm"
 	RATELIMIT_BUILT="$(BUILT)" node node/test/pack.mjs "$(TARGET)/npm"
 
-release-check: ## Build and pack everything as for a release, and test that. Publishes nothing
+release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
 
 ##@ Parts of `make test`
 
-test-rust: ## The crates
-test-rust-docs: ## The Rust examples in comments and pages
-test-redis: ## The Redis store, with servers that the tests start
-test-c: ## C and C++ programs, and the declarations as other languages read them
+test-rust: ## The Rust crates
+test-rust-docs: ## The Rust examples in doc comments and in the manual
+test-redis: ## The Redis store, against servers that the tests start
+test-c: ## C and C++ programs, and the header as FFI tools parse it
 test-c-install: ## The installed C library, found by pkg-config and CMake
-test-python: ## The wheel
-test-python-web: ## Its web limits, in real servers
-test-python-types: ## Its stubs, and the released Python programs
-test-javascript: ## The npm package in Node.js, as addon and as WebAssembly
-test-javascript-stores: ## Its limits in Redis and clusters
-test-javascript-folder: ## Its limits in a folder
-test-javascript-pages: ## The JavaScript examples in pages
-test-web: ## One table of requests against the web frameworks of Rust, Python and JavaScript
-test-command: ## The command's released flags, and the console examples in pages
-test-model: ## The model in Python that writes the vectors
+test-python: ## The Python wheel
+test-python-web: ## The Python middleware, in real servers
+test-python-types: ## The type stubs, and programs written for released versions
+test-javascript: ## The npm package in Node.js, as a native addon and as WebAssembly
+test-javascript-stores: ## The npm package with the Redis and cluster stores
+test-javascript-folder: ## The npm package with the file store
+test-javascript-pages: ## The JavaScript examples in the manual
+test-web: ## The same HTTP test cases against the Rust, Python and JavaScript middleware
+test-command: ## The CLI's released flags, and the console examples in the manual
+test-model: ## The Python reference model that generates the test vectors
 test-scripts: ## The scripts that run these tests
 
 ##@ What `make test-all` adds
@@ -107,21 +107,21 @@ test-scripts: ## The scripts that run these tests
 test-rest: ## All of these
 test-go: ## The Go module
 test-java: ## The Java library
-test-web-languages: ## The table of requests against servers in Go and Java
+test-web-languages: ## The HTTP test cases against the Go and Java middleware
 test-ruby: ## Ruby over the C library
 test-php: ## PHP over the C library
 test-luajit: ## LuaJIT and nginx over the C library
-test-languages-page: ## The examples for these three
+test-languages-page: ## The Ruby, PHP and LuaJIT examples in the manual
 test-runtimes: ## The npm package in Bun, Deno, workerd, Next and Chromium
-test-wasi: ## The command as WebAssembly
+test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
-test-no-std: ## Core without the standard library
-test-loom: ## Every order in which two threads can meet in the table
+test-no-std: ## The core crate without the standard library
+test-loom: ## Every interleaving of two threads in the key table, with loom
 test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
-test-postgres: ## A store of one's own in PostgreSQL
-test-cluster: ## Processes that share a limit, killed, paused and disconnected
-test-cluster-model: ## Every order of events for the rules of the cluster store
+test-postgres: ## A custom store in PostgreSQL
+test-cluster: ## The cluster store, with killed, paused and partitioned processes
+test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 test-%:
 	@$(RUN) $@
