@@ -4,8 +4,8 @@
 //! - **Open:** requests fail at once.
 //! - **Probing:** a background task peeks four times a second, or else one call a second is sent. Any reply closes it.
 //!
-//! Where the shards are unknown, it opens only for the key that failed last, until different keys have failed after a
-//! second without any reply.
+//! Where the shards are unknown, it opens only for the keys that have failed, until different keys have failed after a
+//! second without any reply. Even then the other keys have a probe of their own, which busy keys of a dead shard cannot take.
 
 use super::backend::{Backend, Sent, Times, Transport};
 use super::health::{Health, Probing};
@@ -36,8 +36,8 @@ impl Supervisor {
     pub(super) fn breaker(&self, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
         let health = match (self.transport, key) {
             (Transport::Connections, _) => self.backend.health(key),
-            (Transport::Shards(_), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
-            _ => Arc::clone(self.limit.health()),
+            (Transport::Shards(2..), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
+            _ => Arc::clone(&self.limit.health),
         };
         Breaker { health, transport: self.transport, key_hash, sent: (0, 0) }
     }
@@ -70,7 +70,11 @@ impl Breaker {
     pub(super) fn reject(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
         // `clear` concerns all servers of such a store, and this is only one of them.
         let is_for_all = self.transport.reports_health() && self.key_hash.is_none();
-        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !self.health.take_probe(now_ms))
+        let is_probe = || {
+            let is_other_key = self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
+            if is_other_key { self.health.take_probe_for_other_key(now_ms) } else { self.health.take_probe(now_ms) }
+        };
+        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !is_probe())
     }
 
     pub(super) fn sending(&mut self, now_ms: u64) {
@@ -84,7 +88,7 @@ impl Breaker {
     pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             Err(Failure::Error(cause)) if !self.transport.reports_health() => {
-                self.health.key_failed(self.key_hash.unwrap_or(0), self.sent.0);
+                self.health.key_failed(self.key_hash.unwrap_or(0), self.sent.0, now_ms);
                 // Requests that were in flight together count as one failure, like those on one lost connection.
                 if self.health.epoch() == self.sent.1 {
                     self.health.failed(now_ms, cause);
@@ -108,7 +112,7 @@ impl Breaker {
     pub(super) fn timed_out(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
         let failure = self.health.explain(began_ms, deadline_ms, now_ms);
         if !failure.is_busy() {
-            self.health.key_failed(self.key_hash.unwrap_or(0), began_ms);
+            self.health.key_failed(self.key_hash.unwrap_or(0), began_ms, now_ms);
         }
         failure
     }
@@ -120,9 +124,14 @@ impl Breaker {
     }
 
     fn cause(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
-        let concerns_key =
-            || self.transport != Transport::UnknownShards || self.health.concerns(self.key_hash.unwrap_or(0));
+        let concerns_key = || {
+            self.transport != Transport::UnknownShards || self.health.fails_all_keys() || self.has_key_failed(now_ms)
+        };
         self.health.skipped(deadline_ms, now_ms).filter(|_| concerns_key())
+    }
+
+    fn has_key_failed(&self, now_ms: u64) -> bool {
+        self.health.has_key_failed(self.key_hash.unwrap_or(0), now_ms)
     }
 }
 

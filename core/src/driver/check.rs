@@ -60,7 +60,7 @@ impl Supervisor {
         let Some(failure) = denied.failure else { return self.request(block, at_ms, Mode::Immediate) };
         // The store has just failed, and would cost a second deadline. The block is sent when it is back.
         let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
-        let mut ticket = self.ticket(block, now_ms, Mode::Immediate);
+        let mut ticket = self.ticket(block, now_ms, at_ms.is_some(), Mode::Immediate);
         self.limit.deny_cache.lookup_blocks(&mut ticket, block);
         self.observe(block, &ticket, None, now_ms);
         let breaker = self.breaker(Some(key), ticket.key_hash());
@@ -96,7 +96,8 @@ impl Check {
         lockout: Option<(KeyRef<'_>, u64)>,
     ) -> Call<Outcome> {
         let lockout = lockout.map(|(key, for_ms)| {
-            let mut ticket = supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), mode);
+            let mut ticket =
+                supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), at_ms.is_some(), mode);
             supervisor.limit.deny_cache.lookup(&mut ticket, operation, None, true);
             Lockout { key: OwnedKey::new(key), for_ms, at_ms, ticket }
         });

@@ -5,6 +5,7 @@
 //! [`Ticket`], and what it shows counts only if nothing that could outdate it happened while it was in flight.
 
 mod denial;
+mod filter;
 mod observation;
 mod table;
 mod ticket;
@@ -14,15 +15,16 @@ pub(super) use ticket::Ticket;
 
 use super::operation::{Operation, OwnedKey, Reply};
 use crate::decision::Decision;
+use crate::error::MAX_WINDOW_MS;
 use crate::hash::Seed;
 use crate::key::KeyRef;
 use crate::quota::Limits;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use denial::StoreClock;
+use filter::Filter;
 use observation::Observation;
-use table::{Entry, Id, Table};
+use table::{Entry, Id, Lockout, Table};
 use unconfirmed::Unconfirmed;
 
 /// More denials than this are not cached.
@@ -36,8 +38,8 @@ const SWEEP_MS: u64 = 1_000;
 pub(super) struct DenyCache {
     seed: Seed,
     state: Lock<State>,
-    /// The bit [`Id::bit`] of every key with a block. It is read without the lock.
-    blocked_keys: AtomicU64,
+    /// The keys with a block, for a store on this machine.
+    blocked_keys: Filter,
     /// 1 while a block is unconfirmed. It is read without the lock.
     has_unconfirmed: AtomicU64,
 }
@@ -97,9 +99,9 @@ impl DenyCache {
     /// Returns false if an operation can neither change nor meet a block. It takes no lock.
     #[inline]
     pub(super) fn concerns_blocks(&self, operation: Operation<KeyRef<'_>>) -> bool {
-        let keys = self.blocked_keys.load(Ordering::Relaxed);
+        let may_be_blocked = |key: &KeyRef<'_>| self.blocked_keys.may_contain(Id::new(*key, &self.seed).hash);
         matches!(operation, Operation::Block { .. })
-            || (keys != 0 && operation.key().is_none_or(|key| keys & Id::new(*key, &self.seed).bit() != 0))
+            || (self.blocked_keys.is_used() && operation.key().is_none_or(may_be_blocked))
     }
 
     /// Sees the reply to a request, or `None` if it has failed. A late reply can follow a failure.
@@ -129,8 +131,8 @@ impl DenyCache {
                 seen.update_denial(entry, has_room_for_denial);
                 seen.update_blocks(entry, has_room_for_block, &mut state.unconfirmed)
             });
-            if state.table.get(&id).is_some_and(Entry::has_block) {
-                self.blocked_keys.fetch_or(id.bit(), Ordering::Relaxed);
+            if !ticket.is_tracked && state.table.get(&id).is_some_and(Entry::has_block) {
+                self.blocked_keys.insert(id.hash);
             }
             change
         })
@@ -162,9 +164,9 @@ impl DenyCache {
         let Some(id) = &check.id else { return Err(0) };
         self.state.lock().table.update(id, |entry| match entry.lockout {
             _ if check.number < entry.reset => Err(0),
-            Some((until_ms, settled)) if check.number < settled => Err(until_ms),
+            Some(other) if other.settled.is_none_or(|settled| check.number < settled) => Err(other.until_ms),
             _ => {
-                entry.lockout = Some((until_ms, u64::MAX));
+                entry.lockout = Some(Lockout { until_ms, settled: None });
                 Ok(())
             }
         })
@@ -175,15 +177,22 @@ impl DenyCache {
         self.has_unconfirmed.load(Ordering::Relaxed) != 0
     }
 
-    /// Returns up to `count` unconfirmed blocks that are due to be resent, each with its remaining time.
-    pub(super) fn blocks_to_resend(&self, count: usize, now_ms: u64) -> Vec<(OwnedKey, u64)> {
-        self.update(|state| {
-            self.sweep(state, now_ms);
-            let State { table, unconfirmed, .. } = state;
-            let left_ms = |id| table.get(id)?.unconfirmed_until_ms?.checked_sub(now_ms).filter(|left_ms| *left_ms > 0);
-            let due = unconfirmed.next_batch(count, now_ms);
-            due.filter_map(|(id, key)| Some((key.clone(), left_ms(id)?))).collect()
-        })
+    /// Returns the next unconfirmed block that is due to be resent, with its remaining time at `now_ms`. The passes are
+    /// paced by `clock_ms`, the clock of deadlines.
+    pub(super) fn next_to_resend(&self, now_ms: u64, clock_ms: u64) -> Option<(OwnedKey, u64)> {
+        let State { table, unconfirmed, .. } = &mut *self.state.lock();
+        loop {
+            let (id, key) = unconfirmed.next(clock_ms)?;
+            let left_ms = table.get(id).and_then(|entry| entry.unconfirmed_until_ms?.checked_sub(now_ms));
+            if let Some(left_ms @ 1..=MAX_WINDOW_MS) = left_ms {
+                return Some((key.clone(), left_ms));
+            }
+        }
+    }
+
+    /// Removes what has expired, at most once a second.
+    pub(super) fn sweep(&self, now_ms: u64) {
+        self.update(|state| self.sweep_locked(state, now_ms));
     }
 
     /// See [`Unconfirmed::claim_resender`].
@@ -208,7 +217,10 @@ impl DenyCache {
     }
 
     fn begin(&self, state: &mut State, ticket: &mut Ticket, operation: Operation<KeyRef<'_>>) {
-        self.sweep(state, ticket.sent_ms);
+        // A call's own time can be far in the future, and must not expire other keys.
+        if !ticket.has_own_time {
+            self.sweep_locked(state, ticket.sent_ms);
+        }
         state.sequence += 1;
         ticket.number = state.sequence;
         match (&ticket.id, operation) {
@@ -230,21 +242,20 @@ impl DenyCache {
         }
     }
 
-    fn sweep(&self, state: &mut State, now_ms: u64) {
+    fn sweep_locked(&self, state: &mut State, now_ms: u64) {
         if now_ms < state.sweep_at_ms {
             return;
         }
         state.sweep_at_ms = now_ms + SWEEP_MS;
-        let (is_full, mut blocked_keys) = (state.table.denials >= MAX_DENIALS, 0);
+        let is_full = state.table.denials >= MAX_DENIALS;
         state.table.update_all(|entry| {
             entry
                 .denial
                 .take_if(|denial| !denial.holds(now_ms) || (is_full && denial.received_ms + SWEEP_MS <= now_ms));
             entry.block.take_if(|block| block.until_ms <= now_ms);
             entry.unconfirmed_until_ms.take_if(|until_ms| *until_ms <= now_ms);
-            blocked_keys |= if entry.has_block() { entry.id.bit() } else { 0 };
         });
-        self.blocked_keys.store(blocked_keys, Ordering::Relaxed);
+        self.blocked_keys.keep_only(state.table.entries().filter(|entry| entry.has_block()).map(|entry| entry.id.hash));
         state.unconfirmed.retain(|id| state.table.get(id).is_some_and(|entry| entry.unconfirmed_until_ms.is_some()));
     }
 }

@@ -1,7 +1,7 @@
 //! The path of one operation to a store on this machine, which replies before `send` returns.
 //!
 //! It follows the rules of `request.rs`, but a check must not allocate. So no denial is cached, and the deny cache only
-//! holds the blocks that this process has made.
+//! holds the blocks that this process has made. Only making one, by `block` or a lockout, can allocate.
 
 use super::backend::{Sent, Times, Transport};
 use super::mode::Mode;
@@ -19,12 +19,12 @@ impl Supervisor {
         at_ms: Option<u64>,
         mode: Mode,
     ) -> Outcome {
-        let at_ms = at_ms.or_else(|| self.given_time_ms());
+        let (has_own_time, at_ms) = (at_ms.is_some(), at_ms.or_else(|| self.given_time_ms()));
         if let Some(reply) = self.answer_in_process(operation, at_ms) {
             return reply.into();
         }
-        if self.transport != Transport::Memory && self.limit.deny_cache.concerns_blocks(operation) {
-            return self.request_with_blocks(operation, at_ms, mode);
+        if self.limit.deny_cache.concerns_blocks(operation) && self.transport != Transport::Memory {
+            return self.request_with_blocks(operation, at_ms, has_own_time, mode);
         }
         let result = self.send_directly(operation, at_ms, mode);
         self.wake_waiters(operation);
@@ -36,10 +36,11 @@ impl Supervisor {
         self: &Arc<Self>,
         operation: Operation<KeyRef<'_>>,
         at_ms: Option<u64>,
+        has_own_time: bool,
         mode: Mode,
     ) -> Outcome {
         let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
-        let mut ticket = self.ticket(operation, now_ms(), mode);
+        let mut ticket = self.ticket(operation, now_ms(), has_own_time, mode);
         self.limit.deny_cache.lookup_blocks(&mut ticket, operation);
         let result = self.send_directly(ticket.to_send(operation), at_ms, mode);
         let now_ms = now_ms();
@@ -56,10 +57,14 @@ impl Supervisor {
         at_ms: Option<u64>,
         mode: Mode,
     ) -> Result<Reply, Failure> {
-        let (health, now_ms) = (self.limit.health(), || self.limit.clock.now_ms());
+        let (health, now_ms) = (&self.limit.health, || self.limit.clock.now_ms());
         let (is_troubled, whole_ms) = (health.is_troubled(), self.settings.deadline_ms);
         let is_open = is_troubled && health.skipped(whole_ms, now_ms()).is_some();
-        let deadline_ms = if is_open { 0 } else { whole_ms.min(mode.timeout_ms(whole_ms)) };
+        let deadline_ms = match mode {
+            _ if is_open => 0,
+            Mode::Immediate => whole_ms,
+            mode => whole_ms.min(mode.timeout_ms(whole_ms)),
+        };
         let result = match self.backend.send(operation, Times { at_ms, deadline_ms, send_until_ms: u64::MAX }) {
             Sent::Done(Err(Failure::Silence(cause))) if !is_open && deadline_ms < whole_ms => Err(Failure::Busy(cause)),
             Sent::Done(result) => result,
@@ -88,7 +93,7 @@ impl Supervisor {
                 reply.into()
             }
             Err(failure) => {
-                self.fall_back(operation, at_ms.unwrap_or_else(|| self.time_ms()), mode, failure, self.limit.health())
+                self.fall_back(operation, at_ms.unwrap_or_else(|| self.time_ms()), mode, failure, &self.limit.health)
             }
         }
     }

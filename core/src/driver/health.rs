@@ -5,12 +5,16 @@ use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::{fmt, mem};
 
 /// After so many consecutive failures a server has failed.
 const MAX_FAILURES: u32 = 5;
 /// How often a call may probe a server that has failed.
 const PROBE_MS: u64 = 1_000;
+/// How many failed keys are remembered, and for how long.
+const MAX_FAILED_KEYS: usize = 16;
+const FAILED_KEY_MS: u64 = 5_000;
 /// A timer that is later than this shows that the process itself had no time.
 const LATE_MS: u64 = 100;
 
@@ -37,13 +41,14 @@ struct State {
     failures: u32,
     /// All failures so far. Requests that were sent at the same count were in flight together.
     epoch: u64,
-    /// The hash of the key that failed last, if nothing was answered since.
-    failed_key: Option<u64>,
+    /// The hashes of the last keys that have failed since the last reply, each with the time.
+    failed_keys: Vec<(u64, u64)>,
     /// Whether different keys have failed, after a second without any reply.
     fails_all_keys: bool,
     is_busy: bool,
     is_probed: bool,
     probe_at_ms: u64,
+    other_key_probe_at_ms: u64,
     last_error: Option<String>,
 }
 
@@ -58,7 +63,8 @@ impl Health {
         let mut state = self.state.lock();
         (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
         (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
-        (state.failed_key, state.fails_all_keys) = (None, false);
+        (state.fails_all_keys, state.other_key_probe_at_ms) = (false, 0);
+        state.failed_keys.clear();
         self.is_troubled.store(0, Ordering::Relaxed);
     }
 
@@ -129,11 +135,7 @@ impl Health {
     /// Returns true to one caller a second, which then probes the server. While a background task probes, none does.
     pub fn take_probe(&self, now_ms: u64) -> bool {
         let mut state = self.state.lock();
-        let is_due = now_ms >= state.probe_at_ms && !state.is_probed;
-        if is_due {
-            state.probe_at_ms = now_ms + PROBE_MS;
-        }
-        is_due
+        !state.is_probed && take_turn(&mut state.probe_at_ms, now_ms)
     }
 
     /// Returns the right to probe the server in the background, unless another task has it.
@@ -156,17 +158,38 @@ impl Health {
     }
 
     /// Notes which key a failure concerned. Its request was sent at `sent_ms`.
-    pub(super) fn key_failed(&self, key_hash: u64, sent_ms: u64) {
+    pub(super) fn key_failed(&self, key_hash: u64, sent_ms: u64, now_ms: u64) {
         let mut state = self.state.lock();
-        let is_other_key = state.failed_key.replace(key_hash).is_some_and(|last| last != key_hash);
-        state.fails_all_keys |= is_other_key && sent_ms >= state.answered_ms + PROBE_MS;
+        state.failed_keys.retain(|(other, _)| *other != key_hash);
+        state.fails_all_keys |= !state.failed_keys.is_empty() && sent_ms >= state.answered_ms + PROBE_MS;
+        state.failed_keys.truncate(MAX_FAILED_KEYS - 1);
+        state.failed_keys.insert(0, (key_hash, now_ms));
     }
 
-    /// Returns whether the failures so far say anything about a key.
-    pub(super) fn concerns(&self, key_hash: u64) -> bool {
-        let state = self.state.lock();
-        state.fails_all_keys || state.failed_key == Some(key_hash)
+    pub(super) fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
+        self.state
+            .lock()
+            .failed_keys
+            .iter()
+            .any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
     }
+
+    pub(super) fn fails_all_keys(&self) -> bool {
+        self.state.lock().fails_all_keys
+    }
+
+    /// Returns true once a second, independently of [`take_probe`](Health::take_probe).
+    pub(super) fn take_probe_for_other_key(&self, now_ms: u64) -> bool {
+        take_turn(&mut self.state.lock().other_key_probe_at_ms, now_ms)
+    }
+}
+
+fn take_turn(due_ms: &mut u64, now_ms: u64) -> bool {
+    let is_due = now_ms >= *due_ms;
+    if is_due {
+        *due_ms = now_ms + PROBE_MS;
+    }
+    is_due
 }
 
 /// The right to probe a server in the background. It ends when this value is dropped.

@@ -3,7 +3,8 @@
 use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
 use super::health::Health;
-use super::operation::{Operation, Reply};
+use super::operation::{Failure, Operation, Reply};
+use super::resend::Backoff;
 use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::config::Config;
@@ -15,7 +16,7 @@ use crate::policy::Policy;
 use crate::queue::Queue;
 use crate::quota::{Limits, limits_of};
 use crate::records::Records;
-use crate::sync::Once;
+use crate::sync::{Lock, Once};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -29,8 +30,13 @@ pub struct Limit {
     pub(super) clock: Clock,
     pub(super) queue: Arc<Queue>,
     pub(super) deny_cache: DenyCache,
-    /// The state of each server, unless the store reports its own. With several, a last one is for `clear`.
+    /// The state of the store as a whole, unless it reports its own.
+    pub(super) health: Arc<Health>,
+    /// The state of each shard, if there are several.
     pub(super) shards: Vec<Arc<Health>>,
+    /// Why the store did not answer the last try of a waiter. Waiters behind it send nothing, and give this reason.
+    pub(super) last_try: Lock<Option<Failure>>,
+    pub(super) backoff: Lock<Backoff>,
     pub(super) warnings: Warnings,
     /// The local fallback. It is created at its first use.
     local: Once<Option<Limiter>>,
@@ -46,13 +52,16 @@ impl Limit {
         max_waiters: u32,
         clock: Clock,
     ) -> Result<Arc<Limit>, Error> {
-        let shards = if let Transport::Shards(count @ 2..) = backend.transport() { count + 1 } else { 1 };
+        let shards = if let Transport::Shards(count @ 2..) = backend.transport() { count } else { 0 };
         Ok(Arc::new(Limit {
             name: name.into(),
             rules: ViewRules::new(Records::new(policies)?),
             clock,
             queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
             deny_cache: DenyCache::default(),
+            health: Arc::default(),
+            last_try: Lock::default(),
+            backoff: Lock::default(),
             shards: (0..shards).map(|_| Arc::default()).collect(),
             warnings: Warnings::default(),
             local: Once::new(),
@@ -67,12 +76,6 @@ impl Limit {
             !local.is_empty()
         };
         self.used_local().is_some_and(has_keys) || self.deny_cache.holds_any(now_ms)
-    }
-
-    /// Returns the state of the store as a whole.
-    #[inline]
-    pub(super) fn health(&self) -> &Arc<Health> {
-        &self.shards[self.shards.len() - 1]
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {

@@ -15,8 +15,8 @@ pub(super) enum Mode {
     Strict { timeout_ms: u64 },
     /// The rollback of a grant. It is sent even while the circuit breaker is open, but then nobody waits for it.
     Rollback { left_ms: i64 },
-    /// Another attempt to store a block that the store has not confirmed.
-    Resend,
+    /// Another attempt to store a block that the store has not confirmed. So many others may follow its success.
+    Resend { followers: u8 },
 }
 
 impl Mode {
@@ -29,7 +29,7 @@ impl Mode {
     pub(super) fn timeout_ms(self, deadline_ms: u64) -> u64 {
         let with_overtime = |left_ms| OVERTIME_MS.min(deadline_ms).saturating_add_signed(left_ms);
         match self {
-            Mode::Immediate | Mode::Resend => deadline_ms,
+            Mode::Immediate | Mode::Resend { .. } => deadline_ms,
             Mode::Waiting { left_ms } => with_overtime(left_ms),
             Mode::Strict { timeout_ms } => timeout_ms,
             Mode::Rollback { left_ms } => with_overtime(left_ms).min(deadline_ms),

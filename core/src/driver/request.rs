@@ -88,16 +88,15 @@ impl Supervisor {
         at_ms: Option<u64>,
         mode: Mode,
     ) -> Call<Outcome> {
-        // Cached denials expire by the limiter's clock, so a call with a time of its own neither uses nor leaves one.
-        let caches_denial = at_ms.is_none() && mode.has_fallback();
+        let has_own_time = at_ms.is_some();
         let (at_ms, now_ms) = (at_ms.or_else(|| self.given_time_ms()), self.limit.clock.now_ms());
         if let Some(reply) = self.answer_in_process(operation, at_ms) {
             return Call::done(reply.into());
         }
 
-        let mut ticket = self.ticket(operation, at_ms.unwrap_or(now_ms), mode);
+        let mut ticket = self.ticket(operation, at_ms.unwrap_or(now_ms), has_own_time, mode);
         let locks_out = self.settings.lockout_ms.is_some() && mode == Mode::Immediate;
-        let max_age_ms = caches_denial.then_some(self.settings.refusal_memory_ms);
+        let max_age_ms = (!has_own_time && mode.has_fallback()).then_some(self.settings.refusal_memory_ms);
         if let Some(denial) = self.limit.deny_cache.lookup(&mut ticket, operation, max_age_ms, locks_out) {
             return Call::done(Reply::Decision(denial).into());
         }
@@ -116,7 +115,9 @@ impl Supervisor {
         let rejection = match mode {
             Mode::Waiting { .. } if timeout_ms == 0 => Some(Failure::Busy(TIMED_OUT.into())),
             Mode::Strict { .. } | Mode::Rollback { .. } => None,
-            Mode::Immediate | Mode::Waiting { .. } | Mode::Resend => in_flight.breaker.reject(deadline_ms, now_ms),
+            Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => {
+                in_flight.breaker.reject(deadline_ms, now_ms)
+            }
         };
         if let Some(failure) = rejection {
             return Call::done(in_flight.finish(Err(failure)));
@@ -126,7 +127,7 @@ impl Supervisor {
         let send_until_ms = match mode {
             Mode::Strict { .. } => ends_ms,
             Mode::Rollback { .. } => now_ms + LATE_MS,
-            Mode::Immediate | Mode::Waiting { .. } | Mode::Resend => ends_ms.min(now_ms + deadline_ms),
+            Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
         let is_awaited = !matches!(mode, Mode::Rollback { .. }) || !in_flight.breaker.is_open(deadline_ms, now_ms);
         in_flight.breaker.sending(now_ms);
@@ -208,9 +209,11 @@ impl Work<Outcome> for Request {
         if let Some(result) = result {
             self.sent = None;
             breaker.observe(&result, now_ms);
-            // A request that was never sent is explained at its deadline, like every other one without a reply.
-            if !matches!(result, Err(Failure::Silence(_))) {
-                return Ok(in_flight.finish(result));
+            match result {
+                // Connections know at the deadline whether a request that they never sent waited for a silent server.
+                Err(Failure::Silence(_)) if supervisor.transport.reports_health() => {}
+                Err(Failure::Silence(cause)) => return Ok(in_flight.finish(Err(Failure::Busy(cause)))),
+                result => return Ok(in_flight.finish(result)),
             }
         }
 
@@ -297,6 +300,9 @@ impl InFlight {
         {
             supervisor.discard(key, reply.decision(), self.at_ms);
         }
+        if let Mode::Resend { followers } = self.mode {
+            supervisor.resent(true, followers, self.at_ms);
+        }
     }
 
     /// Handles the failure of a request whose caller has cancelled it: a write still has to reach the fallback.
@@ -306,6 +312,9 @@ impl InFlight {
             let now_ms = self.at_ms.unwrap_or_else(|| supervisor.time_ms());
             supervisor.observe(operation, &self.ticket, None, now_ms);
             supervisor.keep_missed_write(operation, now_ms, self.mode, failure, self.breaker.health());
+            if let Mode::Resend { .. } = self.mode {
+                supervisor.resent(false, 0, self.at_ms);
+            }
         }
     }
 }

@@ -23,6 +23,7 @@ struct Wait {
     caller: Caller,
     /// The try or look that is under way.
     call: Option<Call<Outcome>>,
+    is_trying: bool,
     /// Set if the store did not answer the last try.
     was_busy: Option<bool>,
     /// What was found before the first poll, unless it was to sleep.
@@ -36,7 +37,14 @@ impl Supervisor {
             let cost = validate_cost(cost)?;
             self.validate(&Operation::Decide { key, cost, take: true }, None)?;
             let caller = Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout));
-            let mut wait = Wait { supervisor: Arc::clone(self), caller, call: None, was_busy: None, first: None };
+            let mut wait = Wait {
+                supervisor: Arc::clone(self),
+                caller,
+                call: None,
+                is_trying: false,
+                was_busy: None,
+                first: None,
+            };
             let first = wait.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
             wait.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
             Ok(Call::running(wait))
@@ -58,9 +66,21 @@ impl Supervisor {
         self.request_directly(operation, Some(now_ms), Mode::of_try(left_ms)).reply.decision()
     }
 
-    /// Counts the last of these.
+    /// Peeks without a request, or each caller of a long queue would load the store.
+    fn look(&self, key: KeyRef<'_>, cost: u32, now_ms: u64) -> Outcome {
+        if let Some(denial) = self.limit.deny_cache.last_denial(key, self.rules().limits, cost, now_ms) {
+            return Reply::Decision(denial).into();
+        }
+        let (mut decision, failure) = (self.rules().plain_decision(cost, now_ms), self.limit.last_try.lock().clone());
+        if failure.is_some() {
+            (decision.degraded, decision.decided_by) = (true, DecidedBy::Nobody);
+        }
+        Outcome { reply: Reply::Decision(decision), failure }
+    }
+
+    /// Counts the last [`attempt`](Supervisor::attempt) of a call.
     pub fn count_attempt(&self, decision: &Decision) {
-        self.count(decision, decision.degraded.then(|| !self.limit.health().is_troubled()));
+        self.count(decision, decision.degraded.then(|| !self.limit.health.is_troubled()));
     }
 }
 
@@ -77,6 +97,9 @@ impl Wait {
             self.call = None;
             let decided = outcome.map(|outcome| {
                 self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
+                if is_remote && self.is_trying {
+                    *limit.last_try.lock() = outcome.failure;
+                }
                 outcome.reply.decision()
             });
             let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
@@ -93,6 +116,7 @@ impl Wait {
                 }
             };
             let key = self.caller.key.as_key();
+            self.is_trying = take;
             self.call = Some(if take || !is_remote {
                 supervisor.request(
                     Operation::Decide { key, cost, take },
@@ -100,10 +124,7 @@ impl Wait {
                     Mode::of_try(self.caller.left_ms(now_ms)),
                 )
             } else {
-                // A look sends nothing, or each caller of a long queue would load the store.
-                let known = limit.deny_cache.last_denial(key, rules.limits, cost, now_ms);
-                let decision = known.unwrap_or_else(|| rules.plain_decision(cost, now_ms));
-                Call::done(Reply::Decision(decision).into())
+                Call::done(supervisor.look(key, cost, now_ms))
             });
         }
     }

@@ -2,8 +2,10 @@
 
 use crate::world::{World, done};
 use ratelimit_core::driver::OnFailure::{Allow, Local};
-use ratelimit_core::driver::{Failure, Operation, Transport};
+use ratelimit_core::driver::{Failure, Operation, Settings, Step, Supervisor, Transport};
 use ratelimit_core::{AsKey, DecidedBy};
+use std::sync::Arc;
+use std::task::Waker;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -57,4 +59,45 @@ fn an_unconfirmed_block_denies_for_its_remaining_time_and_takes_nothing() {
     assert_eq!(world.checked("eve", 1).decided_by, DecidedBy::Store);
     world.advance(3_000_000);
     assert_eq!(world.checked("eve", 1).remaining, 2);
+}
+
+#[test]
+fn a_call_resends_one_block_at_a_time_and_backs_off_after_a_failure() {
+    let world = World::over(Transport::UnknownShards, "999/second", Allow);
+    ["eve", "mal"].iter().for_each(|key| _ = world.failed(block(key), busy()));
+    let resends_after = |ms| {
+        world.advance(ms);
+        let mut call = world.check("ada", 1);
+        world.answer(world.open() - 1, None);
+        done(&mut call);
+        world.open()
+    };
+    assert_eq!([resends_after(0), resends_after(15_999)], [1, 1]);
+    for pause_ms in [1_000, 2_000, 4_000, 8_000, 16_000, 16_000] {
+        world.answer(0, Some(busy()));
+        assert_eq!([resends_after(pause_ms - 1), resends_after(1)], [0, 1]);
+    }
+}
+
+#[test]
+fn a_call_with_its_own_time_leaves_the_blocks_of_other_keys() {
+    let world = World::over(Transport::Shards(1), "5/second", Local);
+    world.failed(block("eve"), busy());
+    world.advance(1_000);
+    let mut peek = world.handle.start(Operation::Remaining("ada".as_key()), Some(24 * HOUR_MS));
+    world.answer_all();
+    assert!(matches!(peek.poll(Waker::noop()), Step::Done(Ok(_))));
+    assert!(world.checked("eve", 1).blocked);
+}
+
+#[test]
+fn no_task_reads_the_clock_of_a_user() {
+    let world = World::new("5/second", Local);
+    let settings = Settings { clock: Some(world.clock.clone().into()), ..Settings::new(|_| {}) };
+    let handle =
+        Supervisor::alone("api", world.handle.policies(), world.server.clone(), settings).map(Arc::new).unwrap();
+    let call = handle.start(block("eve"), None);
+    world.answer(0, Some(busy()));
+    assert!(call.wait().unwrap().decision().blocked);
+    assert_eq!(Arc::strong_count(&handle), 1, "in C the clock is freed with the limiter");
 }

@@ -71,5 +71,18 @@ fn with_unknown_shards_it_opens_for_all_keys_only_a_second_after_the_last_reply(
     (0..20).for_each(|key| fail(&world, &key.to_string(), 1));
     world.advance(1);
     fail(&world, "bob", 1);
-    assert!(!is_sent(&world, "ada"));
+    assert!(is_sent(&world, "ada") && !is_sent(&world, "cy"), "one other key probes");
+}
+
+#[test]
+fn with_unknown_shards_the_busy_keys_of_a_dead_shard_cannot_take_every_probe() {
+    let world = World::over(Transport::UnknownShards, LIMIT, Allow);
+    world.advance(5_000);
+    ["ada", "eve", "eve", "eve", "mal"].iter().for_each(|key| fail(&world, key, 1));
+    let probes = [(); 5].map(|()| {
+        world.advance(1_000);
+        fail(&world, "eve", 1);
+        is_sent(&world, "ada")
+    });
+    assert_eq!(probes, [false, false, false, false, true], "its own failure is forgotten after five seconds");
 }

@@ -4,6 +4,9 @@
 /// The answer has another form than the script gives it.
 pub const FOREIGN_ANSWER: &str = "the answer is none of the script";
 
+/// A client has not sent a command, because all its connections were in use. That says nothing about the server.
+pub const NOT_SENT: &str = "the client has not answered earlier commands";
+
 /// Returns an error without the arguments that a server or client quotes: they can be a password or a key.
 pub fn without_arguments(error: &str) -> &str {
     [", with args", ", command was"].iter().fold(error, |error, quote| error.split(quote).next().unwrap_or(error))

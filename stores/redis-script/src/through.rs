@@ -3,7 +3,7 @@
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
 use crate::clear::clear;
-use crate::errors::{FOREIGN_ANSWER, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
+use crate::errors::{FOREIGN_ANSWER, NOT_SENT, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
 use crate::key;
 use crate::script::{Plan, Question, Script};
 use alloc::boxed::Box;
@@ -112,5 +112,9 @@ pub(crate) fn command(name: &str, script: &str, key: &str, argument: &str) -> Ve
 
 pub(crate) fn failure(mut error: String) -> Failure {
     error.truncate(without_arguments(&error).len());
-    if is_out_of_memory(&error) { Failure::Busy(error) } else { Failure::Error(error) }
+    match error.as_str() {
+        NOT_SENT => Failure::Silence(error),
+        text if is_out_of_memory(text) => Failure::Busy(error),
+        _ => Failure::Error(error),
+    }
 }

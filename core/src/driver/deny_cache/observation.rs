@@ -69,10 +69,8 @@ impl Observation<'_> {
             if ticket.number < entry.reset_began {
                 return BlockChange::None;
             }
-            if let Some((_, settled)) =
-                entry.lockout.as_mut().filter(|(ends_ms, settled)| *ends_ms <= until_ms && *settled == u64::MAX)
-            {
-                *settled = sequence;
+            if let Some(lockout) = entry.lockout.as_mut().filter(|lockout| lockout.until_ms <= until_ms) {
+                lockout.settled.get_or_insert(sequence);
             }
             if blocked.is_some() {
                 entry

@@ -18,22 +18,25 @@ impl Id {
         let key = StoredKey::<LONG>::of_any_length(key);
         Id { hash: seed.hash(key.used_words()).wrapping_add(key.tag), words: key.words, tag: key.tag }
     }
-
-    /// Returns one of 64 bits, for a filter of keys.
-    pub(super) fn bit(&self) -> u64 {
-        1 << (self.hash % 64)
-    }
 }
 
 /// A block that the store has reported.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Block {
-    /// By the clock of this process, and never too early.
+    /// By the clock of this process. In doubt it is late.
     pub(super) until_ms: u64,
     /// When the last reply with it was observed.
     pub(super) seen: u64,
     /// When this process last sent it, or 0.
     pub(super) made: u64,
+}
+
+/// The last lockout that a denial in this process has started.
+#[derive(Clone, Copy)]
+pub(super) struct Lockout {
+    pub(super) until_ms: u64,
+    /// When its block was confirmed or missed the store.
+    pub(super) settled: Option<u64>,
 }
 
 /// Times without a unit are numbers in the sequence of the cache.
@@ -52,8 +55,7 @@ pub(super) struct Entry {
     /// When a `reset` or `clear` last started, and when one last started or ended.
     pub(super) reset_began: u64,
     pub(super) reset: u64,
-    /// The end in milliseconds of the last lockout, and when its block was confirmed or missed the store.
-    pub(super) lockout: Option<(u64, u64)>,
+    pub(super) lockout: Option<Lockout>,
 }
 
 impl Entry {

@@ -17,6 +17,7 @@ pub(in crate::driver) struct Ticket {
     pub(super) sent_ms: u64,
     /// Its place in the sequence of the cache.
     pub(super) number: u64,
+    pub(super) has_own_time: bool,
     pub(super) has_fallback: bool,
     pub(super) is_tracked: bool,
     pub(super) caches_denial: bool,
@@ -25,13 +26,20 @@ pub(in crate::driver) struct Ticket {
 }
 
 impl Supervisor {
-    /// Returns the ticket for a lookup.
-    pub(in crate::driver) fn ticket(&self, operation: Operation<KeyRef<'_>>, now_ms: u64, mode: Mode) -> Ticket {
+    /// Returns the ticket for a lookup. A call `has_own_time` if `now_ms` is not from the limiter's clock.
+    pub(in crate::driver) fn ticket(
+        &self,
+        operation: Operation<KeyRef<'_>>,
+        now_ms: u64,
+        has_own_time: bool,
+        mode: Mode,
+    ) -> Ticket {
         Ticket {
             id: operation.key().map(|key| Id::new(*key, &self.limit.deny_cache.seed)),
             limits: self.rules().limits,
             sent_ms: now_ms,
             number: 0,
+            has_own_time,
             has_fallback: mode.has_fallback(),
             is_tracked: false,
             caches_denial: false,

@@ -48,17 +48,15 @@ impl Unconfirmed {
         self.keys.retain(|(id, _)| keep(id));
     }
 
-    /// Returns the next keys of the current pass. A new pass starts a second after the last one has ended.
-    pub(super) fn next_batch(&mut self, count: usize, now_ms: u64) -> impl Iterator<Item = &(Id, OwnedKey)> {
+    /// Returns the next key of the current pass. A new pass starts a second after the last one has ended.
+    pub(super) fn next(&mut self, now_ms: u64) -> Option<&(Id, OwnedKey)> {
         if self.left_in_pass == 0 && now_ms >= self.next_pass_ms {
             self.left_in_pass = self.keys.len();
         }
-        let count = count.min(self.left_in_pass);
-        if count > 0 {
-            (self.left_in_pass, self.next_pass_ms) = (self.left_in_pass - count, now_ms + PASS_MS);
-            self.keys.rotate_left(count);
-        }
-        self.keys.range(self.keys.len() - count..)
+        (self.left_in_pass, self.next_pass_ms) = (self.left_in_pass.checked_sub(1)?, now_ms + PASS_MS);
+        let key = self.keys.pop_front()?;
+        self.keys.push_back(key);
+        self.keys.back()
     }
 
     /// Returns the token of the one background task, as long as there are blocks to resend. That task passes its `own`.

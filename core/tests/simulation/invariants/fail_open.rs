@@ -22,8 +22,47 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             violations.require(options.on_failure == OnFailure::Allow, call, "2 fail open: only under allow");
             violations.require(!call.waits(), call, "2 fail open: never for a call that waits");
             violations.require(has_failed(history, made), call, "2 fail open: only while the key's server has failed");
+            violations.require(had_fault(history, made), call, "2 fail open: a healthy shard is probed at once");
         }
     }
+}
+
+/// Returns whether the simulator has really hit the key's shard in the last moments, or its probe is still in flight.
+fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
+    let (scenario, call) = (history.scenario, made.call);
+    let own =
+        || history.requests.iter().filter(|request| request.process == made.slot.process && request.sent < call.ended);
+    // On a connection, a request holds up the later ones until its reply arrives.
+    let has_connections = scenario.store == StoreKind::Connections;
+    let ended_ms =
+        |request: &Request| if has_connections { request.arrived.ms } else { request.read.min(request.dropped).ms };
+    let is_unknown = scenario.store == StoreKind::Client;
+    let is_hit =
+        own().filter(|request| scenario.shard(request.key) == scenario.shard(Some(made.slot.key))).any(|request| {
+            let memory_ms = if is_unknown { 5_000 } else { 1_000 };
+            let is_probe = request.call != call.id && request.dropped.min(request.read) > call.started;
+            is_probe || (request.fault.is_some() && ended_ms(request) + memory_ms >= call.started.ms)
+        });
+    // With unknown shards, another key may have taken the probe. But one that keeps failing must not.
+    let is_repeated = |probe: &Request| {
+        own().any(|earlier| {
+            let has_failed =
+                matches!(earlier.result, Some(Err(Failure::Error(_)))) && !earlier.is_late && earlier.read < probe.sent;
+            let has_recovered = || {
+                own().any(|it| {
+                    it.is_answered
+                        && it.result.as_ref().is_some_and(|it| !matches!(it, Err(Failure::Error(_))))
+                        && (earlier.read..probe.sent).contains(&it.read)
+                })
+            };
+            earlier.slot().is_some()
+                && earlier.slot() == probe.slot()
+                && has_failed
+                && probe.sent.ms < earlier.read.ms + 5_000
+                && !has_recovered()
+        })
+    };
+    is_hit || (is_unknown && own().any(|probe| probe.sent.ms + 1_000 >= call.started.ms && !is_repeated(probe)))
 }
 
 /// Returns whether the process had evidence of a failed server at some point of the call.

@@ -4,6 +4,7 @@ use super::Violations;
 use crate::history::{CallRecord, History, NEVER, Request};
 use crate::scenario::{StoreKind, Verb};
 use crate::world::RECOVERY_MS;
+use ratelimit_core::Decision;
 use ratelimit_core::driver::{CallError, Operation};
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
@@ -20,7 +21,9 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         }
         if scenario.faults.is_empty() {
             let is_ready = !matches!(call.result, Some(Err(CallError::NotReady(_)))) || call.action.ms < Some(600);
-            let is_exact = is_ready && (decisions().all(|made| !made.degraded) || call.is(&[Verb::ConsumeAll]));
+            // The round trips of several parts can use up the overtime.
+            let is_out_of_time = |made: Decision| made.timed_out && call.is(&[Verb::ConsumeAll]);
+            let is_exact = is_ready && decisions().all(|made| !made.degraded || is_out_of_time(made));
             violations.require(is_exact, call, "8 liveness: a healthy store decides every call");
         }
         if call.is(&[Verb::Consume]) && call.waits() {

@@ -1,9 +1,9 @@
 //! Invariant 9: every degraded decision is counted, and a write that may be lost is named in a warning.
 
 use super::Violations;
-use crate::history::{CallRecord, History, NEVER, Stamp};
-use crate::scenario::Verb;
-use ratelimit_core::driver::Operation;
+use crate::history::{CallRecord, History, NEVER, Request, Stamp};
+use crate::scenario::{StoreKind, Verb};
+use ratelimit_core::driver::{Failure, Operation};
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     for call in history.calls.iter().filter(|call| matches!(call.result, Some(Ok(_)))) {
@@ -19,6 +19,13 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         };
         violations.require(is_counted, call, "9 visibility: stats count each decision as its caller saw it");
         let slot = history.slot(call.action.parts[0]);
+        if call.is(&[Verb::Consume]) && made[0].timed_out && !made[0].degraded {
+            violations.require(
+                !was_unanswered(history, call),
+                call,
+                "9 visibility: a wait that the store never answered is degraded",
+            );
+        }
         if received.1 > 0 && call.is(&[Verb::Charge, Verb::Settle, Verb::Block]) {
             let is_named =
                 is_named(history, [slot.process, slot.limit], call.started, "charges and blocks may be lost");
@@ -44,6 +51,23 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             violations.require(is_named, call, &format!("9 visibility: a warning says \"{words}\""));
         }
     }
+}
+
+/// Returns whether waiters of the call's key have tried the store in vain, and no reply can explain a timeout.
+fn was_unanswered(history: &History<'_>, call: &CallRecord) -> bool {
+    let slot = history.slot(call.action.parts[0]);
+    let own = || {
+        history
+            .requests
+            .iter()
+            .filter(|it| (it.process, it.limit) == (slot.process, slot.limit) && it.read < call.ended)
+    };
+    let has_failed = |it: &Request| matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_)))) && !it.is_late;
+    let is_try = |it: &&Request| {
+        it.slot() == Some(slot) && it.is_check() && history.calls[it.call].waits() && it.read > call.started
+    };
+    let explains = |it: &Request| it.is_confirmed() && (it.read > call.started || it.slot() == Some(slot));
+    history.scenario.store != StoreKind::File && own().filter(is_try).any(has_failed) && !own().any(explains)
 }
 
 fn has_key(operation: Operation<()>) -> bool {
