@@ -1,23 +1,25 @@
-"""A rate limiter. It says whether a request may pass now and, if not, how long to wait.
+"""Rate limiting, in one process or distributed across many.
 
-Make a limiter once and use it in all threads:
+`Limiter` keeps its counters in memory and is thread-safe. `shared` creates a limiter on a store such as Redis.
+`ratelimit.web` has middleware for web frameworks.
 
->>> import ratelimit
->>> limiter = ratelimit.Limiter("5/second; 1000/day")
->>> if not limiter.allow("203.0.113.7"):
-...     print("slow down")
->>> decision = limiter.check("203.0.113.7")
->>> bool(decision), decision.remaining
-(True, 3)
+`limits`, `rate_limited`, `sleep_and_retry` and `RateLimitException` provide compatibility with the older package of the
+same name.
 
-`ratelimit.web` limits web applications. The names `limits`, `rate_limited`, `sleep_and_retry` and `RateLimitException`
-are those of an older package with the same name, and work as they did there.
+Examples:
+    >>> import ratelimit
+    >>> limiter = ratelimit.Limiter("5/second; 1000/day")
+    >>> if not limiter.allow("203.0.113.7"):
+    ...     print("slow down")
+    >>> decision = limiter.check("203.0.113.7")
+    >>> bool(decision), decision.remaining
+    (True, 3)
 """
 
-from . import _interpreter  # noqa: F401  Before everything that needs the module in Rust.
+from . import _interpreter  # noqa: F401  Must precede every import of the native module.
 
 # isort: split
-# A call must not be the first to import a module: it may find no free file descriptor.
+# Imported eagerly: a lazy import during a call could fail if the process is out of file descriptors.
 from . import _green, _process, _tasks, _trio  # noqa: F401
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster
@@ -75,7 +77,7 @@ __all__ = [
     "token_bucket",
 ]
 
-# Tracebacks and pickles show these names as users write them.
+# Makes tracebacks and pickles use the public import path.
 for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, RedisThrough, Restored, SharedLimiter, Stats):
     _public.__module__ = __name__
 

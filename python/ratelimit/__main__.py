@@ -1,6 +1,6 @@
-"""The command: `python -m ratelimit replay | explain`.
+"""The CLI: `python -m ratelimit replay | explain`.
 
-`replay` tests a limit on an access log, `explain` explains a limit.
+`replay` tests a limit against an access log, and `explain` describes what a limit allows.
 """
 
 import signal
@@ -10,8 +10,8 @@ from ._ratelimit import _command
 
 
 def main() -> int:
-    """Runs the command with the arguments of this process; returns its exit status."""
-    # Rust does not see that Python was interrupted, so Ctrl-C has to end the process.
+    """Runs the CLI with this process's arguments and returns its exit status."""
+    # Python's handler cannot run while Rust does, so let Ctrl-C terminate the process.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     return _command(["ratelimit", *sys.argv[1:]])
 

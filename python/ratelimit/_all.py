@@ -1,4 +1,4 @@
-"""Takes permits from several limiters, or from none."""
+"""All-or-nothing checks across several limiters."""
 
 from dataclasses import dataclass
 from typing import Any, TypeAlias
@@ -8,19 +8,25 @@ from ._ratelimit import Decision, Decisions, _check_all, _consume_all
 from ._sleep import finish, finish_in_loop
 
 Part: TypeAlias = tuple[Handle, Key] | tuple[Handle, Key, int]
-"""A limiter, a key, and a cost that is 1 if it is left out."""
+"""A limiter, a key, and an optional cost that defaults to 1."""
 
 
 @dataclass(frozen=True)
 class AllDecisions:
-    """The answer of `check_all` and `consume_all`. True if all parts were allowed."""
+    """The result of `check_all` and `consume_all`. It is truthy if every part was allowed.
+
+    Args:
+        decisions: One decision per part, or none after a denial.
+        refusal: The denial with the longest wait, or None.
+        index: The index of the denied part, or None.
+    """
 
     decisions: Decisions
-    """The decision of each part, in their order, such as for `settle`. Empty after a refusal."""
+    """One decision per part, in order, for use with `settle` or `refund`. Empty after a denial."""
     refusal: Decision | None
-    """The refusal with the longest wait, or None."""
+    """The denial with the longest wait, or None if every part was allowed."""
     index: int | None
-    """The part that `refusal` belongs to, or None."""
+    """The index of the part that `refusal` belongs to, or None if every part was allowed."""
 
     @property
     def allowed(self) -> bool:
@@ -32,17 +38,24 @@ class AllDecisions:
 
 
 def check_all(*parts: Part) -> AllDecisions:
-    """Takes the permits of all parts or of none. A part is `(limiter, key)` or `(limiter, key, cost)`, in any store.
+    """Takes permits from several limiters, either from all or from none.
 
-    It checks in order, and gives back at a refusal, so put the narrowest limit first. It is not isolated: another call
-    can be refused for permits that come back a moment later.
+    Parts are checked in order and rolled back after a denial, so put the strictest limit first. This is not atomic: a
+    concurrent call can be denied permits that are rolled back a moment later.
 
-    >>> requests, tokens = Limiter("sliding 10/hour"), Limiter("sliding 5000/hour")
-    >>> [decision.remaining for decision in check_all((requests, "ada"), (tokens, "ada", 4000)).decisions]
-    [9, 1000]
-    >>> got = check_all((requests, "ada"), (tokens, "ada", 4000))
-    >>> bool(got), got.index, requests.remaining("ada")
-    (False, 1, 9)
+    Args:
+        *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.
+
+    Returns:
+        The combined result, which is truthy if every part was allowed.
+
+    Examples:
+        >>> requests, tokens = Limiter("sliding 10/hour"), Limiter("sliding 5000/hour")
+        >>> [decision.remaining for decision in check_all((requests, "ada"), (tokens, "ada", 4000)).decisions]
+        [9, 1000]
+        >>> got = check_all((requests, "ada"), (tokens, "ada", 4000))
+        >>> bool(got), got.index, requests.remaining("ada")
+        (False, 1, 9)
     """
     request = Parts(parts)
     request.require_sync("check_all")
@@ -50,19 +63,40 @@ def check_all(*parts: Part) -> AllDecisions:
 
 
 async def acheck_all(*parts: Part) -> AllDecisions:
-    """Does the same as `check_all`, while the event loop goes on. A task that is cancelled takes nothing."""
+    """Takes permits from several limiters, either from all or from none, without blocking the event loop.
+
+    A cancelled task takes nothing. Parts are checked in order and rolled back after a denial, so put the strictest
+    limit first. This is not atomic: a concurrent call can be denied permits that are rolled back a moment later.
+
+    Args:
+        *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.
+
+    Returns:
+        The combined result, which is truthy if every part was allowed.
+    """
     request = Parts(parts)
     return AllDecisions(**await finish_in_loop(_check_all(request.parts), request))
 
 
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
-    """Waits until `check_all` succeeds, at most `timeout` seconds; with None for ever.
+    """Blocks until permits can be taken from all of several limiters, and takes them.
 
-    It holds no permits while it waits, and promises no order among the calls that wait.
+    No permits are held while waiting, and waiters are not served in FIFO order.
 
-    >>> requests, tokens = Limiter("bucket 1 + 100/second"), Limiter("bucket 60000/minute")
-    >>> [consume_all((requests, "ada"), (tokens, "ada", 4000), timeout=5).allowed for _ in range(2)]
-    [True, True]
+    Args:
+        *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.
+        timeout: The longest wait in seconds, or None to wait indefinitely. Required.
+
+    Returns:
+        The combined result, which is falsy after a timeout.
+
+    Raises:
+        RuntimeError: A limiter is closed, or its `max_waiters` calls are already waiting.
+
+    Examples:
+        >>> requests, tokens = Limiter("bucket 1 + 100/second"), Limiter("bucket 60000/minute")
+        >>> [consume_all((requests, "ada"), (tokens, "ada", 4000), timeout=5).allowed for _ in range(2)]
+        [True, True]
     """
     request = Parts(parts)
     request.require_sync("consume_all")
@@ -70,17 +104,30 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
 
 
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
-    """Does the same as `consume_all`, while the event loop goes on. A task that is cancelled takes nothing."""
+    """Waits asynchronously until permits can be taken from all of several limiters, and takes them.
+
+    A cancelled task takes nothing. No permits are held while waiting, and waiters are not served in FIFO order.
+
+    Args:
+        *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.
+        timeout: The longest wait in seconds, or None to wait indefinitely. Required.
+
+    Returns:
+        The combined result, which is falsy after a timeout.
+
+    Raises:
+        RuntimeError: A limiter is closed, or its `max_waiters` calls are already waiting.
+    """
     request = Parts(parts)
     return AllDecisions(**await finish_in_loop(_consume_all(request.parts, timeout), request))
 
 
 class Parts:
-    """The parts of one call, each with its cost, and what the caller has to run for their stores."""
+    """The normalized parts of one call, and the user code that the caller must run for their stores."""
 
     def __init__(self, given: tuple[Part, ...]) -> None:
         self.parts = [parse_part(index, part) for index, part in enumerate(given)]
-        # A function can only be the store of the last part.
+        # Only the last part can have a function store.
         self._function = self.parts[-1][0]._function if given else None
         self._clients = tuple(client for limiter, _, _ in self.parts for client in limiter._clients)
 

@@ -1,4 +1,4 @@
-"""Connected processes that share limits without a server."""
+"""The cluster store: processes that share limits without a server."""
 
 import os
 from collections.abc import Iterable
@@ -9,10 +9,17 @@ from ._sleep import finish, finish_in_loop
 
 
 class Cluster(_ratelimit.Cluster):
-    """A cluster of processes that share exact limits without a server. One of them decides, the others ask it.
+    """A store for `shared` in which processes share exact limits without a server.
 
-    A process joins once, and gives the cluster to all its limiters as their `store`. The child of a fork joins by
-    itself at its first call. A process leaves when it exits.
+    One process is the leader, and the others query it. Call `Cluster.join` once per process and pass the result to each
+    limiter as `store`. A forked child joins automatically on its first call, and a process leaves when it exits. The
+    constructor is the low-level form of `join`.
+
+    Args:
+        addresses: The `host:port` addresses where peers may listen.
+        texts: The string options of `join`, by name.
+        insecure: Whether to allow peers on other machines without a secret or certificate.
+        max_identities: The maximum number of keys per limiter.
     """
 
     @classmethod
@@ -34,25 +41,37 @@ class Cluster(_ratelimit.Cluster):
         insecure: bool = False,
         max_identities: int = DEFAULT_MAX_IDENTITIES,
     ) -> "Cluster":
-        """Joins. It returns at once: the others are searched in the background, and it is no error if none runs.
+        """Joins a cluster and returns immediately.
 
-        - `addresses`: where other processes may listen, such as `["app-0.internal:7946", "app-1.internal:7946"]`. The
-          list may contain this process.
-        - `listen`: the IP address and port of this process; by default `"127.0.0.1:7946"`. If another process has the
-          port, a free one is used.
-        - `secret`: at least 32 random bytes that all processes know. Connections are encrypted. It is needed for other
-          machines, except with `insecure`.
-        - `cert`, `key`, `ca`: instead of a secret, the certificate of this process, its private key and the authority
-          of the cluster, as PEM text.
-        - `secret_file`, `cert_file`, `key_file`, `ca_file`: read that option from a file.
-        - `name`: processes with different names do not connect.
-        - `announce`: the address at which others reach this process, if it is another one than `listen`.
-        - `max_identities`: how many keys of each limiter are stored. Use the same number in all processes.
+        Peers are discovered in the background, and it is not an error if none is running.
 
-        >>> cluster = Cluster.join([], listen="127.0.0.1:0")
-        >>> limiter = shared("2/day", name="login", store=cluster)
-        >>> limiter.check("ada").remaining, cluster.leave()
-        (1, True)
+        Args:
+            addresses: The addresses where peers may listen, such as `["app-0.internal:7946", "app-1.internal:7946"]`.
+                The list may include this process.
+            listen: The IP address and port to listen on. If the port is taken, a free one is used. Defaults to
+                `"127.0.0.1:7946"`.
+            secret: At least 32 random bytes, the same in every process, which authenticate and encrypt connections.
+                Peers on other machines require a secret, a certificate or `insecure`.
+            secret_file: The path of a file that contains `secret`.
+            cert: This process's certificate in PEM format. Use it with `key` and `ca` instead of a secret.
+            cert_file: The path of a file that contains `cert`.
+            key: The private key of `cert` in PEM format.
+            key_file: The path of a file that contains `key`.
+            ca: The cluster's certificate authority in PEM format.
+            ca_file: The path of a file that contains `ca`.
+            name: The cluster's name. Processes with different names do not connect. Defaults to `"default"`.
+            announce: The address at which peers reach this process, if it differs from `listen`.
+            insecure: Whether to allow peers on other machines without a secret or certificate. Defaults to False.
+            max_identities: The maximum number of keys per limiter, the same in every process. Defaults to 100,000.
+
+        Raises:
+            ValueError: An option is invalid, such as a secret that is too short.
+
+        Examples:
+            >>> cluster = Cluster.join([], listen="127.0.0.1:0")
+            >>> limiter = shared("2/day", name="login", store=cluster)
+            >>> limiter.check("ada").remaining, cluster.leave()
+            (1, True)
         """
         strings = {"listen": listen, "name": name, "announce": announce}
         credentials = {"secret": secret, "cert": cert, "key": key, "ca": ca}
@@ -61,13 +80,27 @@ class Cluster(_ratelimit.Cluster):
         return cls(addresses, {**strings, **credentials, **paths}, insecure, max_identities)
 
     def leave(self, *, timeout: float = 5) -> bool:
-        """Gives the counts of this process to the others, and closes its connections. A normal exit does it too.
+        """Hands this process's counters over to its peers and closes its connections.
 
-        Returns true if another process confirmed the counts within `timeout` seconds, or no other one stays. Otherwise
-        the others can grant its permits again.
+        A normal process exit also leaves the cluster.
+
+        Args:
+            timeout: How long to wait for confirmation, in seconds. Defaults to 5.
+
+        Returns:
+            True if another process confirmed the handover or none remains. Otherwise permits may be granted again.
         """
         return finish(self._leave(timeout))
 
     async def aleave(self, *, timeout: float = 5) -> bool:
-        """Does the same as `leave`, while the event loop goes on."""
+        """Hands this process's counters over to its peers and closes its connections, without blocking the event loop.
+
+        A normal process exit also leaves the cluster.
+
+        Args:
+            timeout: How long to wait for confirmation, in seconds. Defaults to 5.
+
+        Returns:
+            True if another process confirmed the handover or none remains. Otherwise permits may be granted again.
+        """
         return await finish_in_loop(self._leave(timeout))

@@ -1,4 +1,4 @@
-"""Waits in a green thread, as gevent makes them. They take turns in one thread of the system, so no lock is needed."""
+"""Waiting in greenlets (gevent, eventlet). They are scheduled cooperatively on one OS thread, so no lock is needed."""
 
 import sys
 import threading
@@ -10,7 +10,7 @@ from ._sleep import wait_for
 
 
 class Group:
-    """The sleepers of one thread of the system. One of them watches the notifier, and wakes the others."""
+    """The waiters of one OS thread. One of them watches the notifier and wakes the others."""
 
     def __init__(self) -> None:
         self.notifier = _Notifier()
@@ -23,18 +23,18 @@ groups: WeakValueDictionary[int, Group] = WeakValueDictionary()
 
 
 class GreenWaiter:
-    """The green thread of a call."""
+    """The greenlet that waits for a pending call."""
 
     def __init__(self, call: "_Call[Any]") -> None:
         thread = threading.get_native_id()
         self._group = groups.get(thread) or groups.setdefault(thread, Group())
-        # gevent can be told to leave `threading` as it is.
+        # gevent can be configured not to patch `threading`.
         self._event = sys.modules.get("gevent.event", threading).Event()
         self._group.waiters[id(self)] = self
         call.notify(self._group.notifier, id(self))
 
     def sleep(self, seconds: float) -> None:
-        """Sleeps until the call is woken or the time is over. It can return earlier."""
+        """Sleeps until the call is woken or `seconds` have passed. Spurious wake-ups are possible."""
         group = self._group
         group.asleep[self] = None
         try:
@@ -46,7 +46,7 @@ class GreenWaiter:
             self._event.clear()
             del group.asleep[self]
             if group.asleep and not group.is_watched:
-                # This call may end now, so another one has to watch.
+                # This call may be about to finish, so another waiter must take over the notifier.
                 next(iter(group.asleep))._event.set()
 
     def _watch(self, seconds: float) -> None:

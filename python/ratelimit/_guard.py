@@ -1,4 +1,4 @@
-"""The forms of a limiter that raise: a guard for a block, and a decorator for a function."""
+"""The interfaces that raise on a denial: the context manager and the decorator."""
 
 import ast
 import functools
@@ -19,21 +19,24 @@ R = TypeVar("R")
 
 
 class RateLimited(Exception):
-    """Is raised if a guard or a decorated function is refused.
+    """Raised when a guard, a slot or a decorated function is denied. `check` and `allow` never raise it.
 
-    `decision` is the whole answer, `key` is the key. `check` and `allow` never raise it.
+    Args:
+        decision: The denial.
+        key: The key that was denied.
 
-    >>> import ratelimit
-    >>> limiter = ratelimit.Limiter("1/minute", clock=ratelimit.ManualClock(15_000))
-    >>> with limiter.guard("ada"):
-    ...     print("hello")
-    hello
-    >>> try:
-    ...     with limiter.guard("ada"):
-    ...         print("not reached")
-    ... except ratelimit.RateLimited as refused:
-    ...     print(refused, "/", refused.retry_after)
-    denied: the limit is 1, try again in 45 s / 45.0
+    Examples:
+        >>> import ratelimit
+        >>> limiter = ratelimit.Limiter("1/minute", clock=ratelimit.ManualClock(15_000))
+        >>> with limiter.guard("ada"):
+        ...     print("hello")
+        hello
+        >>> try:
+        ...     with limiter.guard("ada"):
+        ...         print("not reached")
+        ... except ratelimit.RateLimited as refused:
+        ...     print(refused, "/", refused.retry_after)
+        denied: the limit is 1, try again in 45 s / 45.0
     """
 
     def __init__(self, decision: Decision, key: "Key") -> None:
@@ -41,25 +44,27 @@ class RateLimited(Exception):
             decision = decision_from(decision)
         super().__init__(decision, key)
         self.decision = decision
+        """The denial."""
         self.key = key
+        """The key that was denied."""
 
     @property
     def retry_after(self) -> float | None:
-        """The seconds to wait until the same call can succeed, or None if waiting does not help."""
+        """The seconds until a retry can succeed, or None if waiting cannot help."""
         return getattr(self.decision, "retry_after", None)
 
     def __str__(self) -> str:
         if isinstance(self.decision, str):
             return self.decision
         wait = self.retry_after
-        # Not rounded: a call that comes a moment too early is refused again.
+        # Not rounded to whole seconds: a retry that is slightly early is denied again.
         seconds = "" if wait is None else f"{wait:.3f}".rstrip("0").rstrip(".")
         advice = f"try again in {seconds} s" if seconds else "waiting does not help"
         return f"{self.decision.kind}: the limit is {self.decision.limit}, {advice}"
 
 
 def decision_from(text: str) -> Any:
-    """Reads the `repr` of a decision, with which Celery makes an exception again from JSON. Other text stays text."""
+    """Parses a decision's `repr`, from which Celery rebuilds the exception. Other strings are returned unchanged."""
     try:
         return Decision(**{name: ast.literal_eval(value) for name, value in re.findall(r"(\w+)=('?\w+'?)", text)})
     except (SyntaxError, TypeError, ValueError):
@@ -67,10 +72,16 @@ def decision_from(text: str) -> Any:
 
 
 class Guard:
-    """Takes permits when a block begins, or raises RateLimited.
+    """A context manager that takes permits on entry, or raises `RateLimited`.
 
-    `guard` and `slot` of a limiter make it, for `with` and `async with`. It gives the decision. It can be entered
-    again, and then takes permits again. The permits stay taken, however the block ends.
+    Get one from a limiter's `guard` or `slot`. It supports `with` and `async with`, and yields the decision. It is
+    reusable, and each entry takes permits. Permits are not refunded on exit, even after an exception.
+
+    Args:
+        limiter: The limiter to take permits from.
+        key: Who or what is limited: a str, int, bytes, or a tuple of these.
+        cost: The number of permits per entry.
+        **timeout: Pass `timeout=seconds` or `timeout=None` to wait for the permits. By default entry does not wait.
     """
 
     def __init__(self, limiter: "Handle", key: "Key", cost: int, **timeout: float | None) -> None:
@@ -78,7 +89,7 @@ class Guard:
         self._key = key
         self._cost = cost
         self._timeout = timeout
-        """The argument `timeout` if the block waits for its permits, else nothing."""
+        """Holds `timeout` if entry waits for permits, and is otherwise empty."""
 
     def __bool__(self) -> bool:
         advice = "write `with` before it, or test `check` or `consume`"
@@ -150,12 +161,12 @@ def decorate(
     return limited
 
 
-# By the name of a function, where each function of that name begins: its file and line.
+# Maps a qualified name to the file and first line of each function that has it.
 definitions: dict[str, list[tuple[str, int]]] = {}
 
 
 def name_of(function: Callable[..., Any]) -> str:
-    """Returns the key of a function that was given none: its name, and a number if an earlier function has it too."""
+    """Returns a function's default key: its qualified name, numbered if an earlier function has the same name."""
     try:
         name = f"{function.__module__}.{function.__qualname__}"
     except AttributeError:

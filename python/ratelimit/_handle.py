@@ -1,4 +1,4 @@
-"""What the limiters of all stores have in common."""
+"""The methods common to the limiters of all stores."""
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, SupportsIndex, TypeAlias, TypeVar
@@ -16,23 +16,31 @@ R = TypeVar("R")
 
 Part: TypeAlias = str | int | bytes | bytearray | memoryview
 Key: TypeAlias = Part | tuple[Part, ...]
-"""What is limited: text (counted as its UTF-8), an integer (as its digits), bytes, or a tuple of these."""
+"""Who or what is limited: a str (as its UTF-8 bytes), an int (as its digits), bytes, or a tuple of these."""
 
 
 class Kinds(NamedTuple):
     allowed: int
+    """The number of allowed calls."""
     denied: int
+    """The number of calls denied because too few permits were available or the key was blocked."""
     saturated: int
+    """The number of calls denied because the key was new and the limiter was at `max_identities`."""
     exceeds_limit: int
+    """The number of calls denied because their cost was above the limit."""
 
 
 class Stats(Kinds):
-    """The number of decisions of each kind since the limiter was made, as a tuple of four. `peek` is not counted."""
+    """Decision counts since the limiter was created. Calls to `peek` are not counted.
+
+    It is a named tuple of `allowed`, `denied`, `saturated` and `exceeds_limit`. The attributes `busy` and `failed`
+    count subsets of those decisions.
+    """
 
     busy: int = 0
-    """Of all these, the decisions that were made without the store because it was busy."""
+    """The number of decisions made without the store because it was busy."""
     failed: int = 0
-    """Of all these, the decisions that were made without the store because it had failed."""
+    """The number of decisions made without the store because it had failed."""
 
     def __repr__(self) -> str:
         text = super().__repr__()
@@ -47,117 +55,256 @@ class Handle(_Handle):
     _function: "StoreFunction | None" = None
     _clients: "tuple[RedisThrough, ...]" = ()
     _original: Any = None
-    """For a view, the limiter that has the counts."""
+    """For a view, the limiter that owns the counters."""
 
     def __reduce_ex__(self, protocol: SupportsIndex, /) -> str | tuple[Any, ...]:
-        # The policies of the original name the counts in a store.
+        # A view is rebuilt from its original, whose policies are part of the storage key.
         return (self._original.with_limits, (self.policies,)) if self._original else super().__reduce_ex__(protocol)
 
     def check(self, key: Key, cost: int = 1) -> Decision:
-        """Decides now, and takes `cost` permits if the answer is yes."""
+        """Takes `cost` permits if they are available. It waits for the store's reply, but not for permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision, which is truthy if the call is allowed. A denial is not an exception.
+
+        Raises:
+            ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
+            TypeError: An argument has the wrong type, or the store is async and needs `acheck`.
+        """
         if self._function is not None:
             self._function.require_sync("check", "acheck(key)")
         return finish(self._check(key, cost), self)
 
     async def acheck(self, key: Key, cost: int = 1) -> Decision:
-        """Does the same as `check`, while the event loop goes on."""
+        """Takes `cost` permits if they are available, without blocking the event loop or waiting for permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision, which is truthy if the call is allowed. A denial is not an exception.
+
+        Raises:
+            ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
+            TypeError: An argument has the wrong type.
+        """
         call = self._check(key, cost)
         return call if is_ready(call) and not self._clients else await finish_in_loop(call, self)
 
     async def acheck_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
-        """Does the same as `check_many`, while the event loop goes on."""
+        """Checks several keys in order, without blocking the event loop.
+
+        Args:
+            keys: Any iterable of keys. A key that appears twice is checked twice.
+            cost: The number of permits for each key, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            One decision per key, in the same order.
+        """
         return await finish_in_loop(self._check_many(keys, cost), self)
 
     async def apeek(self, key: Key, cost: int = 1) -> Decision:
-        """Does the same as `peek`, while the event loop goes on."""
+        """Previews a check without taking any permits or blocking the event loop.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision that `check` would return. `remaining` already has the cost subtracted.
+        """
         return await finish_in_loop(self._peek(key, cost), self)
 
     async def aremaining(self, key: Key) -> int:
-        """Does the same as `remaining`, while the event loop goes on."""
+        """Returns the number of permits available to a key, without taking any or blocking the event loop.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            The largest cost that `check` would allow now. Other callers can take these permits before you do.
+        """
         return await finish_in_loop(self._remaining(key), self)
 
     async def arefund(self, key: Key, decision: Decision) -> int:
-        """Does the same as `refund`, while the event loop goes on."""
+        """Refunds the permits that an allowed decision took, without blocking the event loop.
+
+        Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+        is refunded twice.
+
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+
+        Returns:
+            The number of permits refunded, 0 for a denial.
+        """
         return await finish_in_loop(self._refund(key, decision), self)
 
     async def areset(self, key: Key) -> bool:
-        """Does the same as `reset`, while the event loop goes on."""
+        """Deletes a key's counters and lifts its block, without blocking the event loop.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            Whether the key was stored.
+        """
         return await finish_in_loop(self._reset(key), self)
 
     async def aclear(self) -> None:
-        """Does the same as `clear`, while the event loop goes on."""
+        """Deletes all keys of this limit, without blocking the event loop. `stats` is not reset."""
         await finish_in_loop(self._clear(), self)
 
     def charge(self, key: Key, cost: int) -> Decision:
-        """Books a cost that is known only afterwards, even if it goes above the limit. `stats` does not count it.
+        """Records a cost that is known only after the fact, even if it exceeds the limit.
 
-        A bucket carries the debt on, a window forgets it when it ends. The decision is false, and nothing is booked,
-        only if the limiter has no room for the key or the limit is 0.
+        A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
 
-        >>> traffic = Limiter("bucket 10 + 1/s", clock=ManualClock())
-        >>> traffic.charge("ada", 25).remaining, traffic.check("ada").retry_after
-        (0, 16.0)
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits to charge, 1 to 2**32 - 1.
+
+        Returns:
+            A decision that is falsy only if nothing was charged, because the limiter is saturated or the limit is 0.
+
+        Examples:
+            >>> traffic = Limiter("bucket 10 + 1/s", clock=ManualClock())
+            >>> traffic.charge("ada", 25).remaining, traffic.check("ada").retry_after
+            (0, 16.0)
         """
         return finish(self._charge(key, cost), self)
 
     async def acharge(self, key: Key, cost: int) -> Decision:
-        """Does the same as `charge`, while the event loop goes on."""
+        """Records a cost after the fact, even if it exceeds the limit, without blocking the event loop.
+
+        A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits to charge, 1 to 2**32 - 1.
+
+        Returns:
+            A decision that is falsy only if nothing was charged, because the limiter is saturated or the limit is 0.
+        """
         return await finish_in_loop(self._charge(key, cost), self)
 
     def settle(self, key: Key, decision: Decision, cost: int) -> int:
-        """Corrects what a decision took to the true `cost`, from 0. Call it once for a decision.
+        """Corrects a decision's estimated cost to the actual cost, charging or refunding the difference.
 
-        Returns the permits that were charged, or as a negative number those that were given back.
+        Call it once per decision: a second call changes the counters again.
 
-        >>> tokens = Limiter("bucket 60000/minute", clock=ManualClock())
-        >>> held = tokens.check("ada", cost=4000)
-        >>> tokens.settle("ada", held, 500), tokens.remaining("ada")
-        (-3500, 59500)
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+            cost: The actual cost in permits, 0 to 2**32 - 1.
+
+        Returns:
+            The number of additional permits charged, or a negative number if permits were refunded.
+
+        Examples:
+            >>> tokens = Limiter("bucket 60000/minute", clock=ManualClock())
+            >>> held = tokens.check("ada", cost=4000)
+            >>> tokens.settle("ada", held, 500), tokens.remaining("ada")
+            (-3500, 59500)
         """
         return finish(self._settle(key, decision, cost), self)
 
     async def asettle(self, key: Key, decision: Decision, cost: int) -> int:
-        """Does the same as `settle`, while the event loop goes on."""
+        """Corrects a decision's estimated cost to the actual cost, without blocking the event loop.
+
+        Call it once per decision: a second call changes the counters again.
+
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+            cost: The actual cost in permits, 0 to 2**32 - 1.
+
+        Returns:
+            The number of additional permits charged, or a negative number if permits were refunded.
+        """
         return await finish_in_loop(self._settle(key, decision, cost), self)
 
     def block(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
-        """Refuses a key for so many `seconds` or `ms`, up to 366 days. Returns what `peek` returns after it.
+        """Denies every check of a key for a given duration.
 
-        Blocks neither add up nor shorten each other. The counts stay. `reset` ends a block.
+        Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
 
-        >>> calls = Limiter("100/minute", clock=ManualClock())
-        >>> calls.block("api.example.com", seconds=30).retry_after, calls.check("api.example.com").blocked
-        (30.0, True)
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
+            ms: The duration in milliseconds, up to 366 days.
+
+        Returns:
+            The decision that `peek` returns once the key is blocked.
+
+        Examples:
+            >>> calls = Limiter("100/minute", clock=ManualClock())
+            >>> calls.block("api.example.com", seconds=30).retry_after, calls.check("api.example.com").blocked
+            (30.0, True)
         """
         return finish(self._block(key, seconds, ms), self)
 
     async def ablock(self, key: Key, *, seconds: float | None = None, ms: int | None = None) -> Decision:
-        """Does the same as `block`, while the event loop goes on."""
+        """Denies every check of a key for a given duration, without blocking the event loop.
+
+        Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
+            ms: The duration in milliseconds, up to 366 days.
+
+        Returns:
+            The decision that `peek` returns once the key is blocked.
+        """
         return await finish_in_loop(self._block(key, seconds, ms), self)
 
     def ready(self, timeout: float | None = 5) -> None:
-        """Returns when a write to the store has worked. For start-up and health checks.
+        """Blocks until a test write to the store succeeds.
 
-        After `timeout` seconds it raises a ConnectionError with the cause.
+        Use it at startup and in health checks.
 
-        >>> shared("1/day", name="login", store="memory://").ready(timeout=5)
+        Args:
+            timeout: The longest wait in seconds, or None to wait indefinitely. Defaults to 5.
+
+        Raises:
+            ConnectionError: No write succeeded within `timeout`. The message gives the cause.
+
+        Examples:
+            >>> shared("1/day", name="login", store="memory://").ready(timeout=5)
         """
         if self._function is not None:
             self._function.require_sync("ready", "aready()")
         finish(self._ready(timeout), self)
 
     async def aready(self, timeout: float | None = 5) -> None:
-        """Does the same as `ready`, while the event loop goes on."""
+        """Waits asynchronously until a test write to the store succeeds.
+
+        Use it at startup and in health checks.
+
+        Args:
+            timeout: The longest wait in seconds, or None to wait indefinitely. Defaults to 5.
+
+        Raises:
+            ConnectionError: No write succeeded within `timeout`. The message gives the cause.
+        """
         await finish_in_loop(self._ready(timeout), self)
 
     def stats(self) -> Stats:
-        """Returns the number of decisions of each kind since the limiter was made.
+        """Returns how many decisions of each kind this limiter has made in this process since it was created.
 
-        >>> limiter = Limiter("1/day")
-        >>> limiter.allow("ada"), limiter.allow("ada")
-        (True, False)
-        >>> limiter.stats()
-        Stats(allowed=1, denied=1, saturated=0, exceeds_limit=0)
+        Examples:
+            >>> limiter = Limiter("1/day")
+            >>> limiter.allow("ada"), limiter.allow("ada")
+            (True, False)
+            >>> limiter.stats()
+            Stats(allowed=1, denied=1, saturated=0, exceeds_limit=0)
         """
         counts = self._counts()
         stats = Stats(*counts[:4])
@@ -165,64 +312,110 @@ class Handle(_Handle):
         return stats
 
     def consume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Waits until the permits are taken, at most `timeout` seconds; with None for ever.
+        """Blocks until `cost` permits are available, and takes them. In an event loop, use `aconsume`.
 
-        The calls that wait for a key get their permits in the order in which they came. A call whose wait is known to
-        be longer than its timeout fails at once: its decision is false, and `timed_out` is set. It has taken nothing.
+        Waiters for a key are served in FIFO order within a process. A call whose wait is known to exceed its timeout
+        returns immediately.
 
-        >>> limiter = Limiter("bucket 2 + 100/second")
-        >>> [limiter.consume("api.example.com", timeout=5).allowed for _ in range(3)]
-        [True, True, True]
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+            timeout: The longest wait in seconds, or None to wait indefinitely. Required.
+
+        Returns:
+            The decision. After a timeout it is falsy, has `timed_out` set, and has taken nothing.
+
+        Raises:
+            RuntimeError: The limiter is closed, or `max_waiters` calls are already waiting.
+
+        Examples:
+            >>> limiter = Limiter("bucket 2 + 100/second")
+            >>> [limiter.consume("api.example.com", timeout=5).allowed for _ in range(3)]
+            [True, True, True]
         """
         if self._function is not None:
             self._function.require_sync("consume", "aconsume(key, timeout=5)")
         return finish(self._consume(key, cost, timeout), self)
 
     async def aconsume(self, key: Key, cost: int = 1, *, timeout: float | None) -> Decision:
-        """Does the same as `consume`, while the event loop goes on. It works with asyncio and trio.
+        """Waits asynchronously until `cost` permits are available, and takes them.
 
-        A task that is cancelled takes nothing.
+        It supports asyncio and trio. A cancelled task takes nothing. Waiters for a key are served in FIFO order within
+        a process. A call whose wait is known to exceed its timeout returns immediately.
 
-        >>> import asyncio
-        >>> asyncio.run(Limiter("1/hour").aconsume("ada", timeout=5)).remaining
-        0
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+            timeout: The longest wait in seconds, or None to wait indefinitely. Required.
+
+        Returns:
+            The decision. After a timeout it is falsy, has `timed_out` set, and has taken nothing.
+
+        Raises:
+            RuntimeError: The limiter is closed, or `max_waiters` calls are already waiting.
+
+        Examples:
+            >>> import asyncio
+            >>> asyncio.run(Limiter("1/hour").aconsume("ada", timeout=5)).remaining
+            0
         """
         call = self._consume(key, cost, timeout)
         return call if is_ready(call) and not self._clients else await finish_in_loop(call, self)
 
     def slot(self, key: Key, cost: int = 1, *, timeout: float | None) -> Guard:
-        """Guards a block like `guard`, but waits for the permits as `consume` does. The block itself may take longer.
+        """Returns a context manager that waits for `cost` permits on entry, and raises `RateLimited` on a timeout.
 
-        >>> with Limiter("1/minute").slot("api.example.com", timeout=5) as decision:
-        ...     decision.remaining
-        0
+        It supports `with` and `async with`, and yields the decision.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+            timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required. It does not limit
+                how long the block runs.
+
+        Examples:
+            >>> with Limiter("1/minute").slot("api.example.com", timeout=5) as decision:
+            ...     decision.remaining
+            0
         """
         return Guard(self, key, cost, timeout=timeout)
 
     def guard(self, key: Key, cost: int = 1) -> Guard:
-        """Guards a block with `with` or `async with`: takes `cost` permits at its start, or raises RateLimited.
+        """Returns a context manager that takes `cost` permits on entry, or raises `RateLimited` without waiting.
 
-        >>> limiter = Limiter("10/minute")
-        >>> with limiter.guard("ada", cost=3) as decision:
-        ...     decision.remaining
-        7
+        It supports `with` and `async with`, and yields the decision.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Examples:
+            >>> limiter = Limiter("10/minute")
+            >>> with limiter.guard("ada", cost=3) as decision:
+            ...     decision.remaining
+            7
         """
         return Guard(self, key, cost)
 
     def limit(
         self, *wrong: NoReturn, key: Key | Callable[..., Key] | None = None, cost: int | Callable[..., int] = 1
     ) -> Callable[[Callable[P, R]], Callable[P, R]]:
-        """Decorates a function, plain or async: each call takes permits first, or raises RateLimited.
+        """Returns a decorator for a sync or async function: each call takes permits first, or raises `RateLimited`.
 
-        `key` and `cost` are values, or functions of the call's arguments. Without a key all calls of the function share
-        one limit. On a web handler that means all clients: use `ratelimit.web` there.
+        Args:
+            *wrong: Do not pass positional arguments. This parameter only catches mistakes such as missing parentheses.
+            key: The key, or a function that receives the call's arguments and returns it. By default all calls of the
+                function share one counter. On a web handler that means all clients, so use `ratelimit.web` there.
+            cost: The number of permits per call, or a function that receives the call's arguments and returns it.
+                Defaults to 1.
 
-        >>> limiter = Limiter("2/hour")
-        >>> @limiter.limit(key=lambda user: user)
-        ... def greet(user: str) -> str:
-        ...     return f"hello {user}"
-        >>> greet("ada"), limiter.remaining("ada")
-        ('hello ada', 1)
+        Examples:
+            >>> limiter = Limiter("2/hour")
+            >>> @limiter.limit(key=lambda user: user)
+            ... def greet(user: str) -> str:
+            ...     return f"hello {user}"
+            >>> greet("ada"), limiter.remaining("ada")
+            ('hello ada', 1)
         """
 
         if wrong:

@@ -1,4 +1,4 @@
-"""Loads the module in Rust, or says what to do in an interpreter within another, where it does not work."""
+"""Loads the native module, with a helpful error in subinterpreters, which it does not support."""
 
 import importlib
 import sys
@@ -10,7 +10,7 @@ ONLY_MAIN = (
 
 
 def is_main() -> bool:
-    """Says whether this is the process's main interpreter."""
+    """Returns whether this is the process's main interpreter."""
     try:
         interpreters = importlib.import_module("_xxsubinterpreters")
     except ImportError:  # A build without them has only one.
@@ -19,8 +19,8 @@ def is_main() -> bool:
 
 
 def load() -> None:
-    """Loads the module."""
-    # From 3.12 on CPython looks itself.
+    """Imports the native module."""
+    # CPython 3.12 and later check this on import.
     if sys.version_info < (3, 12) and not is_main():
         raise ImportError(ONLY_MAIN)
     try:

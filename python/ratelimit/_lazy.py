@@ -1,4 +1,4 @@
-"""Libraries that are slow to import or optional."""
+"""Lazy imports of optional or slow libraries."""
 
 import sys
 from importlib import import_module
@@ -6,7 +6,7 @@ from typing import Any
 
 
 class LazyModule:
-    """Stands in for a module, and imports it when an attribute is read."""
+    """A proxy that imports its module on first attribute access."""
 
     def __init__(self, name: str) -> None:
         self._name = name

@@ -1,4 +1,4 @@
-"""The public limiter: the one in Rust, with the parts that are written in Python."""
+"""The public `Limiter`: the native class, plus the methods written in Python."""
 
 import logging
 from collections.abc import Callable, Iterable
@@ -20,23 +20,23 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 Kind: TypeAlias = Literal["allowed", "denied", "saturated", "exceeds_limit"]
-"""The kind of answer that a decision is."""
+"""The possible outcomes of a check, as in `Decision.kind`."""
 
 KINDS: tuple[Kind, ...] = ("allowed", "denied", "saturated", "exceeds_limit")
-"""The four answers, in the order of their numbers."""
+"""The outcomes of a check. `DecisionArrays.kind` holds indices into this tuple."""
 
 
 class Restored(NamedTuple):
-    """What `restore` has done."""
+    """The result of `Limiter.restore`."""
 
     keys: int
-    """The keys that the limiter holds now. Keys that have their whole limit again are left out."""
+    """The number of keys now stored. Keys that are back at their full limit are not restored."""
     changed_policies: int
-    """The policies that start again, because no saved policy is equal to them."""
+    """The number of policies that start with empty counters, because the snapshot has no identical policy."""
 
 
 class MissingMethod:
-    """Says what to write instead of a method that other limiters have."""
+    """A descriptor for a method name from other libraries. Its `AttributeError` suggests the equivalent here."""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self._name = name
@@ -51,70 +51,151 @@ class MissingMethod:
 
 
 class Limiter(_ratelimit.Limiter, Handle):
-    """Decides whether a key may take permits now. It holds at most `max_identities` keys.
+    """A thread-safe, in-process rate limiter with separate counters for each key.
 
-    `policies` is text (`"100/minute"`, `"5/second; 1000/day"`, `"sliding 30/10s"`, `"bucket 10 + 1/s"`), a Policy or a
-    list of up to four Policies, which must all allow a call. Make a limiter once and use it in all threads. It is true
-    also without keys. A wrong text or number raises ValueError, another type TypeError.
+    Create it once and reuse it. To share a limit between processes or machines, use `shared`. `len(limiter)` is the
+    number of stored keys, but a limiter is truthy even when empty.
 
-    With `path`, a folder, all processes of this machine that use the same `name` and policies share one exact limit.
-    `deadline_ms` and `on_store_error` are those of `shared`. It needs Linux.
+    Args:
+        policies: A policy string (`"100/minute"`, `"5/second; 1000/day"`, `"sliding 30/10s"`, `"bucket 10 + 1/s"`), a
+            `Policy`, or a list of up to four. A call must pass all of them.
+        max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
+            100,000.
+        max_waiters: The maximum number of calls that wait for permits at once in this process. Defaults to 10,000.
+        clock: A `ManualClock` for tests. Defaults to the system clock.
+        name: With `path`, the name of the limit in the file store.
+        path: The directory of a file store, which processes on one Linux machine share. It requires `name`. Prefer
+            `shared` with a `file://` URL.
+        deadline_ms: With `path`, how long a call waits for the store, in milliseconds. Defaults to 1,000.
+        on_store_error: With `path`, what checks do during a store failure: `"allow"` (fail open, the default), `"deny"`
+            (fail closed) or `"local"` (in-memory fallback).
+        lockout_ms: How long a denied check blocks its key, in milliseconds. `peek` and waiting calls never start a
+            lockout. Defaults to no lockout.
 
-    With `lockout_ms`, a check that is denied blocks its key for so long. `peek` and calls that wait never do.
+    Raises:
+        ValueError: The policy string is invalid, or a number is out of range.
+        TypeError: An argument has the wrong type, or the options conflict.
 
-    >>> from ratelimit import Limiter
-    >>> limiter = Limiter("2/minute", max_identities=50_000)
-    >>> limiter.check_at("ada", 0).remaining, limiter.check_at("ada", 0).remaining
-    (1, 0)
-    >>> refused = limiter.check_at("ada", 15_500)
-    >>> bool(refused), refused.kind, refused.retry_after
-    (False, 'denied', 44.5)
-    >>> Limiter("5 per fortnight")
-    Traceback (most recent call last):
-    ValueError: policies: expected a number or a unit: ms, s, m, h or d (at offset 6)
+    Examples:
+        >>> from ratelimit import Limiter
+        >>> limiter = Limiter("2/minute", max_identities=50_000)
+        >>> limiter.check_at("ada", 0).remaining, limiter.check_at("ada", 0).remaining
+        (1, 0)
+        >>> refused = limiter.check_at("ada", 15_500)
+        >>> bool(refused), refused.kind, refused.retry_after
+        (False, 'denied', 44.5)
+        >>> Limiter("5 per fortnight")
+        Traceback (most recent call last):
+        ValueError: policies: expected a number or a unit: ms, s, m, h or d (at offset 6)
     """
 
     __slots__ = ()
 
     def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "Limiter":
-        """Returns a view: a limiter that judges the same counts by other limits. It is cheap enough for each request.
+        """Returns a view: a limiter that applies different limits to the same counters.
 
-        Algorithms, windows and their order must be the same, and a bucket must be equal. Keys, `stats`, waiting calls
-        and options are those of this limiter.
+        The view shares this limiter's keys, `stats`, waiters and options. It is cheap enough to create per request.
 
-        >>> api = Limiter("sliding 10/day")
-        >>> api.check("ada", 10).remaining, api.with_limits("sliding 100/day").check("ada").remaining
-        (0, 89)
+        Args:
+            policies: The view's policy string, `Policy` or list of policies. Algorithms, windows and their order must
+                match this limiter's, and a token bucket must be identical.
+
+        Raises:
+            ValueError: The policies are not compatible with this limiter's.
+
+        Examples:
+            >>> api = Limiter("sliding 10/day")
+            >>> api.check("ada", 10).remaining, api.with_limits("sliding 100/day").check("ada").remaining
+            (0, 89)
         """
         view = View(self._view(policies))
         view._original = self._original or self
         return view
 
     def charge_at(self, key: Key, now_ms: int, cost: int) -> Decision:
-        """Does the same as `charge` at your own time `now_ms`."""
+        """Records a cost at the time `now_ms`, even if it exceeds the limit.
+
+        A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+            cost: The number of permits to charge, 1 to 2**32 - 1.
+
+        Returns:
+            A decision that is falsy only if nothing was charged, because the limiter is saturated or the limit is 0.
+        """
         return finish(self._charge(key, cost, now_ms))
 
     def settle_at(self, key: Key, decision: Decision, now_ms: int, cost: int) -> int:
-        """Does the same as `settle` at your own time `now_ms`."""
+        """Corrects a decision's estimated cost to the actual cost, at the time `now_ms`.
+
+        Call it once per decision: a second call changes the counters again.
+
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+            cost: The actual cost in permits, 0 to 2**32 - 1.
+
+        Returns:
+            The number of additional permits charged, or a negative number if permits were refunded.
+        """
         return finish(self._settle(key, decision, cost, now_ms))
 
     def block_at(self, key: Key, now_ms: int, *, seconds: float | None = None, ms: int | None = None) -> Decision:
-        """Does the same as `block` at your own time `now_ms`."""
+        """Denies every check of a key for a given duration, starting at the time `now_ms`.
+
+        Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+            seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
+            ms: The duration in milliseconds, up to 366 days.
+
+        Returns:
+            The decision that `peek` returns once the key is blocked.
+        """
         return finish(self._block(key, seconds, ms, now_ms))
 
     def restore(self, data: bytes) -> Restored:
-        """Replaces all keys with those that `save` returned, also by an earlier process or version.
+        """Replaces all keys and counters with a snapshot from `save`.
 
-        A policy that is not among the saved ones starts again, and a warning is logged. Bytes that are damaged, come
-        from a newer version or have more keys than `max_identities` raise ValueError, and nothing changes.
+        A policy that is not in the snapshot starts with empty counters, and a warning is logged.
 
-        >>> Limiter("2/hour").restore(Limiter("2/hour").save())
-        Restored(keys=0, changed_policies=0)
+        Args:
+            data: The bytes that `save` returned, possibly in another process or an earlier version.
+
+        Returns:
+            The number of keys restored and of policies that were reset.
+
+        Raises:
+            ValueError: The snapshot is corrupt, comes from a newer version or has more than `max_identities` keys, or
+                the limiter has a `path`. Nothing changes.
+
+        Examples:
+            >>> Limiter("2/hour").restore(Limiter("2/hour").save())
+            Restored(keys=0, changed_policies=0)
         """
         return self._restored(*self._restore(data))
 
     def restore_at(self, data: bytes, now_ms: int) -> Restored:
-        """Does the same as `restore` at your own time `now_ms`."""
+        """Replaces all keys and counters with a snapshot from `save`, at the time `now_ms`.
+
+        A policy that is not in the snapshot starts with empty counters, and a warning is logged.
+
+        Args:
+            data: The bytes that `save` returned, possibly in another process or an earlier version.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+
+        Returns:
+            The number of keys restored and of policies that were reset.
+
+        Raises:
+            ValueError: The snapshot is corrupt, comes from a newer version or has more than `max_identities` keys, or
+                the limiter has a `path`. Nothing changes.
+        """
         return self._restored(*self._restore(data, now_ms))
 
     def _restored(self, keys: int, changed_policies: int) -> Restored:
@@ -128,12 +209,12 @@ class Limiter(_ratelimit.Limiter, Handle):
         return Restored(keys, changed_policies)
 
     if not TYPE_CHECKING:
-        # Not by `__getattr__`, with which Python finds every method more slowly.
+        # Descriptors, because defining `__getattr__` would slow down every method lookup.
         acquire, hit, try_acquire, wait = MissingMethod(), MissingMethod(), MissingMethod(), MissingMethod()
 
 
 class View(Limiter):
-    """What `with_limits` returns."""
+    """The limiter that `with_limits` returns."""
 
     __slots__ = ("_original",)
 
@@ -150,26 +231,37 @@ def limit(
     clock: ManualClock | None = None,
     lockout_ms: int | None = None,
 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
-    """Decorates a function with a limiter of its own, like `Limiter(policies).limit(key=key, cost=cost)`.
+    """Returns a decorator for a sync or async function: each call takes permits first, or raises `RateLimited`.
 
-    It also takes a limiter, or a function of the call's arguments that returns one, such as the view of a plan.
+    Args:
+        policies: A policy string, `Policy` or list of policies, for which a new `Limiter` is created. Or an existing
+            limiter. Or a function that receives the call's arguments and returns a limiter, such as a view for the
+            caller's plan; this form requires `key`.
+        key: The key, or a function that receives the call's arguments and returns it. By default all calls of the
+            function share one counter. On a web handler that means all clients, so use `ratelimit.web` there.
+        cost: The number of permits per call, or a function that receives the call's arguments and returns it. Defaults
+            to 1.
+        max_identities: The maximum number of keys of the new limiter. Defaults to 100,000.
+        clock: A `ManualClock` for the new limiter. Defaults to the system clock.
+        lockout_ms: How long a denied call blocks its key in the new limiter, in milliseconds. Defaults to no lockout.
 
-    >>> import ratelimit
-    >>> @ratelimit.limit("1/hour", key=lambda user, text: user)
-    ... def send(user: str, text: str) -> None:
-    ...     print(f"to {user}: {text}")
-    >>> send("ada", "hello")
-    to ada: hello
-    >>> send("ada", "hello again")
-    Traceback (most recent call last):
-    ratelimit.RateLimited: denied: the limit is 1, try again in ... s
+    Examples:
+        >>> import ratelimit
+        >>> @ratelimit.limit("1/hour", key=lambda user, text: user)
+        ... def send(user: str, text: str) -> None:
+        ...     print(f"to {user}: {text}")
+        >>> send("ada", "hello")
+        to ada: hello
+        >>> send("ada", "hello again")
+        Traceback (most recent call last):
+        ratelimit.RateLimited: denied: the limit is 1, try again in ... s
     """
     if not (isinstance(policies, Handle) or callable(policies)):
         policies = Limiter(policies, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
     elif (max_identities, clock, lockout_ms) != (DEFAULT_MAX_IDENTITIES, None, None):
         raise TypeError("the limiter is made already, so give max_identities, clock and lockout_ms to it")
     elif callable(policies) and key is None:
-        # Also a decorator without parentheses comes here.
+        # This also catches the decorator used without parentheses.
         raise TypeError('policies is a function, which needs key. For one limit write @ratelimit.limit("5/minute")')
     limiter = policies
     return lambda function: decorate(limiter, function, key, cost)
@@ -184,12 +276,22 @@ def fixed_window(
     clock: ManualClock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
-    """Makes a limiter that allows `limit` permits in each window. Give the window in seconds or in milliseconds.
+    """Creates a `Limiter` that allows `limit` permits per fixed window.
 
-    Windows start at full minutes, hours or days, so up to twice the limit can pass around the end of a window.
+    Windows are aligned to the clock, so up to twice the limit can pass around a window boundary.
 
-    >>> fixed_window(limit=100, per_seconds=60)
-    Limiter('fixed 100/minute', max_identities=100000)
+    Args:
+        limit: The number of permits per window, 0 to 2**32 - 1.
+        per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+        window_ms: The window length in milliseconds, up to 366 days.
+        max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
+            100,000.
+        clock: A `ManualClock` for tests. Defaults to the system clock.
+        lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
+
+    Examples:
+        >>> fixed_window(limit=100, per_seconds=60)
+        Limiter('fixed 100/minute', max_identities=100000)
     """
     policy = Policy.fixed_window(limit, per_seconds=per_seconds, window_ms=window_ms)
     return Limiter(policy, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
@@ -204,10 +306,23 @@ def sliding_window(
     clock: ManualClock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
-    """Makes a limiter that allows `limit` permits in any period as long as the window, exactly.
+    """Creates a `Limiter` that allows `limit` permits in any span as long as the window.
 
-    >>> sliding_window(limit=3, window_ms=3_600_000)
-    Limiter('sliding 3/hour', max_identities=100000)
+    The window is exact, because each grant is logged. The smaller of `limit` and the window length in milliseconds must
+    not exceed 100,000.
+
+    Args:
+        limit: The number of permits per window, 0 to 2**32 - 1.
+        per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+        window_ms: The window length in milliseconds, up to 366 days.
+        max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
+            100,000.
+        clock: A `ManualClock` for tests. Defaults to the system clock.
+        lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
+
+    Examples:
+        >>> sliding_window(limit=3, window_ms=3_600_000)
+        Limiter('sliding 3/hour', max_identities=100000)
     """
     policy = Policy.sliding_window(limit, per_seconds=per_seconds, window_ms=window_ms)
     return Limiter(policy, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
@@ -223,12 +338,23 @@ def token_bucket(
     clock: ManualClock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
-    """Makes a limiter that allows `capacity` permits at once, and then new ones evenly over time.
+    """Creates a `Limiter` that allows a burst of `capacity` permits and refills at a steady rate.
 
-    >>> token_bucket(capacity=10, refill_per_second=1)
-    Limiter('bucket 10 + 1/second', max_identities=100000)
-    >>> token_bucket(capacity=10, refill=1, refill_period_ms=6_000)
-    Limiter('bucket 10 + 1/6s', max_identities=100000)
+    Args:
+        capacity: The size of the bucket in permits, which is the largest burst, 0 to 2**32 - 1.
+        refill_per_second: The permits added per second. Pass either this, or `refill` and `refill_period_ms`.
+        refill: The permits added per `refill_period_ms`, spread evenly over the period.
+        refill_period_ms: The refill period in milliseconds, up to 366 days.
+        max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
+            100,000.
+        clock: A `ManualClock` for tests. Defaults to the system clock.
+        lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
+
+    Examples:
+        >>> token_bucket(capacity=10, refill_per_second=1)
+        Limiter('bucket 10 + 1/second', max_identities=100000)
+        >>> token_bucket(capacity=10, refill=1, refill_period_ms=6_000)
+        Limiter('bucket 10 + 1/6s', max_identities=100000)
     """
     policy = Policy.token_bucket(
         capacity, refill_per_second=refill_per_second, refill=refill, refill_period_ms=refill_period_ms

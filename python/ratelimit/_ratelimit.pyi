@@ -1,4 +1,4 @@
-# What the module in Rust holds. Its documentation stands here for editors, and is compared with the module's own.
+# Type stubs for the native module. The docstrings are repeated here for editors; a test keeps both copies identical.
 
 from collections.abc import Iterable, Iterator, Sequence
 from os import PathLike
@@ -49,12 +49,15 @@ _T = TypeVar("_T")
 
 DEFAULT_DEADLINE_MS: int
 DEFAULT_MAX_IDENTITIES: int
+"""The default for `max_identities`: 100,000 keys."""
 DEFAULT_MAX_WAITERS: int
 NEVER: int
+"""The value in `DecisionArrays.retry_after_ms` when waiting cannot help."""
 _UNTRUSTED_FIELD: str
 __version__: str
+"""The version of the package."""
 
-# What numpy's arrays have and lists have not; so numpy need not be there.
+# Matches numpy arrays but not lists, so overloads resolve even if numpy is not installed.
 @type_check_only
 class _Array(Protocol):
     @property
@@ -62,7 +65,7 @@ class _Array(Protocol):
 
 @disjoint_base
 class Limiter(_Handle):
-    """The limiter in Rust. `ratelimit.Limiter` is the public class."""
+    """The native base class of `ratelimit.Limiter`."""
 
     def __new__(
         cls,
@@ -79,134 +82,244 @@ class Limiter(_Handle):
         lockout_ms: int | None = None,
     ) -> Self: ...
     def check(self, key: Key, cost: int = 1) -> Decision:
-        """Decides now, and takes `cost` permits if the answer is yes.
+        """Takes `cost` permits if they are available, without waiting.
 
-        `key` is a str (counted as its UTF-8), an int (as its digits), bytes or a tuple of these. `cost` is an
-        integer from 1 to 2**32 - 1. A wrong value raises ValueError, a wrong type TypeError, and no count changes then.
-        A refusal is not an error: it is a decision that is false.
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these. A str is the same key as its UTF-8
+                bytes, and an int the same as its digits.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
-        >>> limiter = Limiter("1/hour")
-        >>> bool(limiter.check("ada")), bool(limiter.check("ada")), bool(limiter.check(("ada", b"POST")))
-        (True, False, True)
+        Returns:
+            The decision, which is truthy if the call is allowed. A denial is not an exception.
+
+        Raises:
+            ValueError: An argument is out of range. No counter changes.
+            TypeError: An argument has the wrong type. No counter changes.
+
+        Examples:
+            >>> limiter = Limiter("1/hour")
+            >>> bool(limiter.check("ada")), bool(limiter.check("ada")), bool(limiter.check(("ada", b"POST")))
+            (True, False, True)
         """
     def check_at(self, key: Key, now_ms: int, cost: int = 1) -> Decision:
-        """Does the same as `check` at your own time `now_ms`: an integer of milliseconds, 0 to 2**52 - 1.
+        """Takes `cost` permits if they are available at the time `now_ms`.
 
-        Time never goes back for a key, so an older time gives no new permits. Never pass a time that came from outside:
-        a time far in the future blocks keys until then. `clear` ends that.
+        Time never goes backwards for a key, so an earlier time yields no extra permits. A time far in the future blocks
+        keys until then, or until `clear` is called.
 
-        >>> Limiter("2/minute").check_at("ada", 15_000, cost=2).reset_after
-        45.0
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision, which is truthy if the call is allowed. A denial is not an exception.
+
+        Examples:
+            >>> Limiter("2/minute").check_at("ada", 15_000, cost=2).reset_after
+            45.0
         """
     def allow(self, key: Key, cost: int = 1) -> bool:
-        """Does the same as `check`, but returns only whether it was allowed.
+        """Takes `cost` permits if they are available, and returns whether the call is allowed.
 
-        >>> limiter = Limiter("1/hour")
-        >>> limiter.allow("ada"), limiter.allow("ada")
-        (True, False)
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Examples:
+            >>> limiter = Limiter("1/hour")
+            >>> limiter.allow("ada"), limiter.allow("ada")
+            (True, False)
         """
     @overload
     def check_many(self, keys: _Array, cost: int = 1) -> DecisionArrays:
-        """Checks keys in their order, with one reading of the clock. A key that is there twice is checked twice.
+        """Checks several keys in order, reading the clock once.
 
-        Takes any iterable of keys, and returns their decisions in the same order. For a numpy array of dtype S or
-        uint64 the decisions are arrays, and the keys are not copied. A wrong key or cost raises as in `check`, and then
-        no count changes.
+        Args:
+            keys: Any iterable of keys, or a numpy array of dtype `S` or `uint64`, which is not copied. A key that
+                appears twice is checked twice.
+            cost: The number of permits for each key, 1 to 2**32 - 1. Defaults to 1.
 
-        >>> limiter = Limiter("2/hour")
-        >>> [decision.remaining for decision in limiter.check_many(["ada", "bob", "ada"])]
-        [1, 1, 0]
+        Returns:
+            One decision per key, in the same order. For a numpy array the result is a `DecisionArrays`.
+
+        Raises:
+            ValueError: An argument is out of range. No counter changes.
+            TypeError: An argument has the wrong type. No counter changes.
+
+        Examples:
+            >>> limiter = Limiter("2/hour")
+            >>> [decision.remaining for decision in limiter.check_many(["ada", "bob", "ada"])]
+            [1, 1, 0]
         """
     @overload
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions: ...
     def peek(self, key: Key, cost: int = 1) -> Decision:
-        """Returns the decision that `check` would return, and takes nothing.
+        """Previews a check without taking any permits.
 
-        >>> limiter = Limiter("2/hour")
-        >>> limiter.peek("ada").remaining, limiter.peek("ada").remaining, len(limiter)
-        (1, 1, 0)
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision that `check` would return. `remaining` already has the cost subtracted.
+
+        Examples:
+            >>> limiter = Limiter("2/hour")
+            >>> limiter.peek("ada").remaining, limiter.peek("ada").remaining, len(limiter)
+            (1, 1, 0)
         """
     def peek_at(self, key: Key, now_ms: int, cost: int = 1) -> Decision:
-        """Does the same as `peek` at your own time `now_ms`."""
+        """Previews a check at the time `now_ms` without taking any permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision that `check_at` would return.
+        """
     def remaining(self, key: Key) -> int:
-        """Returns the largest cost that `check` would allow now; 0 also for a new key if the limiter is full.
+        """Returns the number of permits available to a key, without taking any.
 
-        Other threads may take permits before you use the answer. To take permits, call `check`.
+        It is 0 for a new key while the limiter is saturated.
 
-        >>> limiter = Limiter("5/hour")
-        >>> bool(limiter.check("ada", 2)), limiter.remaining("ada")
-        (True, 3)
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            The largest cost that `check` would allow now. Other callers can take these permits before you do.
+
+        Examples:
+            >>> limiter = Limiter("5/hour")
+            >>> bool(limiter.check("ada", 2)), limiter.remaining("ada")
+            (True, 3)
         """
     def remaining_at(self, key: Key, now_ms: int) -> int:
-        """Does the same as `remaining` at your own time `now_ms`."""
+        """Returns the number of permits available to a key at the time `now_ms`, without taking any.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+        """
     def refund(self, key: Key, decision: Decision) -> int:
-        """Gives back what an allowed decision took, unless time has given it back already.
+        """Refunds the permits that an allowed decision took.
 
-        Returns the number of permits that were given back, 0 for a refusal. No key can get more than its limit by this,
-        even if a decision is refunded twice.
+        Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+        is refunded twice.
 
-        >>> limiter = Limiter("2/hour")
-        >>> decision = limiter.check("ada")
-        >>> limiter.refund("ada", decision), limiter.remaining("ada")
-        (1, 2)
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+
+        Returns:
+            The number of permits refunded, 0 for a denial.
+
+        Examples:
+            >>> limiter = Limiter("2/hour")
+            >>> decision = limiter.check("ada")
+            >>> limiter.refund("ada", decision), limiter.remaining("ada")
+            (1, 2)
         """
     def refund_at(self, key: Key, decision: Decision, now_ms: int) -> int:
-        """Does the same as `refund` at your own time `now_ms`."""
-    def reset(self, key: Key) -> bool:
-        """Forgets a key and what it has used. Returns whether the limiter held the key.
+        """Refunds the permits that an allowed decision took, at the time `now_ms`.
 
-        >>> limiter = Limiter("1/hour")
-        >>> limiter.allow("ada"), limiter.reset("ada"), limiter.allow("ada"), limiter.reset("bob")
-        (True, True, True, False)
+        Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+        is refunded twice.
+
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+
+        Returns:
+            The number of permits refunded, 0 for a denial.
+        """
+    def reset(self, key: Key) -> bool:
+        """Deletes a key's counters and lifts its block.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            Whether the key was stored.
+
+        Examples:
+            >>> limiter = Limiter("1/hour")
+            >>> limiter.allow("ada"), limiter.reset("ada"), limiter.allow("ada"), limiter.reset("bob")
+            (True, True, True, False)
         """
     def sweep(self) -> int:
-        """Removes all keys that have their whole limit again, and returns how many.
+        """Evicts all keys that are back at their full limit.
 
-        Other calls do this too, a few keys at a time. Keys that such a sweep has still to remove are not counted here.
+        Other calls also sweep incrementally, so calling this is optional.
 
-        >>> clock = ManualClock()
-        >>> limiter = Limiter("1/second", clock=clock)
-        >>> limiter.allow("ada"), limiter.sweep()
-        (True, 0)
-        >>> clock.advance(1_000)
-        >>> limiter.sweep()
-        1
+        Returns:
+            The number of keys evicted, excluding those that an incremental sweep in progress had yet to evict.
+
+        Examples:
+            >>> clock = ManualClock()
+            >>> limiter = Limiter("1/second", clock=clock)
+            >>> limiter.allow("ada"), limiter.sweep()
+            (True, 0)
+            >>> clock.advance(1_000)
+            >>> limiter.sweep()
+            1
         """
     def sweep_at(self, now_ms: int) -> int:
-        """Does the same as `sweep` at your own time `now_ms`. Later calls use no earlier time."""
+        """Evicts all keys that are back at their full limit at the time `now_ms`.
+
+        Later calls never use an earlier time.
+
+        Args:
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+
+        Returns:
+            The number of keys evicted.
+        """
     def clear(self) -> None:
-        """Forgets all keys and times. The counts of `stats` stay."""
+        """Deletes all keys and forgets the latest time seen. `stats` is not reset."""
     def save(self) -> bytes:
-        """Returns the keys and what they have used as bytes, for `restore`.
+        """Serializes all keys and their counters, for `restore`.
 
-        Each later version of the package reads them. They contain the keys themselves, up to 64 bytes of each, so keep
-        them as safely as the keys.
+        The snapshot contains the keys themselves, up to 64 bytes each, so protect it as you would the keys.
 
-        >>> limiter = Limiter("2/hour")
-        >>> limiter.allow("ada")
-        True
-        >>> restarted = Limiter("2/hour")
-        >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
-        (1, 1)
+        Returns:
+            A snapshot that this and every later version of the package can read.
+
+        Raises:
+            ValueError: The limiter has a `path`.
+
+        Examples:
+            >>> limiter = Limiter("2/hour")
+            >>> limiter.allow("ada")
+            True
+            >>> restarted = Limiter("2/hour")
+            >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
+            (1, 1)
         """
     def _restore(self, data: bytes, now_ms: int | None = None) -> tuple[int, int]:
-        """Restores saved bytes; returns how many keys there are now, and how many policies start again."""
+        """Restores a snapshot. Returns the number of keys now stored and of policies that were reset."""
     @property
     def max_identities(self) -> int:
-        """How many keys the limiter may hold. When it is full, a new key gets the answer `"saturated"`."""
+        """The maximum number of keys. At capacity, new keys are denied as `"saturated"`."""
     def __len__(self) -> int: ...
     def __bool__(self) -> Literal[True]: ...
 
 @disjoint_base
 class _Handle:
-    """A limiter in any store. Its methods return the answer if it is known at once, else a `_Call`."""
+    """A limiter on any store. Its methods return the result if it is available immediately, otherwise a `_Call`."""
 
     def __new__(cls, policies: str | Policy | Iterable[Policy], options: dict[str, Any]) -> Self: ...
     def _check(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _check_many(self, keys: Iterable[Key], cost: int) -> Decisions | _Call[Decisions]: ...
     def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]: ...
     def close(self) -> None:
-        """Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on."""
+        """Cancels all calls that are waiting for permits.
+
+        They raise `RuntimeError`, as does every later call that waits. Other methods keep working.
+        """
     def _peek(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _remaining(self, key: Key) -> int | _Call[int]: ...
     def _refund(self, key: Key, decision: Decision) -> int | _Call[int]: ...
@@ -219,9 +332,9 @@ class _Handle:
     def _clear(self) -> _Call[None] | None: ...
     def _ready(self, timeout: float | None) -> _Call[None] | None: ...
     def _counts(self) -> list[int]:
-        """The number of decisions: allowed, denied, saturated, exceeds_limit, and of these busy and failed."""
+        """Returns the decision counts: allowed, denied, saturated, exceeds_limit, then busy and failed among those."""
     def _size(self) -> tuple[int, int] | None:
-        """How many keys the store holds and may hold. None for a store behind a network."""
+        """Returns the current and the maximum number of keys, or None for a remote store."""
     def __getnewargs_ex__(self) -> tuple[tuple[tuple[Policy, ...]], dict[str, Any]]: ...
     @property
     def _name(self) -> str: ...
@@ -229,17 +342,17 @@ class _Handle:
     def _lockout_ms(self) -> int | None: ...
     @property
     def _fails_open(self) -> bool:
-        """Whether checks pass without being counted while the store has failed."""
+        """Whether checks fail open during a store failure."""
     @property
     def _is_shared(self) -> bool:
-        """Whether other processes can share the counts."""
+        """Whether other processes can share the counters."""
     @property
     def policies(self) -> tuple[Policy, ...]:
-        """The policies, in the order of a decision's `policy`."""
+        """The limiter's policies. `Decision.policy` is an index into this tuple."""
 
 @disjoint_base
 class Cluster:
-    """The cluster in Rust. `ratelimit.Cluster` is the public class."""
+    """The native base class of `ratelimit.Cluster`."""
 
     def __new__(
         cls,
@@ -249,91 +362,110 @@ class Cluster:
         max_identities: int,
     ) -> Self: ...
     def _leave(self, timeout: float) -> bool | _Call[bool]:
-        """Begins to leave."""
+        """Starts leaving the cluster."""
     @staticmethod
     def _leave_all(seconds: int) -> None:
-        """Leaves every cluster of this process, and returns when that is done."""
+        """Leaves every cluster that this process has joined, blocking until done."""
     @property
     def address(self) -> str:
         """The address on which this process listens."""
 
 @final
 class _Call(Generic[_T]):
-    """A call that has no answer yet. Its thread or task polls it, and sleeps until it is woken."""
+    """A pending call. The thread or task that owns it polls it and sleeps until it is woken."""
 
     def poll(self) -> _T | float | tuple[float, str, int, int]:
-        """Moves the call on. Returns its answer, or a float: the seconds to sleep at most. Or a tuple: the seconds that
-        the store's function has, and its arguments.
+        """Advances the call and returns its result, or what the caller must do next.
+
+        A float is the longest time to sleep, in seconds. A tuple asks the caller to run the store function: it holds
+        the timeout in seconds, followed by the function's arguments.
         """
     def sleep(self, seconds: float) -> None:
-        """Lets the thread that polls the call sleep until it is woken, at most for so long."""
+        """Parks the polling thread until it is woken or `seconds` have passed."""
     def notify(self, notifier: _Notifier, token: int) -> None:
-        """Has the call wake a notifier with this number, instead of its thread."""
+        """Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread."""
     def count(self, count: int) -> None:
-        """Passes on the new count that the store's function returned."""
+        """Reports the new count that the store function returned."""
     def fail(self, reason: str) -> None:
-        """Passes on why the store's function failed."""
+        """Reports that the store function failed."""
     def cancel(self) -> None:
-        """Ends the call. Without an answer it has taken nothing."""
+        """Drops the call. If it has no result yet, it takes no permits."""
 
 @final
 class _Outbox:
-    """What the calls through one client of Redis have left for their threads to do."""
+    """The job queue of one user-supplied Redis client. Each job runs on the thread that posted it."""
 
     def __new__(cls, max_concurrency: int) -> Self: ...
     def take(self) -> _Command | _Call[Any] | None:
-        """Returns the next errand of this thread: a command to send, or a call to finish that has no caller."""
+        """Returns this thread's next job: a command to send, or a background call to drive to completion."""
 
 @final
 class _Command:
-    """A command of Redis that waits for its answer. Only the first `answer` or `fail` counts."""
+    """A Redis command awaiting its reply. Only the first `reply` or `fail` takes effect."""
 
     @property
     def args(self) -> list[str]: ...
     @property
     def seconds(self) -> float:
-        """How long an answer is of use."""
+        """How long to wait for the reply."""
     def reply(self, text: str) -> None: ...
     def fail(self, reason: str) -> None: ...
 
 @final
 class _Notifier:
-    """A socket that can be read when calls were woken. One event loop watches it."""
+    """A socket that becomes readable when calls are woken. One event loop watches it."""
 
     def __new__(cls) -> Self: ...
     def fileno(self) -> int: ...
     def take(self) -> list[int]:
-        """Returns the numbers of the calls that were woken since the last time, in their order."""
+        """Drains the tokens of the calls that were woken, in FIFO order."""
     def is_inherited(self) -> bool:
-        """Returns whether it belongs to the parent of this process."""
+        """Returns whether the notifier was inherited from the parent process in a fork."""
 
 @final
 class Policy:
-    """One limit: how many permits a key may take, and when it gets new ones.
+    """One rate limit: an algorithm and its parameters.
 
-    Make it from text or with one of three functions. Its numbers are checked when a limiter is made from it, and
-    when it is pickled. It cannot be changed; it can be compared and hashed. A limiter takes up to four:
+    Parse a policy string, or call `fixed_window`, `sliding_window` or `token_bucket`. A limiter combines up to four
+    policies. A policy is immutable, comparable and hashable. Its ranges are validated when a limiter is created from
+    it, and when it is pickled.
 
-    >>> from ratelimit import Limiter, Policy
-    >>> burst, day = Policy.token_bucket(10, refill_per_second=1), Policy("1000/day")
-    >>> Limiter([burst, day])
-    Limiter('bucket 10 + 1/second; fixed 1000/day', max_identities=100000)
+    Args:
+        text: A policy string with exactly one policy, such as `"100/minute"` or `"bucket 10 + 1/s"`.
+
+    Raises:
+        ValueError: `text` is not a valid policy string.
+
+    Examples:
+        >>> from ratelimit import Limiter, Policy
+        >>> burst, day = Policy.token_bucket(10, refill_per_second=1), Policy("1000/day")
+        >>> Limiter([burst, day])
+        Limiter('bucket 10 + 1/second; fixed 1000/day', max_identities=100000)
     """
 
     def __new__(cls, text: str, /) -> Self: ...
     @staticmethod
     def fixed_window(limit: int, *, per_seconds: int | None = None, window_ms: int | None = None) -> Policy:
-        """Allows `limit` permits in each window.
+        """Creates a policy that allows `limit` permits per fixed window.
 
-        Windows start at full minutes, hours or days, so up to twice the limit can pass around the end of a window.
-        The window is given in whole seconds or in milliseconds, up to 366 days.
+        Windows are aligned to the clock, so up to twice the limit can pass around a window boundary.
+
+        Args:
+            limit: The number of permits per window, 0 to 2**32 - 1.
+            per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+            window_ms: The window length in milliseconds, up to 366 days.
         """
     @staticmethod
     def sliding_window(limit: int, *, per_seconds: int | None = None, window_ms: int | None = None) -> Policy:
-        """Allows `limit` permits in any period as long as the window, exactly. It remembers each permit.
+        """Creates a policy that allows `limit` permits in any span as long as the window.
 
-        The window is given in whole seconds or in milliseconds, up to 366 days. The smaller of `limit` and the window
-        in milliseconds is at most 100,000.
+        The window is exact, because each grant is logged. The smaller of `limit` and the window length in milliseconds
+        must not exceed 100,000.
+
+        Args:
+            limit: The number of permits per window, 0 to 2**32 - 1.
+            per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+            window_ms: The window length in milliseconds, up to 366 days.
         """
     @staticmethod
     def token_bucket(
@@ -343,41 +475,61 @@ class Policy:
         refill: int | None = None,
         refill_period_ms: int | None = None,
     ) -> Policy:
-        """Allows `capacity` permits at once. New ones come evenly: `refill_per_second`, or `refill` every
-        `refill_period_ms`.
+        """Creates a policy that allows a burst of `capacity` permits and refills at a steady rate.
+
+        Args:
+            capacity: The size of the bucket in permits, which is the largest burst, 0 to 2**32 - 1.
+            refill_per_second: The permits added per second. Pass either this, or `refill` and `refill_period_ms`.
+            refill: The permits added per `refill_period_ms`, spread evenly over the period.
+            refill_period_ms: The refill period in milliseconds, up to 366 days.
         """
     @property
     def algorithm(self) -> Literal["fixed_window", "token_bucket", "sliding_window"]:
         """The algorithm: `"fixed_window"`, `"token_bucket"` or `"sliding_window"`."""
     @property
     def limit(self) -> int:
-        """The permits in a window, or the capacity of a bucket."""
+        """The permits per window, or the capacity of a token bucket."""
     @property
     def window_ms(self) -> int:
-        """Length in milliseconds of a window, or of a bucket's refill period."""
+        """The length of the window, or of a token bucket's refill period, in milliseconds."""
     @property
     def refill(self) -> int | None:
-        """The permits that a bucket gets every window_ms; None for windows."""
+        """The permits that a token bucket gains per `window_ms`; None for a window."""
     def __eq__(self, other: object, /) -> bool: ...
     def __hash__(self) -> int: ...
     def __getnewargs__(self) -> tuple[str]: ...
 
 @final
 class Decision:
-    """The answer to a call: whether it was allowed, what is left, and when to try again. True if it was allowed.
+    """The result of a check: whether it was allowed, how many permits remain, and when to retry.
 
-    It cannot be changed; it can be compared, hashed and pickled. Waits count from the time of the call. A refusal
-    takes no permits. Tests can make a decision themselves, with keywords.
+    A decision is truthy if the call was allowed. A denial takes no permits. Waits are measured from the time of the
+    call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests.
 
-    >>> import ratelimit
-    >>> limiter = ratelimit.Limiter("1/minute")
-    >>> decision = limiter.check_at("ada", 15_000)
-    >>> bool(decision), decision.remaining
-    (True, 0)
-    >>> match limiter.check_at("ada", 15_001):
-    ...     case ratelimit.Decision(kind="denied", retry_after=seconds):
-    ...         print(f"come back in {seconds} s")
-    come back in 44.999 s
+    Args:
+        kind: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
+        policy: The index of the deciding policy, 0 to 3.
+        limit: The limit or capacity of that policy.
+        remaining: The permits still available.
+        cost: The permits requested.
+        reset_after_ms: The milliseconds until `remaining` next increases.
+        retry_after_ms: The milliseconds until a retry can succeed, or None if it never can.
+        at_ms: The time of the decision in milliseconds.
+        degraded: Whether the decision may be inexact. Defaults to False.
+        timed_out: Whether a waiting call gave up. Defaults to False.
+        decided_by: `"store"` (the default), `"local"` or `"nobody"`.
+        blocked: Whether the key is blocked. Defaults to False.
+
+    Examples:
+        >>> import ratelimit
+        >>> limiter = ratelimit.Limiter("1/minute")
+        >>> decision = limiter.check_at("ada", 15_000)
+        >>> bool(decision), decision.remaining
+        (True, 0)
+        >>> match limiter.check_at("ada", 15_001):
+        ...     case ratelimit.Decision(kind="denied", retry_after=seconds):
+        ...         print(f"come back in {seconds} s")
+        come back in 44.999 s
     """
 
     __match_args__ = ("kind", "remaining", "retry_after", "reset_after")
@@ -400,63 +552,74 @@ class Decision:
     ) -> Self: ...
     @property
     def kind(self) -> Kind:
-        """The kind of answer: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`."""
+        """The outcome of the call.
+
+        `"allowed"`: the permits were taken. `"denied"`: too few are available now. `"saturated"`: the key is new and
+        the limiter already holds `max_identities` keys. `"exceeds_limit"`: the cost is above the limit.
+        """
     @property
     def allowed(self) -> bool:
         """Whether the permits were taken; for `peek`, whether they could be taken."""
     @property
     def policy(self) -> int:
-        """The index of the policy that decided. For exceeds_limit it is the first policy that the cost exceeds, for
-        saturated it is 0.
+        """The index of the deciding policy in the limiter's `policies`.
+
+        For `"exceeds_limit"` it is the first policy that the cost exceeds; for `"saturated"` it is 0.
         """
     @property
     def limit(self) -> int:
-        """The limit or capacity of that policy."""
+        """The limit or capacity of the deciding policy."""
     @property
     def remaining(self) -> int:
-        """The permits that could still be taken now, under all policies.
+        """The permits still available after this call, across all policies.
 
-        0 when saturated or exceeds_limit.
+        It is 0 for `"saturated"` and `"exceeds_limit"`.
         """
     @property
     def cost(self) -> int:
-        """The permits that the call asked for."""
+        """The number of permits requested."""
     @property
     def reset_after(self) -> float:
-        """The seconds until `remaining` grows: `reset_after_ms / 1000`."""
+        """The seconds until `remaining` next increases; 0 if no permits are in use."""
     @property
     def retry_after(self) -> float | None:
-        """The seconds to wait until the same call can succeed: `retry_after_ms / 1000`, or None."""
+        """The seconds until a retry can succeed: 0 if the call was allowed, None if waiting cannot help."""
     @property
     def reset_after_ms(self) -> int:
-        """The milliseconds until `remaining` grows; 0 if nothing was used.
+        """The milliseconds until `remaining` next increases; 0 if no permits are in use.
 
-        For saturated it is the same as retry_after_ms, for exceeds_limit it is 0.
+        For `"saturated"` it equals `retry_after_ms`; for `"exceeds_limit"` it is 0.
         """
     @property
     def retry_after_ms(self) -> int | None:
-        """The milliseconds to wait until the same call can succeed, if nobody else takes permits.
+        """The milliseconds until a retry can succeed, provided no other caller takes permits.
 
-        For allowed it is 0, for saturated the time until the next sweep. For exceeds_limit it is None: waiting does not
-        help.
+        It is 0 for `"allowed"`, the time until the next sweep for `"saturated"`, and None for `"exceeds_limit"`, where
+        waiting cannot help.
         """
     @property
     def at_ms(self) -> int:
-        """The time of the decision in milliseconds. It is the latest of three times: this call, the key's last allowed
-        call, and the last sweep. For saturated and exceeds_limit it is the time of this call.
+        """The time of the decision in milliseconds.
+
+        It is the latest of this call, the key's last allowed call, and the last sweep. For `"saturated"` and
+        `"exceeds_limit"` it is the time of this call.
         """
     @property
     def degraded(self) -> bool:
-        """Whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a process."""
+        """Whether the decision may be inexact: the store was busy or had failed, or a cluster lost a process."""
     @property
     def timed_out(self) -> bool:
-        """Whether a call that waits gave up, because its timeout was too short."""
+        """Whether a waiting call gave up because the permits were not available within its timeout."""
     @property
     def blocked(self) -> bool:
         """Whether the key is blocked, by `block` or by `lockout_ms`."""
     @property
     def decided_by(self) -> Literal["store", "local", "nobody"]:
-        """Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`."""
+        """What made the decision.
+
+        `"store"`: the limiter's store, including a cached denial. `"local"`: the local fallback. `"nobody"`: the
+        limiter failed open or closed.
+        """
     def __bool__(self) -> bool: ...
     def __eq__(self, other: object, /) -> bool: ...
     def __hash__(self) -> int: ...
@@ -464,13 +627,14 @@ class Decision:
 
 @final
 class Decisions:
-    """The decisions that check_many returns, in the order of the keys.
+    """The decisions of a batch, such as `check_many`, in the order of the keys.
 
-    They can be indexed, sliced, iterated and compared like a list, but not changed. Pickled, they become a list.
+    An immutable sequence that can be indexed, sliced, iterated and compared like a list. It pickles as a list.
 
-    >>> decisions = Limiter("2/hour").check_many(["ada", "bob", "ada"])
-    >>> len(decisions), decisions[-1].remaining, [bool(decision) for decision in decisions]
-    (3, 0, [True, True, True])
+    Examples:
+        >>> decisions = Limiter("2/hour").check_many(["ada", "bob", "ada"])
+        >>> len(decisions), decisions[-1].remaining, [bool(decision) for decision in decisions]
+        (3, 0, [True, True, True])
     """
 
     def __len__(self) -> int: ...
@@ -485,7 +649,7 @@ class Decisions:
 
 @final
 class DecisionArrays:
-    """The decisions that check_many returns for an array of keys: an array for each field, in the order of the keys."""
+    """The result of `check_many` for a numpy array of keys: one array per field, in the order of the keys."""
 
     @property
     def allowed(self) -> NDArray[np.bool_]:
@@ -495,92 +659,101 @@ class DecisionArrays:
         """Whether the key is blocked; of dtype bool."""
     @property
     def kind(self) -> NDArray[np.uint8]:
-        """The kind of each answer, as an index into `KINDS`; of dtype uint8."""
+        """The outcome, as an index into `KINDS`; of dtype uint8."""
     @property
     def policy(self) -> NDArray[np.uint8]:
-        """The index of the policy that decided; of dtype uint8."""
+        """The index of the deciding policy; of dtype uint8."""
     @property
     def limit(self) -> NDArray[np.uint32]:
-        """The limit or capacity of that policy; of dtype uint32."""
+        """The limit or capacity of the deciding policy; of dtype uint32."""
     @property
     def remaining(self) -> NDArray[np.uint32]:
-        """The permits that could still be taken now; of dtype uint32."""
+        """The permits still available; of dtype uint32."""
     @property
     def reset_after_ms(self) -> NDArray[np.uint64]:
-        """The milliseconds until `remaining` grows; of dtype uint64."""
+        """The milliseconds until `remaining` next increases; of dtype uint64."""
     @property
     def retry_after_ms(self) -> NDArray[np.uint64]:
-        """The milliseconds to wait until the same call can succeed, or `NEVER`; of dtype uint64."""
+        """The milliseconds until a retry can succeed, or `NEVER`; of dtype uint64."""
     @property
     def at_ms(self) -> NDArray[np.uint64]:
         """The time of the decision in milliseconds; of dtype uint64."""
     @property
     def cost(self) -> int:
-        """The permits that the call asked for, for each key."""
+        """The number of permits requested for each key."""
     def __len__(self) -> int: ...
 
 @final
 class ManualClock:
-    """A clock for tests, which moves only when you move it. Give it to a limiter as `clock`.
+    """A clock for tests that moves only when told to. Pass it to one or more limiters as `clock`.
 
-    Times are integers of milliseconds, 0 to 2**52 - 1. Several limiters may share one clock.
+    Args:
+        now_ms: The initial time in milliseconds, 0 to 2**52 - 1. Defaults to 0.
 
-    >>> import ratelimit
-    >>> clock = ratelimit.ManualClock()
-    >>> limiter = ratelimit.Limiter("1/second", clock=clock)
-    >>> limiter.allow("ada"), limiter.allow("ada")
-    (True, False)
-    >>> clock.advance(1_000)
-    >>> limiter.allow("ada")
-    True
+    Examples:
+        >>> import ratelimit
+        >>> clock = ratelimit.ManualClock()
+        >>> limiter = ratelimit.Limiter("1/second", clock=clock)
+        >>> limiter.allow("ada"), limiter.allow("ada")
+        (True, False)
+        >>> clock.advance(1_000)
+        >>> limiter.allow("ada")
+        True
     """
 
     def __new__(cls, now_ms: int = 0) -> Self: ...
     @property
     def now_ms(self) -> int:
-        """The time in milliseconds."""
+        """The current time in milliseconds."""
     def set(self, now_ms: int) -> None:
-        """Sets the time, forwards or back."""
+        """Sets the time, forwards or backwards.
+
+        Args:
+            now_ms: The new time in milliseconds, 0 to 2**52 - 1.
+        """
     def advance(self, ms: int) -> None:
-        """Moves the time forward by so many milliseconds."""
+        """Moves the time forward.
+
+        Args:
+            ms: The number of milliseconds to add.
+        """
 
 def _address_of(keys: _Array) -> int | None:
-    """Returns the address at which check_many reads the keys of an array: its own address if nothing was copied."""
+    """Returns the memory address from which `check_many` reads an array's keys, so tests can detect a copy."""
 
 def _check_all(parts: Sequence[tuple[_Handle, Key, int]]) -> dict[str, Any] | _Call[dict[str, Any]]: ...
 def _consume_all(
     parts: Sequence[tuple[_Handle, Key, int]], timeout: float | None
 ) -> dict[str, Any] | _Call[dict[str, Any]]: ...
 def _command(arguments: Sequence[str]) -> int:
-    """Runs the command with these arguments, the first of which is its own name, and returns the exit status.
+    """Runs the CLI and returns its exit status. The first argument is the program name.
 
-    It reads and writes the process's own streams, and lets other threads run meanwhile.
+    It uses the process's standard streams directly, and releases the GIL while it runs.
     """
 
 def _detach() -> None:
-    """Keeps other threads away from the interpreter. Python calls it at its end.
+    """Stops background threads from entering the interpreter. Python calls it at exit.
 
-    A thread that waits for the GIL then is killed, and the process with it.
+    A thread that waits for the GIL during finalization is killed, which takes the process down with it.
     """
 
 def _forked() -> None:
-    """Counts a fork: Python calls it in each child."""
+    """Records a fork. Python calls it in each child process."""
 
 @final
 class _Clients:
-    """Finds the key of a request's client by its address."""
+    """Derives a request's key from the client's IP address."""
 
     def __new__(cls, trusted_proxies: int | Sequence[str], forwarding_field: str, ipv6_prefix: int) -> Self: ...
     def key(self, peer: str | None, lines: Sequence[bytes]) -> tuple[str, bool]:
-        """Returns the client's key, and whether `lines` were ignored because the peer is not trusted.
+        """Returns the client's key, and whether `lines` were ignored because the peer is not a trusted proxy.
 
-        `peer` is the address of the other end of the connection, None if it has none. `lines` are the values of the
-        forwarding field, in their order.
+        `peer` is the connection's remote address, if any. `lines` are the forwarding header's values, in order.
         """
 
 @final
 class _Terms:
-    """Holds how a limiter answers over HTTP: its policies' names, the fields to send, the status when saturated."""
+    """A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated."""
 
     def __new__(
         cls, policies: str | Policy | Iterable[Policy], names: Sequence[str], fields: str, saturated_status: int
@@ -588,29 +761,29 @@ class _Terms:
 
 @final
 class _Statuses:
-    """Holds the statuses for which a request costs nothing."""
+    """The response statuses for which a request is refunded."""
 
     def __new__(cls, ranges: Sequence[tuple[int, int]]) -> Self: ...
     def __call__(self, status: int) -> bool: ...
 
 def _denies_missing_key(on_missing_key: str) -> bool:
-    """Says whether requests without a key are refused: `"allow"` or `"deny"`."""
+    """Parses `on_missing_key`, and returns whether requests without a key are denied."""
 
 def _header_key(lines: Sequence[bytes]) -> bytes | None:
-    """Returns the key that the values of a header are, None if they are missing or blank."""
+    """Returns the key for a header's values, or None if they are missing or blank."""
 
 def _http_respond(
     attached: Sequence[tuple[_Terms, Decision | None]], accept: Sequence[bytes]
 ) -> tuple[list[tuple[bytes, bytes]], tuple[int, str, bytes] | None, str | None]:
-    """Returns what a response contains because of its limits, and a text for the log, to be written once.
+    """Returns the rate limit headers, the denial if any, and a warning to log once.
 
-    First its fields, as pairs of bytes; then status, content type and body if a limit refused the request.
-    `attached` are the limits of the request, the outermost first: the terms of each and its decision, None if it was
-    not asked. `accept` are the values of the request's Accept field, in their order; only a refusal needs them.
+    The headers are pairs of bytes; a denial is a status, content type and body. `attached` lists the request's limits,
+    outermost first, each with its decision or None if it was not checked. `accept` holds the values of the Accept
+    header, in order; only a denial needs them.
     """
 
 def _missing_header_warning(name: str) -> str:
-    """Returns the text for the log, to be written once, if a request without this header is not limited."""
+    """Returns the warning to log once when a request goes unlimited because it lacks this header."""
 
 def _missing_key_refusal(accept: Sequence[bytes]) -> tuple[int, str, bytes]:
-    """Returns status, content type and body of the refusal of a request that has no key."""
+    """Returns the status, content type and body that deny a request without a key."""

@@ -1,4 +1,4 @@
-"""The limiter that many processes share through a store."""
+"""The distributed limiter, which processes share through a store."""
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
@@ -16,14 +16,19 @@ if TYPE_CHECKING:
 POSITIONAL = ("name", "store", "deadline_ms", "on_store_error", "refusal_memory_ms", "max_identities", "max_waiters")
 
 Increment: TypeAlias = Callable[[str, int, int], Any]
-"""A store of your own: adds 1 to the count of a key in a window, and returns the new count. It may be async."""
+"""A function store: atomically adds 1 to a key's count in a window and returns the new count. It may be async."""
 
 
 class SharedLimiter(Handle):
-    """A limiter that many processes share. `shared` makes it.
+    """A thread-safe rate limiter whose counters are shared through a store. Create it with `shared`.
 
-    A method blocks its thread while the store answers. The same method with an `a` before its name is awaited instead,
-    in asyncio or trio. `stats` and `close` concern this object, all other methods concern all processes.
+    Sync methods block the thread until the store replies. In asyncio or trio, await the methods prefixed with `a`, such
+    as `acheck`. `stats` and `close` apply to this object only; counters are common to all processes.
+
+    Args:
+        policies: A policy string such as `"100/minute"` or `"5/second; 1000/day"`, a `Policy`, or a list of up to four.
+        *values: The options of `shared` by position, starting with `name` and `store`.
+        **options: The options of `shared` by name.
     """
 
     def __new__(cls, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> "Self":
@@ -40,51 +45,107 @@ class SharedLimiter(Handle):
 
     @property
     def name(self) -> str:
-        """The name. Processes that use the same one, with the same policies and store, share the limit."""
+        """The name of the limit. Limiters with the same name, policies and store share their counters."""
         return self._name
 
     @property
     def only_counts(self) -> bool:
-        """Whether the store is a function. Then `check` works, but not `peek`, `refund` and the others."""
+        """Whether the store is a function, which supports `check` but not operations such as `peek` and `refund`."""
         return self._function is not None
 
     def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "SharedLimiter":
-        """Returns a view that judges the same counts by other limits, as `Limiter.with_limits` does.
+        """Returns a view: a limiter that applies different limits to the same counters.
 
-        It does not ask the store, and its limits are not stored. So processes need not agree on them.
+        A view's limits are not stored, so creating one needs no round trip and processes need not agree on them. The
+        view shares this limiter's keys, `stats`, waiters and options. It is cheap enough to create per request.
+
+        Args:
+            policies: The view's policy string, `Policy` or list of policies. Algorithms, windows and their order must
+                match this limiter's, and a token bucket must be identical.
+
+        Raises:
+            ValueError: The policies are not compatible with this limiter's.
         """
         view = Handle.__new__(SharedLimiter, self._view(policies), {})
         vars(view).update(vars(self), _original=self._original or self)
         return view
 
     def allow(self, key: Key, cost: int = 1) -> bool:
-        """Does the same as `check`, but returns only whether it was allowed."""
+        """Takes `cost` permits if they are available, and returns whether the call is allowed.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+        """
         return bool(self.check(key, cost))
 
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
-        """Checks keys in their order. A key that is there twice is checked twice."""
+        """Checks several keys in order.
+
+        Args:
+            keys: Any iterable of keys. A key that appears twice is checked twice.
+            cost: The number of permits for each key, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            One decision per key, in the same order.
+        """
         if self._function is not None:
             self._function.require_sync("check_many", "acheck_many(keys)")
         return finish(self._check_many(keys, cost), self)
 
     def peek(self, key: Key, cost: int = 1) -> Decision:
-        """Returns the decision that `check` would return, and takes nothing."""
+        """Previews a check without taking any permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision that `check` would return. `remaining` already has the cost subtracted.
+        """
         return finish(self._peek(key, cost), self)
 
     def remaining(self, key: Key) -> int:
-        """Returns the largest cost that `check` would allow now."""
+        """Returns the number of permits available to a key, without taking any.
+
+        It is 0 while the limiter fails open or closed.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            The largest cost that `check` would allow now. Other callers can take these permits before you do.
+        """
         return finish(self._remaining(key), self)
 
     def refund(self, key: Key, decision: Decision) -> int:
-        """Gives back what an allowed decision took, unless time has given it back already. Returns the permits."""
+        """Refunds the permits that an allowed decision took.
+
+        Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+        is refunded twice.
+
+        Args:
+            key: The key that was checked.
+            decision: The decision that took the permits.
+
+        Returns:
+            The number of permits refunded, 0 for a denial.
+        """
         return finish(self._refund(key, decision), self)
 
     def reset(self, key: Key) -> bool:
-        """Forgets a key and what it has used. Returns whether the store held the key."""
+        """Deletes a key's counters from the store and lifts its block.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+
+        Returns:
+            Whether the key was stored.
+        """
         return finish(self._reset(key), self)
 
     def clear(self) -> None:
-        """Forgets all keys of this limit. The counts of `stats` stay."""
+        """Deletes all keys of this limit from the store. `stats` is not reset."""
         finish(self._clear(), self)
 
     def __repr__(self) -> str:
@@ -107,30 +168,46 @@ def shared(
     max_waiters: int = DEFAULT_MAX_WAITERS,
     lockout_ms: int | None = None,
 ) -> SharedLimiter:
-    """Makes a limiter for all processes that use the same `name`, `policies` and `store`, also on other machines.
+    """Creates a distributed rate limiter, whose counters live in a store such as Redis.
 
-    `store` is an address: `"memory://"`, `"file:///run/app/limits"`, `"redis://cache:6379"` or
-    `"cluster://a:7946,b:7946"`. With an address it is cheap to make the same limiter again, such as for each request.
-    `redis_through` makes a store of your own client of Redis.
+    Limiters with the same `name`, `policies` and `store` share their counters across processes and machines. The store
+    does not have to be up yet. Opening the same URL again is cheap enough to do per request.
 
-    `store` can also be a `Cluster`, or a function of yours for any database: `increment(key, window, expires_at_ms)`
-    adds 1 to the count of `key` in the window with that number, and returns the new count. It may be async. It serves
-    one fixed window, and calls that take one permit.
+    The limiter fails open by default: during a store failure, checks are allowed and not counted. In production, set
+    `on_store_error="local"` so that each process keeps enforcing the limit.
 
-    A call waits at most `deadline_ms` for the store. While the store is busy, this process counts alone, for at most
-    `max_identities` keys. While it has failed, `on_store_error` decides: `"allow"`, `"deny"`, or `"local"` to count
-    alone. A refused key is refused without asking the store again, for at most `refusal_memory_ms`. At most
-    `max_waiters` calls of this process wait at the same time.
+    Args:
+        policies: A policy string such as `"100/minute"`, a `Policy`, or a list of up to four. The policies are part of
+            the storage key: changing them resets the counters.
+        name: The name of the limit. Limits with different names have separate counters.
+        store: A URL (`"redis://cache:6379"`, `"file:///run/app/limits"`, `"cluster://a:7946,b:7946"` or `"memory://"`),
+            a `Cluster`, the result of `redis_through`, or a sync or async function `increment(key, window,
+            expires_at_ms)`. The function atomically adds 1 to the key's count in the numbered window and returns the
+            new count; it supports one fixed window and a cost of 1.
+        deadline_ms: How long a call waits for the store, including connecting, in milliseconds. Defaults to 1,000.
+        on_store_error: What checks do during a store failure: `"allow"` (fail open, the default), `"deny"` (fail
+            closed) or `"local"` (in-memory fallback in each process). While the store is only busy, `"allow"` uses the
+            fallback too.
+        refusal_memory_ms: How long a denial is cached, sparing the store a round trip, in milliseconds. Defaults to
+            1,000.
+        max_identities: The maximum number of keys in a memory or file store, and in the local fallback. Defaults to
+            100,000.
+        max_waiters: The maximum number of calls that wait for permits at once in this process. Defaults to 10,000.
+        lockout_ms: How long a denied check blocks its key in all processes, in milliseconds. Defaults to no lockout.
 
-    With `lockout_ms`, a check that is denied blocks its key for so long, in all processes.
+    Raises:
+        ValueError: A policy, the URL or an option is invalid.
+        TypeError: An argument has the wrong type.
+        OSError: The directory of a file store cannot be used.
 
-    >>> counts = {}
-    >>> def increment(key: str, window: int, expires_at_ms: int) -> int:
-    ...     counts[key, window] = counts.get((key, window), 0) + 1
-    ...     return counts[key, window]
-    >>> limiter = shared("1/day", name="login", store=increment)
-    >>> limiter.allow("ada"), limiter.allow("ada")
-    (True, False)
+    Examples:
+        >>> counts = {}
+        >>> def increment(key: str, window: int, expires_at_ms: int) -> int:
+        ...     counts[key, window] = counts.get((key, window), 0) + 1
+        ...     return counts[key, window]
+        >>> limiter = shared("1/day", name="login", store=increment)
+        >>> limiter.allow("ada"), limiter.allow("ada")
+        (True, False)
     """
     lockout = {} if lockout_ms is None else {"lockout_ms": lockout_ms}
     return SharedLimiter(

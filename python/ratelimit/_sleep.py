@@ -1,4 +1,4 @@
-"""Waits in a thread for calls that have no answer yet. `_tasks` does the same in an event loop."""
+"""Drives pending calls on a blocking thread. `_tasks` is the event loop counterpart."""
 
 import select
 import sys
@@ -16,29 +16,29 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_SLEEP_S = 86_400.0
-"""A longer sleep is interrupted once a day, because timers have limits."""
+"""Longer sleeps are split into days, because timers have a maximum duration."""
 SIGNAL_CHECK_S = 0.05
-"""How often the main thread looks for signals, such as Ctrl-C."""
+"""How often the main thread wakes to handle signals such as Ctrl-C."""
 POLL_S = 0.005
-"""How often a notifier is polled while there is no file descriptor or thread to watch it."""
+"""How often a notifier is polled while no file descriptor or thread is available to watch it."""
 
 
 class Stores(Protocol):
-    """The code of the user's that a caller has to run for the stores of its call."""
+    """The user code that a caller must run on behalf of its call's stores."""
 
     _function: "StoreFunction | None"
     _clients: "tuple[RedisThrough, ...]"
 
 
 def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
-    """Blocks until a call has an answer, and returns it. An exception, as by Ctrl-C, ends the call."""
+    """Blocks until a call completes, and returns its result. An exception such as KeyboardInterrupt cancels it."""
     if type(call) is not _Call:
         run_jobs(stores)
         return call
     try:
         sleep = call.sleep
         max_sleep_s = SIGNAL_CHECK_S if threading.get_ident() == threading.main_thread().ident else MAX_SLEEP_S
-        # gevent and eventlet replace this function.
+        # gevent and eventlet monkey-patch this function.
         if not isinstance(select.select, BuiltinFunctionType):
             from ._green import GreenWaiter
 
@@ -58,7 +58,7 @@ def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
 
 
 def run_jobs(stores: Stores | None) -> bool:
-    """Does what calls have left for the user's clients of Redis. Returns whether there was anything."""
+    """Runs this thread's queued jobs for user-supplied Redis clients. Returns whether there were any."""
     has_run = False
     for client in stores._clients if stores else ():
         while job := client._outbox.take():
@@ -71,7 +71,7 @@ def run_jobs(stores: Stores | None) -> bool:
 
 
 def wait_for(notifier: _Notifier, seconds: float) -> None:
-    """Blocks until a notifier can be read, at most for so long. Unlike `select`, it works with any number of files."""
+    """Blocks until a notifier is readable or `seconds` pass. Unlike `select`, it supports high file descriptors."""
     import socket
 
     try:
@@ -85,13 +85,13 @@ def wait_for(notifier: _Notifier, seconds: float) -> None:
 
 
 def is_ready(call: "T | _Call[T]") -> TypeGuard[T]:
-    """Says whether a call has its answer already. In trio a task lets others run nevertheless."""
+    """Returns whether a result can be returned without awaiting. Under trio it never can: tasks must yield."""
     return type(call) is not _Call and "trio" not in sys.modules
 
 
 async def finish_in_loop(call: "T | _Call[T]", stores: Stores | None = None) -> T:
-    """Does the same as `finish`, while the event loop goes on."""
-    # Imported here, because that module imports this one.
+    """Awaits a call's result without blocking the event loop."""
+    # Imported here to avoid an import cycle.
     from ._tasks import finish
 
     return await finish(call, stores)

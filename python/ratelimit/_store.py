@@ -1,4 +1,4 @@
-"""A store that is a function of the user's own."""
+"""The function store: a user-supplied function that increments a counter."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,25 +14,25 @@ NEEDS_AWAIT = (
 
 
 class StoreFunction:
-    """Calls the function of a store for the module in Rust, and passes on the new count, or why there is none."""
+    """Calls the store function for the native module, and reports the new count or the failure."""
 
     def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
         self.is_async = is_async(function)
 
     def require_sync(self, method: str, other: str) -> None:
-        """Raises a TypeError if the function is async. It says which other method to await."""
+        """Raises a TypeError that names the async method `other` if the function is async."""
         if self.is_async:
             raise TypeError(f"the store is an async function, so {method} cannot call it: write await limiter.{other}")
 
     def count(self, call: "_Call[Any]", args: tuple[Any, ...]) -> None:
-        """Calls the function in this thread, where its database connection can be."""
+        """Calls the function on the current thread, because its database connection may be thread-local."""
         try:
             count = self.function(*args)
         except Exception as error:
             call.fail(describe(error))
             return
-        # A mistake of the program. As a store failure it would fail open on every call.
+        # A programming error. Treated as a store failure, it would fail open on every call.
         if isawaitable(count):
             if iscoroutine(count):
                 count.close()
@@ -40,10 +40,10 @@ class StoreFunction:
         report_count(call, count)
 
     async def count_async(self, call: "_Call[Any]", seconds: float, args: tuple[Any, ...]) -> None:
-        """Calls the function while the event loop goes on: a plain one runs in a thread."""
+        """Calls the function without blocking the event loop. A sync function runs in a worker thread."""
         from ._tasks import current
 
-        # The call itself finds out what a missing answer means.
+        # The pending call detects the timeout itself.
         with suppress(TimeoutError):
             await current().with_timeout(seconds, self._run(call, args))
 
@@ -58,7 +58,7 @@ class StoreFunction:
 
 
 def is_async(function: object) -> bool:
-    """Says whether a function, or the `__call__` of an object, is async."""
+    """Returns whether a function, or an object's `__call__`, is async."""
     return iscoroutinefunction(function) or iscoroutinefunction(getattr(function, "__call__", None))  # noqa: B004
 
 

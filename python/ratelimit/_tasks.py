@@ -1,4 +1,4 @@
-"""Waits in an event loop for calls that have no answer yet, as `_sleep` does in a thread."""
+"""Drives pending calls in an event loop. `_sleep` is the blocking counterpart."""
 
 import heapq
 import itertools
@@ -23,36 +23,36 @@ else:
 T = TypeVar("T")
 
 MAX_STALE_TIMERS = 64
-"""So many alarms of tasks that do not sleep any more can be kept."""
+"""How many cancelled timers the heap may hold, beyond one per live timer, before it is compacted."""
 
 
 class Scheduler(ABC):
-    """The tasks of one event loop that sleep. One timer and one notifier wake them all."""
+    """Wakes the waiting tasks of one event loop, using a single loop timer and a single notifier."""
 
     def __init__(self, loop: Any) -> None:
         self.loop = loop
         self.notifier = _Notifier()
         self.waiters: dict[int, TaskWaiter] = {}
-        # Lists of time, number and sleeper; without the sleeper if it has been woken.
+        # A heap of [deadline, sequence number, waiter]. The waiter is None once the timer is cancelled.
         self._timers: list[list[Any]] = []
         self._sequence = itertools.count()
         self._count = 0
 
     @abstractmethod
     def now(self) -> float:
-        """Returns the time of the event loop."""
+        """Returns the event loop's time."""
 
     @abstractmethod
     def set_timer(self, at: float) -> None:
-        """Has the event loop call `ring` at that time, and not at an earlier one."""
+        """Schedules `fire_timers` for the time `at`, replacing any previous schedule."""
 
     @abstractmethod
     def make_event(self) -> Any:
-        """Returns what a task waits for."""
+        """Creates a one-shot event for a task to wait on."""
 
     @abstractmethod
     def set_event(self, event: Any) -> None:
-        """Ends the waiting for an event."""
+        """Sets an event, waking its task."""
 
     @abstractmethod
     async def wait(self, event: Any) -> None:
@@ -60,28 +60,28 @@ class Scheduler(ABC):
 
     @abstractmethod
     async def with_timeout(self, seconds: float, coroutine: Coroutine[Any, Any, T]) -> T:
-        """Runs a coroutine, or raises a TimeoutError."""
+        """Runs a coroutine, and raises TimeoutError if it takes longer than `seconds`."""
 
     @abstractmethod
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
-        """Runs a function in a thread. If the task is cancelled, nobody waits for it."""
+        """Runs a function in a worker thread, which is abandoned if the task is cancelled."""
 
     @abstractmethod
     def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
-        """Starts a task that goes on if the one that runs now is cancelled."""
+        """Spawns a task that survives cancellation of the current one."""
 
     def wake(self, tokens: list[int]) -> None:
-        """Wakes the tasks that the notifier names."""
+        """Wakes the tasks with these notifier tokens."""
         for token in tokens:
             if waiter := self.waiters.get(token):
                 waiter.wake()
 
     def close(self) -> None:
-        """Frees the notifier's sockets now, and not when the garbage is collected."""
+        """Closes the notifier's sockets without waiting for garbage collection."""
         del self.notifier
 
     def fire_timers(self) -> None:
-        """Wakes the tasks whose time has come."""
+        """Wakes the tasks whose timers have expired."""
         now = self.now()
         while self._timers and (self._timers[0][0] <= now or self._timers[0][2] is None):
             waiter = heapq.heappop(self._timers)[2]
@@ -107,14 +107,14 @@ class Scheduler(ABC):
 
 
 class AsyncioScheduler(Scheduler):
-    """The sleeping tasks of an event loop of asyncio."""
+    """The scheduler for an asyncio event loop."""
 
     _timer: "asyncio.TimerHandle | None" = None
 
     def __init__(self, loop: "asyncio.AbstractEventLoop") -> None:
         super().__init__(loop)
         self._tasks: set[asyncio.Task[None]] = set()
-        # In a context of its own, or the event loop would keep the variables of the first task.
+        # An empty context, or the event loop would keep the first task's context variables alive.
         Context().run(Watcher(self).start)
 
     def now(self) -> float:
@@ -147,19 +147,19 @@ class AsyncioScheduler(Scheduler):
 
     def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
         task = self.loop.create_task(function(*args))
-        # The event loop does not keep its tasks.
+        # The event loop holds only weak references to its tasks.
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
 
 class Watcher:
-    """Reads the notifier. Only the event loop keeps this object, so it ends when the loop is closed."""
+    """Reads the notifier. Only the event loop references this object, so it is finalized when the loop closes."""
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
 
     def start(self) -> None:
-        """Has the event loop watch the notifier. Polls it as long as a file descriptor or thread is lacking."""
+        """Registers the notifier with the event loop. Polls it while no file descriptor or thread is available."""
         loop = self._scheduler.loop
         try:
             try:
@@ -174,9 +174,9 @@ class Watcher:
         self._scheduler.wake(self._scheduler.notifier.take())
 
     def read_in_thread(self) -> None:
-        """Does the same for an event loop that cannot watch a socket, as the default one on Windows."""
+        """Reads the notifier for an event loop without `add_reader`, such as the default one on Windows."""
         scheduler = self._scheduler
-        # The error of an event loop that is closed.
+        # A closed event loop raises RuntimeError.
         with suppress(RuntimeError):
             while not scheduler.loop.is_closed():
                 wait_for(scheduler.notifier, 0.2)
@@ -184,14 +184,14 @@ class Watcher:
                     scheduler.loop.call_soon_threadsafe(scheduler.wake, tokens)
 
     def __del__(self) -> None:
-        # Tasks that are left never run again, so they must not hold up others.
+        # The remaining tasks will never run again, so they must not block other waiters.
         for waiter in list(self._scheduler.waiters.values()):
             waiter.call.cancel()
         self._scheduler.close()
 
 
 class TaskWaiter:
-    """A task that sleeps until something wakes it, or the time is over."""
+    """A task that sleeps until its call is woken or its timer expires."""
 
     __slots__ = ("_event", "_scheduler", "call")
 
@@ -207,7 +207,7 @@ class TaskWaiter:
         self.call.cancel()
 
     def wake(self) -> None:
-        """Ends the sleep, or the next one if the task does not sleep."""
+        """Interrupts the current sleep, or the next one if the task is not sleeping."""
         self._scheduler.set_event(self._event)
 
     async def sleep(self, seconds: float) -> None:
@@ -220,11 +220,11 @@ class TaskWaiter:
 
 
 schedulers: weakref.WeakValueDictionary[int, Scheduler] = weakref.WeakValueDictionary()
-"""The alarms of each event loop. They keep it, so no other one gets its `id`."""
+"""Schedulers by the `id` of their event loop. Each keeps its loop alive, so the `id` cannot be reused."""
 
 
 def current() -> Scheduler:
-    """Returns the alarms of the running event loop."""
+    """Returns the scheduler of the running event loop."""
     loop = running()
     scheduler = schedulers.get(id(loop))
     if scheduler is None or scheduler.notifier.is_inherited():
@@ -239,7 +239,7 @@ def current() -> Scheduler:
 
 
 def running() -> Any:
-    """Returns the event loop of asyncio that runs in this thread, or the token of trio; None if there is none."""
+    """Returns this thread's running asyncio loop or trio token, or None."""
     trio = sys.modules.get("trio")
     if trio is not None:
         with suppress(RuntimeError):
@@ -248,7 +248,7 @@ def running() -> Any:
 
 
 async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
-    """Waits until a call has an answer, and returns it. A task that is cancelled ends the call."""
+    """Awaits a call's result. Cancelling the task cancels the call."""
     if type(call) is not _Call:
         start_jobs(stores)
         trio = sys.modules.get("trio")
@@ -272,12 +272,12 @@ async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
 
 
 def start_jobs(stores: Stores | None) -> None:
-    """Starts what calls have left for the user's clients of Redis.
+    """Starts this thread's queued jobs for user-supplied Redis clients.
 
-    Each job is a task, so the answer to a call that was cancelled still arrives, and its permits are given back.
+    Each job is a separate task, so the reply to a cancelled call still arrives and its permits are rolled back.
     """
     for client in stores._clients if stores else ():
-        # No event loop runs if the task of a closed one is collected.
+        # No loop is running when a task of a closed loop is garbage collected.
         while running() is not None and (job := client._outbox.take()):
             scheduler = current()
             if isinstance(job, _Command):

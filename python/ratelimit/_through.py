@@ -1,4 +1,4 @@
-"""Redis through a client of the user's own."""
+"""The Redis store over a user-supplied client."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -15,7 +15,14 @@ MAX_CONCURRENCY = 65_535
 
 
 class RedisThrough:
-    """A store for `shared` and web limits. `redis_through` makes it. Make it once, for any number of limiters."""
+    """A Redis store that uses your own client. Create it once with `redis_through`, for any number of limiters.
+
+    Args:
+        send: Sends one Redis command. It is called as `send(*args)` with str arguments and returns the reply as str or
+            bytes. If it is async, use the limiter's async methods.
+        max_concurrency: The maximum number of commands in flight, 1 to 65,535; further calls wait. Keep it below the
+            size of the client's connection pool.
+    """
 
     def __init__(self, send: Callable[..., Any], max_concurrency: int) -> None:
         if not callable(send):
@@ -28,7 +35,7 @@ class RedisThrough:
         self._outbox = _Outbox(max_concurrency)
 
     def _run(self, command: _Command) -> None:
-        """Sends a command in this thread."""
+        """Sends a command on the current thread."""
         with fail_unless_replied(command):
             reply = self._send(*command.args)
             if not isawaitable(reply):
@@ -37,12 +44,12 @@ class RedisThrough:
             self._is_async = True
             if iscoroutine(reply):
                 reply.close()
-        # A mistake of the program. As a failure of the store it would let every call pass.
+        # A programming error. Treated as a store failure, it would fail open on every call.
         if self._is_async:
             raise TypeError(NEEDS_AWAIT.format("the client of redis_through"))
 
     async def _run_async(self, command: _Command, scheduler: "Scheduler") -> None:
-        """Sends a command while the event loop goes on: a plain function runs in a thread."""
+        """Sends a command without blocking the event loop. A sync `send` runs in a worker thread."""
 
         async def run() -> None:
             with fail_unless_replied(command):
@@ -59,7 +66,7 @@ class RedisThrough:
 
 @contextmanager
 def fail_unless_replied(command: _Command) -> Iterator[None]:
-    """Lets a command fail unless the block answers it."""
+    """Fails the command unless the block replies to it."""
     try:
         yield
     except Exception as error:
@@ -76,14 +83,20 @@ def report_reply(command: _Command, reply: object) -> None:
 
 
 def redis_through(send: Callable[..., Any], /, *, max_concurrency: int = 16) -> RedisThrough:
-    """Makes a store of your own client of Redis: `store=redis_through(client.execute_command)`.
+    """Creates a store that reaches Redis through your own client: `store=redis_through(client.execute_command)`.
 
-    It has the same counts as the address `redis://` of that server, and all operations. `send(*words)` sends one
-    command, whose words are str, and returns the answer as str or bytes. If it is async, await the limiter.
+    It supports the same operations as a `redis://` URL, and shares counters with limiters that use one.
 
-    A call that blocks runs `send` in its own thread, so the client's timeout ends it, and not `deadline_ms`. A client
-    that repeats a command after a lost connection can count it twice.
+    Sync methods run `send` on the calling thread, so the client's timeout bounds them, not `deadline_ms`. A client that
+    retries a command after a lost connection can count it twice.
 
-    At most `max_concurrency` commands are under way, and further calls wait. Keep it below the client's pool size.
+    Args:
+        send: Sends one Redis command. It is called as `send(*args)` with str arguments and returns the reply as str or
+            bytes. If it is async, use the limiter's async methods.
+        max_concurrency: The maximum number of commands in flight, 1 to 65,535; further calls wait. Keep it below the
+            size of the client's connection pool. Defaults to 16.
+
+    Returns:
+        A value for the `store` option of `shared` or `RateLimit`.
     """
     return RedisThrough(send, max_concurrency)

@@ -1,4 +1,4 @@
-"""The sleeping tasks of an event loop of trio."""
+"""Support for trio."""
 
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class TrioScheduler(Scheduler):
-    """The sleeping tasks of an event loop of trio."""
+    """The scheduler for a trio event loop."""
 
     def __init__(self, loop: "trio.lowlevel.TrioToken") -> None:
         super().__init__(loop)
@@ -50,7 +50,7 @@ class TrioScheduler(Scheduler):
         return await trio.to_thread.run_sync(function, *args, abandon_on_cancel=True)
 
     def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
-        # The error of an event loop whose main task has ended.
+        # trio raises RuntimeError once its main task has exited.
         with suppress(RuntimeError):
             trio.lowlevel.spawn_system_task(function, *args, context=copy_context())
 

@@ -1,4 +1,4 @@
-//! Calls that take permits from several limiters, or from none.
+//! All-or-nothing checks across several limiters.
 
 use crate::call::PendingCall;
 use crate::decision::Decision;
@@ -14,7 +14,7 @@ use ratelimit_core::{AsKey, Field, KeyRef, driver};
 type GivenPart<'py> = (Bound<'py, Handle>, Bound<'py, PyAny>, Bound<'py, PyAny>);
 type Part<'a> = (&'a ratelimit_any::Handle, KeyRef<'a>, u64);
 
-/// The fields of `ratelimit.AllDecisions`. It becomes a dict.
+/// The fields of `ratelimit.AllDecisions`, converted to a dict.
 #[derive(IntoPyObject)]
 struct AllDecisionsFields {
     decisions: Decisions,

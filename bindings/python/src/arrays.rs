@@ -1,4 +1,4 @@
-//! Many keys and decisions at once, as numpy arrays. Neither are copied.
+//! Batches of keys and decisions as numpy arrays, without copying.
 
 use crate::failure::raise_call;
 use numpy::{IntoPyArray, PyArray1, PyArrayMethods, PyReadonlyArray1};
@@ -9,12 +9,12 @@ use pyo3::types::PyDict;
 use ratelimit_any::Handle;
 use ratelimit_core::KeyRef;
 
-/// In arrays, means that waiting does not help.
+/// The `retry_after_ms` in an array when waiting cannot help.
 pub(crate) const NEVER: u64 = u64::MAX;
 
 const RULE: &str = "must be of one dimension and of dtype S or uint64";
 
-/// The decisions that check_many returns for an array of keys: an array for each field, in the order of the keys.
+/// The result of `check_many` for a numpy array of keys: one array per field, in the order of the keys.
 #[pyclass(frozen, get_all, module = "ratelimit")]
 #[derive(Debug)]
 pub(crate) struct DecisionArrays {
@@ -22,21 +22,21 @@ pub(crate) struct DecisionArrays {
     allowed: Py<PyArray1<bool>>,
     /// Whether the key is blocked; of dtype bool.
     blocked: Py<PyArray1<bool>>,
-    /// The kind of each answer, as an index into `KINDS`; of dtype uint8.
+    /// The outcome, as an index into `KINDS`; of dtype uint8.
     kind: Py<PyArray1<u8>>,
-    /// The index of the policy that decided; of dtype uint8.
+    /// The index of the deciding policy; of dtype uint8.
     policy: Py<PyArray1<u8>>,
-    /// The limit or capacity of that policy; of dtype uint32.
+    /// The limit or capacity of the deciding policy; of dtype uint32.
     limit: Py<PyArray1<u32>>,
-    /// The permits that could still be taken now; of dtype uint32.
+    /// The permits still available; of dtype uint32.
     remaining: Py<PyArray1<u32>>,
-    /// The milliseconds until `remaining` grows; of dtype uint64.
+    /// The milliseconds until `remaining` next increases; of dtype uint64.
     reset_after_ms: Py<PyArray1<u64>>,
-    /// The milliseconds to wait until the same call can succeed, or `NEVER`; of dtype uint64.
+    /// The milliseconds until a retry can succeed, or `NEVER`; of dtype uint64.
     retry_after_ms: Py<PyArray1<u64>>,
     /// The time of the decision in milliseconds; of dtype uint64.
     at_ms: Py<PyArray1<u64>>,
-    /// The permits that the call asked for, for each key.
+    /// The number of permits requested for each key.
     cost: u64,
 }
 
@@ -51,17 +51,17 @@ impl DecisionArrays {
     }
 }
 
-/// Keys of one length, one after the other in memory.
+/// Fixed-length keys, contiguous in memory.
 pub(crate) struct KeyArray<'py> {
     bytes: PyReadonlyArray1<'py, u8>,
-    /// The bytes of each key, at least 1.
+    /// The length of each key in bytes, at least 1.
     length: usize,
-    /// Whether zeros at the end are not part of a key, as for numpy's dtype S.
+    /// Whether trailing zero bytes are padding, as in numpy's dtype S.
     padded: bool,
 }
 
 impl<'py> KeyArray<'py> {
-    /// Reads the keys of an array. No code of the application may run until this is dropped: it could move the keys.
+    /// Borrows an array's keys. No Python code may run until this is dropped: it could reallocate the array.
     pub(crate) fn read(array: &Array<'py>) -> PyResult<KeyArray<'py>> {
         let Array { numpy, array } = array;
         let dtype = array.getattr("dtype")?;
@@ -78,7 +78,7 @@ impl<'py> KeyArray<'py> {
                 array.getattr("shape")?
             )));
         }
-        // Neither copies an array that is in one piece and has the byte order of a key.
+        // Neither step copies an array that is already contiguous and little-endian.
         let ordered = if padded { array.clone() } else { little_endian(array)? };
         let whole = numpy.call_method1("ascontiguousarray", (ordered,))?;
         let bytes = whole.call_method1("view", ("u1",))?.cast_into::<PyArray1<u8>>()?;
@@ -96,14 +96,14 @@ fn unpadded(key: &[u8]) -> &[u8] {
     &key[..length]
 }
 
-/// An array of numpy's own class, and numpy.
+/// An exact `ndarray`, with the numpy module.
 pub(crate) struct Array<'py> {
     numpy: Bound<'py, PyAny>,
     array: Bound<'py, PyAny>,
 }
 
-/// Returns a numpy array, converted to numpy's own class; none if it is something else. Without numpy, or while another
-/// thread still imports it, there are no arrays.
+/// Returns the value as an exact `ndarray`, or `None` if it is not an array. No value is an array if numpy has not been
+/// imported, or while another thread is still importing it.
 pub(crate) fn as_array<'py>(given: &Bound<'py, PyAny>) -> PyResult<Option<Array<'py>>> {
     let py = given.py();
     let modules = py.import(intern!(py, "sys"))?.getattr(intern!(py, "modules"))?.cast_into::<PyDict>()?;
@@ -118,7 +118,7 @@ pub(crate) fn as_array<'py>(given: &Bound<'py, PyAny>) -> PyResult<Option<Array<
     Ok(Some(Array { numpy, array }))
 }
 
-/// Returns the numbers with their lowest byte first.
+/// Converts an array to little-endian `uint64`.
 fn little_endian<'py>(given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let options = PyDict::new(given.py());
     options.set_item("copy", false)?;
@@ -149,7 +149,7 @@ pub(crate) fn check_many(limiter: &Handle, array: &KeyArray<'_>, cost: u64) -> P
     })
 }
 
-/// Returns the address at which check_many reads the keys of an array: its own address if nothing was copied.
+/// Returns the memory address from which `check_many` reads an array's keys, so tests can detect a copy.
 #[pyfunction]
 #[pyo3(name = "_address_of")]
 pub(crate) fn address_of(keys: &Bound<'_, PyAny>) -> PyResult<Option<usize>> {

@@ -1,4 +1,4 @@
-//! A call that has no answer yet: one that waits for permits, or for a store.
+//! Pending calls, which wait for permits or for a store.
 
 use crate::decision::seconds;
 use crate::failure::raise_call;
@@ -12,14 +12,15 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{mem, thread};
 
-/// A call of core with any kind of answer. The answer is no `float` and no `tuple`.
+/// A core call with its result type erased. The result must not convert to a `float` or a `tuple`, which `_Call.poll`
+/// reserves for its instructions to the caller.
 pub(crate) trait PollCall: Send {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>>;
 
     fn counted(&mut self, _count: Result<u64, String>) {}
 }
 
-/// A call, and how its answer becomes a value of Python.
+/// A call, and the conversion of its result to a Python value.
 struct Converted<T, U>(driver::Call<Result<T, CallError>>, fn(T) -> U);
 
 impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> PollCall for Converted<T, U> {
@@ -35,28 +36,28 @@ impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> PollCall for Converted<T,
     }
 }
 
-/// A call that has no answer yet. Its thread or task polls it, and sleeps until it is woken.
+/// A pending call. The thread or task that owns it polls it and sleeps until it is woken.
 #[pyclass(frozen, name = "_Call", module = "ratelimit._ratelimit")]
 pub(crate) struct PendingCall(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     work: Option<Box<dyn PollCall>>,
-    /// What `begin` found that the store's function has to count.
+    /// A request for the store function that `begin` received and the first `poll` must return.
     first: Option<Step<Py<PyAny>>>,
     waker: Option<Waker>,
     process: u32,
 }
 
 impl PendingCall {
-    /// Returns the answer of a call if it is known at once, else a `Call`.
+    /// Returns the call's result if it is available immediately, otherwise a `PendingCall`.
     pub(crate) fn begin<T: Send + 'static, U: for<'py> IntoPyObject<'py> + 'static>(
         py: Python<'_>,
         call: driver::Call<Result<T, CallError>>,
         convert: fn(T) -> U,
     ) -> PyResult<Py<PyAny>> {
         let mut work = Converted(call, convert);
-        // A wake-up between this and the next `poll` is not lost, because that one looks again.
+        // The no-op waker loses no wake-up, because the caller polls again before it sleeps.
         let first = match work.poll(py, Waker::noop())? {
             Step::Done(result) => return Ok(result),
             Step::Sleep(_) => None,
@@ -82,8 +83,10 @@ impl PendingCall {
 
 #[pymethods]
 impl PendingCall {
-    /// Moves the call on. Returns its answer, or a float: the seconds to sleep at most. Or a tuple: the seconds that
-    /// the store's function has, and its arguments.
+    /// Advances the call and returns its result, or what the caller must do next.
+    ///
+    /// A float is the longest time to sleep, in seconds. A tuple asks the caller to run the store function: it holds
+    /// the timeout in seconds, followed by the function's arguments.
     fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         let mut state = self.lock();
         let State { work: Some(work), first, waker, .. } = &mut *state else { return Ok(py.None()) };
@@ -96,29 +99,29 @@ impl PendingCall {
         }
     }
 
-    /// Lets the thread that polls the call sleep until it is woken, at most for so long.
+    /// Parks the polling thread until it is woken or `seconds` have passed.
     fn sleep(&self, py: Python<'_>, seconds: f64) {
         py.detach(|| thread::park_timeout(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)));
     }
 
-    /// Has the call wake a notifier with this number, instead of its thread.
+    /// Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread.
     fn notify(&self, notifier: &Notifier, token: u64) {
         self.lock().waker = Some(notifier.waker(token));
     }
 
-    /// Passes on the new count that the store's function returned.
+    /// Reports the new count that the store function returned.
     fn count(&self, count: u64) {
         self.counted(Ok(count));
     }
 
-    /// Passes on why the store's function failed.
+    /// Reports that the store function failed.
     fn fail(&self, reason: String) {
         self.counted(Err(reason));
     }
 
-    /// Ends the call. Without an answer it has taken nothing.
+    /// Drops the call. If it has no result yet, it takes no permits.
     fn cancel(&self) {
-        // Dropped without the lock, because it can wake others.
+        // Dropped outside the lock, because dropping can wake other calls.
         let state = mem::take(&mut *self.lock());
         drop(state);
     }
@@ -127,7 +130,7 @@ impl PendingCall {
 impl Drop for State {
     fn drop(&mut self) {
         if self.process != process_id() {
-            // The parent process gets the answer.
+            // After a fork, the call belongs to the parent process.
             mem::forget(self.work.take());
         }
     }

@@ -5,18 +5,20 @@ use crate::number;
 use pyo3::prelude::*;
 use ratelimit_core::Field;
 
-/// A clock for tests, which moves only when you move it. Give it to a limiter as `clock`.
+/// A clock for tests that moves only when told to. Pass it to one or more limiters as `clock`.
 ///
-/// Times are integers of milliseconds, 0 to 2**52 - 1. Several limiters may share one clock.
+/// Args:
+///     now_ms: The initial time in milliseconds, 0 to 2**52 - 1. Defaults to 0.
 ///
-/// >>> import ratelimit
-/// >>> clock = ratelimit.ManualClock()
-/// >>> limiter = ratelimit.Limiter("1/second", clock=clock)
-/// >>> limiter.allow("ada"), limiter.allow("ada")
-/// (True, False)
-/// >>> clock.advance(1_000)
-/// >>> limiter.allow("ada")
-/// True
+/// Examples:
+///     >>> import ratelimit
+///     >>> clock = ratelimit.ManualClock()
+///     >>> limiter = ratelimit.Limiter("1/second", clock=clock)
+///     >>> limiter.allow("ada"), limiter.allow("ada")
+///     (True, False)
+///     >>> clock.advance(1_000)
+///     >>> limiter.allow("ada")
+///     True
 #[pyclass(frozen, module = "ratelimit")]
 #[derive(Debug)]
 pub(crate) struct ManualClock(pub(crate) ratelimit_core::ManualClock);
@@ -30,18 +32,24 @@ impl ManualClock {
         ratelimit_core::ManualClock::new(now_ms).map(ManualClock).or_raise(py)
     }
 
-    /// The time in milliseconds.
+    /// The current time in milliseconds.
     #[getter]
     fn now_ms(&self) -> u64 {
         self.0.now_ms()
     }
 
-    /// Sets the time, forwards or back.
+    /// Sets the time, forwards or backwards.
+    ///
+    /// Args:
+    ///     now_ms: The new time in milliseconds, 0 to 2**52 - 1.
     fn set(&self, now_ms: &Bound<'_, PyAny>) -> PyResult<()> {
         self.0.set(number::integer(now_ms, Field::NowMs)?).or_raise(now_ms.py())
     }
 
-    /// Moves the time forward by so many milliseconds.
+    /// Moves the time forward.
+    ///
+    /// Args:
+    ///     ms: The number of milliseconds to add.
     fn advance(&self, ms: &Bound<'_, PyAny>) -> PyResult<()> {
         self.0.advance(number::integer(ms, Field::Ms)?).or_raise(ms.py())
     }

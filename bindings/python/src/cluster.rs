@@ -1,4 +1,4 @@
-//! A cluster of connected processes, as a store.
+//! The cluster store.
 
 use crate::call::PendingCall;
 use crate::failure::{items, wrong_type};
@@ -11,10 +11,10 @@ use ratelimit_any::ClusterConfig;
 use ratelimit_core::driver;
 use std::time::Duration;
 
-/// The timeout of a call that waits for ever: a year. A timer cannot have more.
+/// Stands in for no timeout: one year, the longest that a timer supports.
 const MAX_TIMEOUT: Duration = Duration::from_secs(31_536_000);
 
-/// The cluster in Rust. `ratelimit.Cluster` is the public class.
+/// The native base class of `ratelimit.Cluster`.
 #[pyclass(frozen, subclass, module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Cluster {
@@ -51,7 +51,7 @@ impl Cluster {
         Ok(Cluster { joined })
     }
 
-    /// Begins to leave.
+    /// Starts leaving the cluster.
     fn _leave(&self, timeout: &Bound<'_, PyAny>) -> PyResult<Py<PyAny>> {
         let (py, joined) = (timeout.py(), self.joined.clone());
         let timeout = number::timeout(timeout)?.unwrap_or(MAX_TIMEOUT);
@@ -62,7 +62,7 @@ impl Cluster {
         )
     }
 
-    /// Leaves every cluster of this process, and returns when that is done.
+    /// Leaves every cluster that this process has joined, blocking until done.
     #[staticmethod]
     fn _leave_all(py: Python<'_>, seconds: u64) {
         py.detach(|| ratelimit_any::leave_all(Duration::from_secs(seconds)));

@@ -1,11 +1,11 @@
-//! The command `ratelimit`, as `python -m ratelimit`.
+//! The CLI, as `python -m ratelimit`.
 
 use pyo3::prelude::*;
 use std::ffi::OsString;
 
-/// Runs the command with these arguments, the first of which is its own name, and returns the exit status.
+/// Runs the CLI and returns its exit status. The first argument is the program name.
 ///
-/// It reads and writes the process's own streams, and lets other threads run meanwhile.
+/// It uses the process's standard streams directly, and releases the GIL while it runs.
 #[pyfunction]
 #[pyo3(name = "_command")]
 pub(crate) fn command(py: Python<'_>, arguments: Vec<OsString>) -> u8 {

@@ -1,4 +1,4 @@
-//! The answer of a limiter.
+//! The result of a check.
 
 use crate::failure::wrong_type;
 use crate::number::below;
@@ -12,20 +12,35 @@ const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::Ex
 /// The highest index of a policy.
 const LAST_POLICY: u64 = 3;
 
-/// The answer to a call: whether it was allowed, what is left, and when to try again. True if it was allowed.
+/// The result of a check: whether it was allowed, how many permits remain, and when to retry.
 ///
-/// It cannot be changed; it can be compared, hashed and pickled. Waits count from the time of the call. A refusal
-/// takes no permits. Tests can make a decision themselves, with keywords.
+/// A decision is truthy if the call was allowed. A denial takes no permits. Waits are measured from the time of the
+/// call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests.
 ///
-/// >>> import ratelimit
-/// >>> limiter = ratelimit.Limiter("1/minute")
-/// >>> decision = limiter.check_at("ada", 15_000)
-/// >>> bool(decision), decision.remaining
-/// (True, 0)
-/// >>> match limiter.check_at("ada", 15_001):
-/// ...     case ratelimit.Decision(kind="denied", retry_after=seconds):
-/// ...         print(f"come back in {seconds} s")
-/// come back in 44.999 s
+/// Args:
+///     kind: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
+///     policy: The index of the deciding policy, 0 to 3.
+///     limit: The limit or capacity of that policy.
+///     remaining: The permits still available.
+///     cost: The permits requested.
+///     reset_after_ms: The milliseconds until `remaining` next increases.
+///     retry_after_ms: The milliseconds until a retry can succeed, or None if it never can.
+///     at_ms: The time of the decision in milliseconds.
+///     degraded: Whether the decision may be inexact. Defaults to False.
+///     timed_out: Whether a waiting call gave up. Defaults to False.
+///     decided_by: `"store"` (the default), `"local"` or `"nobody"`.
+///     blocked: Whether the key is blocked. Defaults to False.
+///
+/// Examples:
+///     >>> import ratelimit
+///     >>> limiter = ratelimit.Limiter("1/minute")
+///     >>> decision = limiter.check_at("ada", 15_000)
+///     >>> bool(decision), decision.remaining
+///     (True, 0)
+///     >>> match limiter.check_at("ada", 15_001):
+///     ...     case ratelimit.Decision(kind="denied", retry_after=seconds):
+///     ...         print(f"come back in {seconds} s")
+///     come back in 44.999 s
 #[pyclass(frozen, eq, hash, module = "ratelimit")]
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Decision(pub(crate) ratelimit_core::Decision);
@@ -73,7 +88,10 @@ impl Decision {
         Ok(Decision(decision))
     }
 
-    /// The kind of answer: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
+    /// The outcome of the call.
+    ///
+    /// `"allowed"`: the permits were taken. `"denied"`: too few are available now. `"saturated"`: the key is new and
+    /// the limiter already holds `max_identities` keys. `"exceeds_limit"`: the cost is above the limit.
     #[getter]
     fn kind<'py>(&self, py: Python<'py>) -> &Bound<'py, PyString> {
         kind_name(py, self.0.kind)
@@ -85,76 +103,79 @@ impl Decision {
         self.0.is_allowed()
     }
 
-    /// The index of the policy that decided. For exceeds_limit it is the first policy that the cost exceeds, for
-    /// saturated it is 0.
+    /// The index of the deciding policy in the limiter's `policies`.
+    ///
+    /// For `"exceeds_limit"` it is the first policy that the cost exceeds; for `"saturated"` it is 0.
     #[getter]
     fn policy(&self) -> u8 {
         self.0.policy
     }
 
-    /// The limit or capacity of that policy.
+    /// The limit or capacity of the deciding policy.
     #[getter]
     fn limit(&self) -> u32 {
         self.0.limit
     }
 
-    /// The permits that could still be taken now, under all policies.
+    /// The permits still available after this call, across all policies.
     ///
-    /// 0 when saturated or exceeds_limit.
+    /// It is 0 for `"saturated"` and `"exceeds_limit"`.
     #[getter]
     fn remaining(&self) -> u32 {
         self.0.remaining
     }
 
-    /// The permits that the call asked for.
+    /// The number of permits requested.
     #[getter]
     fn cost(&self) -> u32 {
         self.0.cost
     }
 
-    /// The seconds until `remaining` grows: `reset_after_ms / 1000`.
+    /// The seconds until `remaining` next increases; 0 if no permits are in use.
     #[getter]
     fn reset_after(&self) -> f64 {
         seconds(self.0.reset_after_ms)
     }
 
-    /// The seconds to wait until the same call can succeed: `retry_after_ms / 1000`, or None.
+    /// The seconds until a retry can succeed: 0 if the call was allowed, None if waiting cannot help.
     #[getter]
     fn retry_after(&self) -> Option<f64> {
         self.0.retry_after_ms.map(seconds)
     }
 
-    /// The milliseconds until `remaining` grows; 0 if nothing was used.
+    /// The milliseconds until `remaining` next increases; 0 if no permits are in use.
     ///
-    /// For saturated it is the same as retry_after_ms, for exceeds_limit it is 0.
+    /// For `"saturated"` it equals `retry_after_ms`; for `"exceeds_limit"` it is 0.
     #[getter]
     fn reset_after_ms(&self) -> u64 {
         self.0.reset_after_ms
     }
 
-    /// The milliseconds to wait until the same call can succeed, if nobody else takes permits.
+    /// The milliseconds until a retry can succeed, provided no other caller takes permits.
     ///
-    /// For allowed it is 0, for saturated the time until the next sweep. For exceeds_limit it is None: waiting does not
-    /// help.
+    /// It is 0 for `"allowed"`, the time until the next sweep for `"saturated"`, and None for `"exceeds_limit"`, where
+    /// waiting cannot help.
     #[getter]
     fn retry_after_ms(&self) -> Option<u64> {
         self.0.retry_after_ms
     }
 
-    /// The time of the decision in milliseconds. It is the latest of three times: this call, the key's last allowed
-    /// call, and the last sweep. For saturated and exceeds_limit it is the time of this call.
+    /// The time of the decision in milliseconds.
+    ///
+    /// It is the latest of this call, the key's last allowed call, and the last sweep. For `"saturated"` and
+    /// `"exceeds_limit"` it is the time of this call.
     #[getter]
     fn at_ms(&self) -> u64 {
         self.0.at_ms
     }
 
-    /// Whether the decision may not be exact: the store was busy or had failed, or a cluster has lost a process.
+    /// Whether the decision may be inexact: the store was busy or had failed, or a cluster lost a process.
     #[getter]
     fn degraded(&self) -> bool {
         self.0.degraded
     }
 
-    /// Whether a call that waits gave up, because its timeout was too short.
+    /// Whether a waiting call gave up because the permits were not available within its timeout.
     #[getter]
     fn timed_out(&self) -> bool {
         self.0.timed_out
@@ -166,7 +187,10 @@ impl Decision {
         self.0.blocked
     }
 
-    /// Who made the decision: `"store"`, `"local"` for a limiter in this process in its place, or `"nobody"`.
+    /// What made the decision.
+    ///
+    /// `"store"`: the limiter's store, including a cached denial. `"local"`: the local fallback. `"nobody"`: the
+    /// limiter failed open or closed.
     #[getter]
     fn decided_by(&self) -> &'static str {
         self.0.decided_by.as_str()
@@ -231,15 +255,15 @@ impl Decision {
         Ok(&given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?.get().0)
     }
 
-    /// Makes the object of a decision directly. Moving the decision first, into a result, would make the processor wait
-    /// until it is written.
+    /// Builds the Python object directly. Moving the decision through a `Result` first would cause a store-forwarding
+    /// stall.
     #[inline]
     pub(crate) fn object(py: Python<'_>, decision: ratelimit_core::Decision) -> PyResult<Bound<'_, Decision>> {
         Bound::new(py, Decision(decision))
     }
 }
 
-/// Converts milliseconds. Below 2^53 this is exact.
+/// Converts milliseconds to seconds. The cast is exact below 2^53.
 #[allow(clippy::cast_precision_loss, reason = "below 2^53")]
 pub(crate) fn seconds(ms: u64) -> f64 {
     ms as f64 / 1000.0

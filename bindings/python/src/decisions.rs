@@ -1,17 +1,18 @@
-//! The decisions of a batch. They become Python objects when they are read.
+//! The decisions of a batch, converted to Python objects lazily.
 
 use crate::decision::Decision;
 use pyo3::exceptions::PyIndexError;
 use pyo3::prelude::*;
 use pyo3::types::{PyIterator, PyList, PyType};
 
-/// The decisions that check_many returns, in the order of the keys.
+/// The decisions of a batch, such as `check_many`, in the order of the keys.
 ///
-/// They can be indexed, sliced, iterated and compared like a list, but not changed. Pickled, they become a list.
+/// An immutable sequence that can be indexed, sliced, iterated and compared like a list. It pickles as a list.
 ///
-/// >>> decisions = Limiter("2/hour").check_many(["ada", "bob", "ada"])
-/// >>> len(decisions), decisions[-1].remaining, [bool(decision) for decision in decisions]
-/// (3, 0, [True, True, True])
+/// Examples:
+///     >>> decisions = Limiter("2/hour").check_many(["ada", "bob", "ada"])
+///     >>> len(decisions), decisions[-1].remaining, [bool(decision) for decision in decisions]
+///     (3, 0, [True, True, True])
 #[pyclass(frozen, sequence, module = "ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Decisions(pub(crate) Vec<ratelimit_core::Decision>);

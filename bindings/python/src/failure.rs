@@ -6,7 +6,7 @@ use pyo3::types::PyIterator;
 use ratelimit_any::CallError;
 use ratelimit_core::{Error, RestoreError};
 
-/// Makes the exception for an error of core, with the attributes `code`, `name`, `field` and `offset`.
+/// Converts a core error to an exception with the attributes `code`, `name`, `field` and `offset`.
 ///
 /// A value of the wrong type is a `TypeError`, everything else a `ValueError`.
 pub(crate) fn raise(py: Python<'_>, error: &Error) -> PyErr {
@@ -21,7 +21,7 @@ pub(crate) fn raise(py: Python<'_>, error: &Error) -> PyErr {
     }
 }
 
-/// Makes the exception for bytes that cannot be restored: a `ValueError` with `code` and `name`.
+/// Converts an invalid snapshot to a `ValueError` with `code` and `name`.
 pub(crate) fn raise_restore(py: Python<'_>, error: &RestoreError) -> PyErr {
     match error {
         RestoreError::Time(error) => raise(py, error),
@@ -29,7 +29,7 @@ pub(crate) fn raise_restore(py: Python<'_>, error: &RestoreError) -> PyErr {
     }
 }
 
-/// Makes the exception for a call without an answer. One that cannot wait raises a `RuntimeError` with `code` and `name`.
+/// Converts a call's error. A call that cannot wait raises a `RuntimeError` with `code` and `name`.
 pub(crate) fn raise_call(py: Python<'_>, error: &CallError) -> PyErr {
     match error {
         CallError::Argument(error) => raise(py, error),
@@ -60,7 +60,7 @@ fn set_attributes(raised: &Bound<'_, PyAny>, error: &Error) -> PyResult<()> {
     raised.setattr("offset", error.offset())
 }
 
-/// Converts a result of core.
+/// Converts a core `Result` to a `PyResult`.
 pub(crate) trait OrRaise<T> {
     /// Returns the value, or the exception for the error.
     fn or_raise(self, py: Python<'_>) -> PyResult<T>;
@@ -73,7 +73,7 @@ impl<T> OrRaise<T> for Result<T, Error> {
     }
 }
 
-/// Makes the exception for an argument of the wrong type: `NAME is TYPE, must be RULE`.
+/// Creates the `TypeError` for an argument: `NAME is TYPE, must be RULE`.
 pub(crate) fn wrong_type(name: &str, given: &Bound<'_, PyAny>, rule: &str) -> PyErr {
     match given.get_type().name() {
         Ok(kind) => PyTypeError::new_err(format!("{name} is {kind}, must be {rule}")),
@@ -81,7 +81,7 @@ pub(crate) fn wrong_type(name: &str, given: &Bound<'_, PyAny>, rule: &str) -> Py
     }
 }
 
-/// Returns an iterator. A value that is not iterable is of the wrong type. Its own exceptions are passed on.
+/// Returns an iterator, or a `TypeError` if the value is not iterable. Other exceptions from `__iter__` propagate.
 pub(crate) fn items<'py>(name: &str, given: &Bound<'py, PyAny>, rule: &str) -> PyResult<Bound<'py, PyIterator>> {
     given.try_iter().map_err(|error| match error.is_instance_of::<PyTypeError>(given.py()) {
         true => wrong_type(name, given, rule),

@@ -1,4 +1,4 @@
-//! Warns a process that it is a fork.
+//! Fork detection, to warn that parent and child have separate counters.
 
 use crate::warning;
 use pyo3::prelude::*;
@@ -9,7 +9,7 @@ const MESSAGE: &str = "the process has forked since the limiter was made: parent
 /// The number of forks between this process and the one that loaded the module.
 static FORKS: AtomicU64 = AtomicU64::new(0);
 
-/// Counts a fork: Python calls it in each child.
+/// Records a fork. Python calls it in each child process.
 #[pyfunction]
 #[pyo3(name = "_forked")]
 pub(crate) fn forked() {
@@ -34,7 +34,7 @@ impl ForkWarner {
         ForkWarner { forks: AtomicU64::new(forks()), is_shared }
     }
 
-    /// Warns before a call, if there is a reason.
+    /// Logs the warning if the process has forked. Called before each operation.
     #[inline]
     pub(crate) fn warn_if_forked(&self, py: Python<'_>) {
         if self.has_forked() {
@@ -42,7 +42,7 @@ impl ForkWarner {
         }
     }
 
-    /// Returns whether the process has forked since the last look.
+    /// Returns whether the process has forked since the last check.
     #[inline]
     pub(crate) fn has_forked(&self) -> bool {
         self.forks.load(Ordering::Relaxed) != forks()

@@ -1,4 +1,4 @@
-//! What the limiters of all stores have in common.
+//! The base class of the limiters of all stores.
 
 use crate::call::PendingCall;
 use crate::decision::Decision;
@@ -17,17 +17,17 @@ use ratelimit_core::{Field, KeyRef};
 use std::convert::identity;
 use std::sync::Arc;
 
-/// A limiter in any store. Its methods return the answer if it is known at once, else a `_Call`.
+/// A limiter on any store. Its methods return the result if it is available immediately, otherwise a `_Call`.
 #[pyclass(frozen, subclass, weakref, name = "_Handle", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Handle {
     pub(crate) handle: ratelimit_any::Handle,
     pub(crate) warner: Arc<ForkWarner>,
-    /// The options that open the same limiter in another process, or why there are none.
+    /// The options that reopen this limiter in another process, or the reason why it cannot be pickled.
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
     #[pyo3(get, name = "_lockout_ms")]
     lockout_ms: Option<u64>,
-    /// Whether checks pass without being counted while the store has failed.
+    /// Whether checks fail open during a store failure.
     #[pyo3(get, name = "_fails_open")]
     fails_open: bool,
 }
@@ -38,7 +38,7 @@ pub(crate) type ResultOrPending = PyResult<Py<PyAny>>;
 impl Handle {
     #[new]
     pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
-        // What `_view` returned becomes an object of a public class.
+        // Wraps the result of `_view` in a public class.
         if let Ok(view) = policies.cast_exact::<Handle>() {
             return Ok(view.get().with_handle(policies.py(), view.get().handle.clone()));
         }
@@ -141,24 +141,26 @@ impl Handle {
         PendingCall::begin(timeout.py(), self.handle.start_ready(number::timeout(timeout)?), |()| None::<bool>)
     }
 
-    /// Ends all calls that wait: they raise RuntimeError, and so does each later one. All other methods go on.
+    /// Cancels all calls that are waiting for permits.
+    ///
+    /// They raise `RuntimeError`, as does every later call that waits. Other methods keep working.
     fn close(&self) {
         self.handle.close();
     }
 
-    /// The number of decisions: allowed, denied, saturated, exceeds_limit, and of these busy and failed.
+    /// Returns the decision counts: allowed, denied, saturated, exceeds_limit, then busy and failed among those.
     fn _counts(&self) -> [u64; 6] {
         let stats = self.handle.stats();
         [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit, stats.busy, stats.failed]
     }
 
-    /// How many keys the store holds and may hold. None for a store behind a network.
+    /// Returns the current and the maximum number of keys, or None for a remote store.
     fn _size(&self) -> Option<(u64, u64)> {
         let max_identities = self.handle.capabilities().max_identities()?;
         Some((self.handle.start(Operation::Len, None).wait().ok()?.count(), max_identities))
     }
 
-    /// The policies, in the order of a decision's `policy`.
+    /// The limiter's policies. `Decision.policy` is an index into this tuple.
     #[getter]
     fn policies<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
         PyTuple::new(py, self.handle.policies().iter().map(policy::wrap).collect::<Vec<Policy>>())
@@ -169,7 +171,7 @@ impl Handle {
         self.handle.name()
     }
 
-    /// Whether other processes can share the counts.
+    /// Whether other processes can share the counters.
     #[getter]
     fn _is_shared(&self) -> bool {
         self.handle.is_shared()
@@ -183,7 +185,7 @@ impl Handle {
 }
 
 impl Handle {
-    /// Returns the same limiter with another handle of its counts.
+    /// Returns a copy of this limiter that uses another handle to the same counters.
     fn with_handle(&self, py: Python<'_>, handle: ratelimit_any::Handle) -> Handle {
         let portable = self.portable.as_ref().map(|options| options.clone_ref(py)).map_err(|why| *why);
         Handle { handle, warner: Arc::clone(&self.warner), portable, ..*self }
@@ -203,7 +205,7 @@ pub(crate) fn refund<'a>(key: KeyRef<'a>, given: &Bound<'_, PyAny>) -> PyResult<
     Ok(Operation::Refund { key, decision: *Decision::read(given)? })
 }
 
-/// Reads a last argument that may be left out. `None` is not a time.
+/// Reads the optional trailing `now_ms`. An explicit `None` is an error.
 fn time(now_ms: &Bound<'_, PyTuple>) -> PyResult<Option<u64>> {
     number::time(now_ms.iter().next().as_ref())
 }

@@ -1,4 +1,4 @@
-//! Limits over HTTP, for `ratelimit.web`: core's functions, with the bytes and text of Python.
+//! Core's HTTP functions for `ratelimit.web`, with Python's `bytes` and `str`.
 
 use crate::decision::Decision;
 use crate::failure::OrRaise;
@@ -12,7 +12,7 @@ use ratelimit_core::http::{
     TrustedProxies, header_key,
 };
 
-/// Finds the key of a request's client by its address.
+/// Derives a request's key from the client's IP address.
 #[pyclass(frozen, name = "_Clients", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Clients(ByIp);
@@ -34,10 +34,9 @@ impl Clients {
         ByIp::new(&ClientOptions { trusted_proxies, forwarding_field, ipv6_prefix }).map(Clients).or_raise(py)
     }
 
-    /// Returns the client's key, and whether `lines` were ignored because the peer is not trusted.
+    /// Returns the client's key, and whether `lines` were ignored because the peer is not a trusted proxy.
     ///
-    /// `peer` is the address of the other end of the connection, None if it has none. `lines` are the values of the
-    /// forwarding field, in their order.
+    /// `peer` is the connection's remote address, if any. `lines` are the forwarding header's values, in order.
     fn key(&self, peer: Option<&Bound<'_, PyString>>, lines: Vec<Bound<'_, PyBytes>>) -> (String, bool) {
         let peer = peer.and_then(|peer| peer.to_str().ok()).and_then(|peer| Address::parse(peer.as_bytes()));
         let client = self.0.client(peer, &borrowed(&lines));
@@ -45,7 +44,7 @@ impl Clients {
     }
 }
 
-/// Holds how a limiter answers over HTTP: its policies' names, the fields to send, the status when saturated.
+/// A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated.
 #[pyclass(frozen, name = "_Terms", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Terms(ratelimit_core::http::Terms);
@@ -67,7 +66,7 @@ impl Terms {
     }
 }
 
-/// Holds the statuses for which a request costs nothing.
+/// The response statuses for which a request is refunded.
 #[pyclass(frozen, name = "_Statuses", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Statuses(ratelimit_core::http::Statuses);
@@ -81,22 +80,22 @@ impl Statuses {
         ratelimit_core::http::Statuses::new(&ranges).map(Statuses).or_raise(py)
     }
 
-    /// Says whether a request whose handler answered with this status costs nothing.
+    /// Returns whether a response with this status is refunded.
     fn __call__(&self, status: u16) -> bool {
         self.0.refunds(Outcome::Status(status))
     }
 }
 
-/// The fields of a response as pairs of bytes, the refusal if there is one, and a text for the log.
+/// The response headers as pairs of bytes, the denial if any, and a warning to log.
 type Response<'py> = (Vec<(Bound<'py, PyBytes>, Bound<'py, PyBytes>)>, Option<DenialParts<'py>>, Option<String>);
 /// Status, content type and body.
 type DenialParts<'py> = (u16, &'static str, Bound<'py, PyBytes>);
 
-/// Returns what a response contains because of its limits, and a text for the log, to be written once.
+/// Returns the rate limit headers, the denial if any, and a warning to log once.
 ///
-/// First its fields, as pairs of bytes; then status, content type and body if a limit refused the request.
-/// `attached` are the limits of the request, the outermost first: the terms of each and its decision, None if it was
-/// not asked. `accept` are the values of the request's Accept field, in their order; only a refusal needs them.
+/// The headers are pairs of bytes; a denial is a status, content type and body. `attached` lists the request's limits,
+/// outermost first, each with its decision or None if it was not checked. `accept` holds the values of the Accept
+/// header, in order; only a denial needs them.
 #[pyfunction]
 #[pyo3(name = "_http_respond")]
 pub(crate) fn respond<'py>(
@@ -117,28 +116,28 @@ pub(crate) fn respond<'py>(
     (fields.collect(), refusal.map(|refusal| denial_parts(py, &refusal)), warning)
 }
 
-/// Returns the key that the values of a header are, None if they are missing or blank.
+/// Returns the key for a header's values, or None if they are missing or blank.
 #[pyfunction]
 #[pyo3(name = "_header_key")]
 pub(crate) fn key_of_header<'py>(py: Python<'py>, lines: Vec<Bound<'py, PyBytes>>) -> Option<Bound<'py, PyBytes>> {
     header_key(&borrowed(&lines)).map(|key| PyBytes::new(py, &key))
 }
 
-/// Returns the text for the log, to be written once, if a request without this header is not limited.
+/// Returns the warning to log once when a request goes unlimited because it lacks this header.
 #[pyfunction]
 #[pyo3(name = "_missing_header_warning")]
 pub(crate) fn missing_header_warning(name: &str) -> String {
     ratelimit_core::http::missing_header_warning(name)
 }
 
-/// Says whether requests without a key are refused: `"allow"` or `"deny"`.
+/// Parses `on_missing_key`, and returns whether requests without a key are denied.
 #[pyfunction]
 #[pyo3(name = "_denies_missing_key")]
 pub(crate) fn denies_missing_key(py: Python<'_>, on_missing_key: &str) -> PyResult<bool> {
     on_missing_key.parse::<OnMissingKey>().map(|on| on == OnMissingKey::Deny).or_raise(py)
 }
 
-/// Returns status, content type and body of the refusal of a request that has no key.
+/// Returns the status, content type and body that deny a request without a key.
 #[pyfunction]
 #[pyo3(name = "_missing_key_refusal")]
 pub(crate) fn missing_key_refusal<'py>(py: Python<'py>, accept: Vec<Bound<'py, PyBytes>>) -> DenialParts<'py> {

@@ -1,4 +1,4 @@
-//! Keys from Python: text, integers, bytes, or a tuple of these.
+//! Keys from Python: a string, an integer, bytes, or a tuple of these.
 
 use crate::failure::{items, wrong_type};
 use crate::warning;
@@ -11,16 +11,16 @@ use std::borrow::Cow;
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// For so many bytes there is always memory.
+/// Allocations up to this size are assumed to succeed.
 const SMALL: usize = 1 << 20;
 
 const PART: &str = "str, int, bytes, bytearray or memoryview";
 const KEY: &str = "str, int, bytes, bytearray, memoryview or a tuple of these";
 
-/// Calls a function with a key. A value of another type is a `TypeError`.
+/// Calls `run` with the key. A value of another type is a `TypeError`.
 ///
-/// Most keys are text. They are passed on without a `GivenKey`: moving one would make the processor wait until it is
-/// written, a quarter of the time of `allow`.
+/// Most keys are strings, which bypass `GivenKey`: moving one causes a store-forwarding stall that costs a quarter of
+/// the time of `allow`.
 #[inline(always)]
 pub(crate) fn with<R>(given: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> PyResult<R>) -> PyResult<R> {
     match text(given) {
@@ -34,7 +34,7 @@ pub(crate) fn with<R>(given: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> PyRe
     }
 }
 
-/// Warns once in a process: often a header or a user is missing.
+/// Warns once per process: an empty key often means a missing header or user.
 #[cold]
 pub(crate) fn warn_of_empty_key(py: Python<'_>) {
     static HAS_WARNED: AtomicBool = AtomicBool::new(false);
@@ -43,14 +43,14 @@ pub(crate) fn warn_of_empty_key(py: Python<'_>) {
     }
 }
 
-/// Borrows a key that is text.
+/// Borrows a key that is a string.
 #[inline]
 pub(crate) fn text<'a>(given: &'a Bound<'_, PyAny>) -> Option<KeyRef<'a>> {
     let text = given.cast::<PyString>().ok()?;
     text.to_str().ok().map(|text| KeyRef::plain(text.as_bytes()))
 }
 
-/// The key of a call. Text and bytes are borrowed from their objects.
+/// The key of a call. Strings and bytes are borrowed from their Python objects.
 pub(crate) enum GivenKey<'a> {
     Plain(Cow<'a, [u8]>),
     Parts(Key),
@@ -71,7 +71,7 @@ impl<'a> GivenKey<'a> {
         let parts: Vec<_> = tuple.iter().collect();
         let read = |part| bytes(part)?.ok_or_else(|| wrong_type("a part of key", part, PART));
         let parts = parts.iter().map(read).collect::<PyResult<Vec<_>>>()?;
-        // Twice, because the joined key can grow once more while it is written.
+        // Doubled, because the buffer of the joined key may be reallocated once.
         ensure_memory(parts.iter().fold(0_usize, |sum, part| sum.saturating_add(part.len())).saturating_mul(2))?;
         Ok(GivenKey::Parts(Key::parts(&parts)))
     }
@@ -95,7 +95,7 @@ pub(crate) fn many<'py>(keys: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyA
     items("keys", keys, "a list of keys")?.collect()
 }
 
-/// Returns whether a value is one key, although it could also be read as a list of keys.
+/// Returns whether a value is a single key, even though it is iterable.
 fn is_single_key(given: &Bound<'_, PyAny>) -> bool {
     given.is_instance_of::<PyString>()
         || given.is_instance_of::<PyBytes>()
@@ -103,7 +103,7 @@ fn is_single_key(given: &Bound<'_, PyAny>) -> bool {
         || given.is_instance_of::<PyMemoryView>()
 }
 
-/// Returns the bytes of text, of an integer's digits or of an object with bytes; none for anything else.
+/// Returns the bytes of a string, an integer's digits or a bytes-like object; `None` for any other type.
 fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
     if let Ok(text) = given.cast::<PyString>() {
         return utf8(text).map(Some);
@@ -120,20 +120,20 @@ fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
         return copied(&bytes).map(Some);
     }
     if given.is_instance_of::<PyInt>() && !given.is_instance_of::<PyBool>() {
-        // The method of `int`: a subclass, such as an enum, has its own.
+        // Uses `int.__repr__`, because a subclass such as an enum overrides it.
         let digits = given.py().get_type::<PyInt>().call_method1(intern!(given.py(), "__repr__"), (given,))?;
         return Ok(Some(Cow::Owned(digits.extract::<String>()?.into_bytes())));
     }
     Ok(None)
 }
 
-/// Returns the UTF-8 of text. Each surrogate becomes U+FFFD.
+/// Returns a string's UTF-8. Each surrogate becomes U+FFFD.
 fn utf8<'a>(text: &'a Bound<'_, PyString>) -> PyResult<Cow<'a, [u8]>> {
     if let Ok(text) = text.to_str() {
         return Ok(Cow::Borrowed(text.as_bytes()));
     }
     let py = text.py();
-    // The method of `str`: a subclass may have its own `encode`, which is not used for other text either.
+    // Uses `str.encode`, because the fast path also ignores a subclass's override.
     let encode = py.get_type::<PyString>().getattr(intern!(py, "encode"))?;
     let encoded = encode.call1((text, intern!(py, "utf-8"), intern!(py, "surrogatepass")))?;
     let mut bytes = copied(&encoded)?.into_owned();
@@ -153,7 +153,7 @@ fn copied<'a>(given: &Bound<'_, PyAny>) -> PyResult<Cow<'a, [u8]>> {
     Ok(Cow::Owned(bytes.to_vec()))
 }
 
-/// Raises a `MemoryError` if there is no memory for so many bytes. Otherwise the allocation would end the process.
+/// Raises a `MemoryError` if this many bytes cannot be allocated. A failed Rust allocation would abort the process.
 fn ensure_memory(bytes: usize) -> PyResult<()> {
     let mut probe = Vec::<u8>::new();
     let reserved = if bytes > SMALL { probe.try_reserve_exact(bytes) } else { Ok(()) };

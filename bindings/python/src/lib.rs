@@ -1,8 +1,8 @@
 //! The Python module `ratelimit._ratelimit`, the part of the package `ratelimit` that is written in Rust.
 //!
-//! It converts arguments, calls core once and converts the result. It holds the GIL while core works, so a process
-//! cannot fork in the middle of a call. Only the command and a thread that sleeps release it. A panic of core
-//! becomes an exception.
+//! It converts arguments, calls core once and converts the result. It holds the GIL while core runs, so a process
+//! cannot fork in the middle of a call. Only the CLI and sleeping threads release it. A panic in core becomes an
+//! exception.
 
 mod all;
 mod arrays;

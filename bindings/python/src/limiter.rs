@@ -1,4 +1,4 @@
-//! The limiter, with keys and numbers from Python.
+//! The native `Limiter` class.
 
 use crate::arrays::{self, KeyArray};
 use crate::decision::Decision;
@@ -16,11 +16,11 @@ use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef};
 use std::sync::Arc;
 
-/// The limiter in Rust. `ratelimit.Limiter` is the public class.
+/// The native base class of `ratelimit.Limiter`.
 #[pyclass(frozen, subclass, extends = Handle, module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Limiter {
-    /// The same as in the base class. It is in memory or in a folder, so it answers at once.
+    /// A clone of the base class's handle. Its store is memory or a file store, so calls complete immediately.
     limiter: ratelimit_any::Handle,
     warner: Arc<ForkWarner>,
 }
@@ -45,15 +45,24 @@ impl Limiter {
         Ok(PyClassInitializer::from(base).add_subclass(limiter))
     }
 
-    /// Decides now, and takes `cost` permits if the answer is yes.
+    /// Takes `cost` permits if they are available, without waiting.
     ///
-    /// `key` is a str (counted as its UTF-8), an int (as its digits), bytes or a tuple of these. `cost` is an
-    /// integer from 1 to 2**32 - 1. A wrong value raises ValueError, a wrong type TypeError, and no count changes then.
-    /// A refusal is not an error: it is a decision that is false.
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these. A str is the same key as its UTF-8
+    ///         bytes, and an int the same as its digits.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
-    /// >>> limiter = Limiter("1/hour")
-    /// >>> bool(limiter.check("ada")), bool(limiter.check("ada")), bool(limiter.check(("ada", b"POST")))
-    /// (True, False, True)
+    /// Returns:
+    ///     The decision, which is truthy if the call is allowed. A denial is not an exception.
+    ///
+    /// Raises:
+    ///     ValueError: An argument is out of range. No counter changes.
+    ///     TypeError: An argument has the wrong type. No counter changes.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("1/hour")
+    ///     >>> bool(limiter.check("ada")), bool(limiter.check("ada")), bool(limiter.check(("ada", b"POST")))
+    ///     (True, False, True)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn check<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
         let Some(limiter) = self.limiter.memory() else {
@@ -66,13 +75,22 @@ impl Limiter {
         })
     }
 
-    /// Does the same as `check` at your own time `now_ms`: an integer of milliseconds, 0 to 2**52 - 1.
+    /// Takes `cost` permits if they are available at the time `now_ms`.
     ///
-    /// Time never goes back for a key, so an older time gives no new permits. Never pass a time that came from outside:
-    /// a time far in the future blocks keys until then. `clear` ends that.
+    /// Time never goes backwards for a key, so an earlier time yields no extra permits. A time far in the future blocks
+    /// keys until then, or until `clear` is called.
     ///
-    /// >>> Limiter("2/minute").check_at("ada", 15_000, cost=2).reset_after
-    /// 45.0
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    ///
+    /// Returns:
+    ///     The decision, which is truthy if the call is allowed. A denial is not an exception.
+    ///
+    /// Examples:
+    ///     >>> Limiter("2/minute").check_at("ada", 15_000, cost=2).reset_after
+    ///     45.0
     #[pyo3(signature = (key, now_ms, cost = Cost(None)), text_signature = "($self, key, now_ms, cost=1)")]
     fn check_at<'py>(
         &self,
@@ -83,11 +101,16 @@ impl Limiter {
         Decision::object(key.py(), self.decide(key, Some(now_ms), &cost, true)?)
     }
 
-    /// Does the same as `check`, but returns only whether it was allowed.
+    /// Takes `cost` permits if they are available, and returns whether the call is allowed.
     ///
-    /// >>> limiter = Limiter("1/hour")
-    /// >>> limiter.allow("ada"), limiter.allow("ada")
-    /// (True, False)
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("1/hour")
+    ///     >>> limiter.allow("ada"), limiter.allow("ada")
+    ///     (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
         self.warner.warn_if_forked(key.py());
@@ -100,15 +123,24 @@ impl Limiter {
         }
     }
 
-    /// Checks keys in their order, with one reading of the clock. A key that is there twice is checked twice.
+    /// Checks several keys in order, reading the clock once.
     ///
-    /// Takes any iterable of keys, and returns their decisions in the same order. For a numpy array of dtype S or
-    /// uint64 the decisions are arrays, and the keys are not copied. A wrong key or cost raises as in `check`, and then
-    /// no count changes.
+    /// Args:
+    ///     keys: Any iterable of keys, or a numpy array of dtype `S` or `uint64`, which is not copied. A key that
+    ///         appears twice is checked twice.
+    ///     cost: The number of permits for each key, 1 to 2**32 - 1. Defaults to 1.
     ///
-    /// >>> limiter = Limiter("2/hour")
-    /// >>> [decision.remaining for decision in limiter.check_many(["ada", "bob", "ada"])]
-    /// [1, 1, 0]
+    /// Returns:
+    ///     One decision per key, in the same order. For a numpy array the result is a `DecisionArrays`.
+    ///
+    /// Raises:
+    ///     ValueError: An argument is out of range. No counter changes.
+    ///     TypeError: An argument has the wrong type. No counter changes.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("2/hour")
+    ///     >>> [decision.remaining for decision in limiter.check_many(["ada", "bob", "ada"])]
+    ///     [1, 1, 0]
     #[pyo3(signature = (keys, cost = Cost(None)), text_signature = "($self, keys, cost=1)")]
     fn check_many<'py>(&self, keys: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
         let py = keys.py();
@@ -117,7 +149,7 @@ impl Limiter {
             return self.check_list(&list.to_tuple(), &cost);
         }
         if let Some(array) = arrays::as_array(keys)? {
-            // The cost first: reading it can run code that moves the array.
+            // Read the cost first: its `__index__` can run code that reallocates the array.
             let cost = cost.read()?;
             let array = KeyArray::read(&array)?;
             return Ok(Bound::new(py, arrays::check_many(&self.limiter, &array, cost)?)?.into_any());
@@ -125,17 +157,33 @@ impl Limiter {
         self.check_list(&PyTuple::new(py, key::many(keys)?)?, &cost)
     }
 
-    /// Returns the decision that `check` would return, and takes nothing.
+    /// Previews a check without taking any permits.
     ///
-    /// >>> limiter = Limiter("2/hour")
-    /// >>> limiter.peek("ada").remaining, limiter.peek("ada").remaining, len(limiter)
-    /// (1, 1, 0)
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    ///
+    /// Returns:
+    ///     The decision that `check` would return. `remaining` already has the cost subtracted.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("2/hour")
+    ///     >>> limiter.peek("ada").remaining, limiter.peek("ada").remaining, len(limiter)
+    ///     (1, 1, 0)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn peek<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
         Decision::object(key.py(), self.decide(key, None, &cost, false)?)
     }
 
-    /// Does the same as `peek` at your own time `now_ms`.
+    /// Previews a check at the time `now_ms` without taking any permits.
+    ///
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    ///
+    /// Returns:
+    ///     The decision that `check_at` would return.
     #[pyo3(signature = (key, now_ms, cost = Cost(None)), text_signature = "($self, key, now_ms, cost=1)")]
     fn peek_at<'py>(
         &self,
@@ -146,36 +194,66 @@ impl Limiter {
         Decision::object(key.py(), self.decide(key, Some(now_ms), &cost, false)?)
     }
 
-    /// Returns the largest cost that `check` would allow now; 0 also for a new key if the limiter is full.
+    /// Returns the number of permits available to a key, without taking any.
     ///
-    /// Other threads may take permits before you use the answer. To take permits, call `check`.
+    /// It is 0 for a new key while the limiter is saturated.
     ///
-    /// >>> limiter = Limiter("5/hour")
-    /// >>> bool(limiter.check("ada", 2)), limiter.remaining("ada")
-    /// (True, 3)
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///
+    /// Returns:
+    ///     The largest cost that `check` would allow now. Other callers can take these permits before you do.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("5/hour")
+    ///     >>> bool(limiter.check("ada", 2)), limiter.remaining("ada")
+    ///     (True, 3)
     fn remaining(&self, key: &Bound<'_, PyAny>) -> PyResult<u32> {
         key::with(key, |given| self.run(key.py(), Operation::Remaining(given), None).map(Reply::permits))
     }
 
-    /// Does the same as `remaining` at your own time `now_ms`.
+    /// Returns the number of permits available to a key at the time `now_ms`, without taking any.
+    ///
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
     fn remaining_at(&self, key: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyAny>) -> PyResult<u32> {
         key::with(key, |given| self.run(key.py(), Operation::Remaining(given), Some(now_ms)).map(Reply::permits))
     }
 
-    /// Gives back what an allowed decision took, unless time has given it back already.
+    /// Refunds the permits that an allowed decision took.
     ///
-    /// Returns the number of permits that were given back, 0 for a refusal. No key can get more than its limit by this,
-    /// even if a decision is refunded twice.
+    /// Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+    /// is refunded twice.
     ///
-    /// >>> limiter = Limiter("2/hour")
-    /// >>> decision = limiter.check("ada")
-    /// >>> limiter.refund("ada", decision), limiter.remaining("ada")
-    /// (1, 2)
+    /// Args:
+    ///     key: The key that was checked.
+    ///     decision: The decision that took the permits.
+    ///
+    /// Returns:
+    ///     The number of permits refunded, 0 for a denial.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("2/hour")
+    ///     >>> decision = limiter.check("ada")
+    ///     >>> limiter.refund("ada", decision), limiter.remaining("ada")
+    ///     (1, 2)
     fn refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> PyResult<u32> {
         key::with(key, |given| self.run(key.py(), refund(given, decision)?, None).map(Reply::permits))
     }
 
-    /// Does the same as `refund` at your own time `now_ms`.
+    /// Refunds the permits that an allowed decision took, at the time `now_ms`.
+    ///
+    /// Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+    /// is refunded twice.
+    ///
+    /// Args:
+    ///     key: The key that was checked.
+    ///     decision: The decision that took the permits.
+    ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+    ///
+    /// Returns:
+    ///     The number of permits refunded, 0 for a denial.
     fn refund_at(
         &self,
         key: &Bound<'_, PyAny>,
@@ -185,57 +263,82 @@ impl Limiter {
         key::with(key, |given| self.run(key.py(), refund(given, decision)?, Some(now_ms)).map(Reply::permits))
     }
 
-    /// Forgets a key and what it has used. Returns whether the limiter held the key.
+    /// Deletes a key's counters and lifts its block.
     ///
-    /// >>> limiter = Limiter("1/hour")
-    /// >>> limiter.allow("ada"), limiter.reset("ada"), limiter.allow("ada"), limiter.reset("bob")
-    /// (True, True, True, False)
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///
+    /// Returns:
+    ///     Whether the key was stored.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("1/hour")
+    ///     >>> limiter.allow("ada"), limiter.reset("ada"), limiter.allow("ada"), limiter.reset("bob")
+    ///     (True, True, True, False)
     fn reset(&self, key: &Bound<'_, PyAny>) -> PyResult<bool> {
         key::with(key, |given| Ok(self.run(key.py(), Operation::Reset(given), None)?.count() > 0))
     }
 
-    /// Removes all keys that have their whole limit again, and returns how many.
+    /// Evicts all keys that are back at their full limit.
     ///
-    /// Other calls do this too, a few keys at a time. Keys that such a sweep has still to remove are not counted here.
+    /// Other calls also sweep incrementally, so calling this is optional.
     ///
-    /// >>> clock = ManualClock()
-    /// >>> limiter = Limiter("1/second", clock=clock)
-    /// >>> limiter.allow("ada"), limiter.sweep()
-    /// (True, 0)
-    /// >>> clock.advance(1_000)
-    /// >>> limiter.sweep()
-    /// 1
+    /// Returns:
+    ///     The number of keys evicted, excluding those that an incremental sweep in progress had yet to evict.
+    ///
+    /// Examples:
+    ///     >>> clock = ManualClock()
+    ///     >>> limiter = Limiter("1/second", clock=clock)
+    ///     >>> limiter.allow("ada"), limiter.sweep()
+    ///     (True, 0)
+    ///     >>> clock.advance(1_000)
+    ///     >>> limiter.sweep()
+    ///     1
     fn sweep(&self, py: Python<'_>) -> PyResult<u64> {
         self.run(py, Operation::Sweep, None).map(Reply::count)
     }
 
-    /// Does the same as `sweep` at your own time `now_ms`. Later calls use no earlier time.
+    /// Evicts all keys that are back at their full limit at the time `now_ms`.
+    ///
+    /// Later calls never use an earlier time.
+    ///
+    /// Args:
+    ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
+    ///
+    /// Returns:
+    ///     The number of keys evicted.
     fn sweep_at(&self, now_ms: &Bound<'_, PyAny>) -> PyResult<u64> {
         self.run(now_ms.py(), Operation::Sweep, Some(now_ms)).map(Reply::count)
     }
 
-    /// Forgets all keys and times. The counts of `stats` stay.
+    /// Deletes all keys and forgets the latest time seen. `stats` is not reset.
     fn clear(&self, py: Python<'_>) -> PyResult<()> {
         self.run(py, Operation::Clear, None).map(drop)
     }
 
-    /// Returns the keys and what they have used as bytes, for `restore`.
+    /// Serializes all keys and their counters, for `restore`.
     ///
-    /// Each later version of the package reads them. They contain the keys themselves, up to 64 bytes of each, so keep
-    /// them as safely as the keys.
+    /// The snapshot contains the keys themselves, up to 64 bytes each, so protect it as you would the keys.
     ///
-    /// >>> limiter = Limiter("2/hour")
-    /// >>> limiter.allow("ada")
-    /// True
-    /// >>> restarted = Limiter("2/hour")
-    /// >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
-    /// (1, 1)
+    /// Returns:
+    ///     A snapshot that this and every later version of the package can read.
+    ///
+    /// Raises:
+    ///     ValueError: The limiter has a `path`.
+    ///
+    /// Examples:
+    ///     >>> limiter = Limiter("2/hour")
+    ///     >>> limiter.allow("ada")
+    ///     True
+    ///     >>> restarted = Limiter("2/hour")
+    ///     >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
+    ///     (1, 1)
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         self.warner.warn_if_forked(py);
         Ok(PyBytes::new(py, &self.in_memory()?.save()))
     }
 
-    /// Restores saved bytes; returns how many keys there are now, and how many policies start again.
+    /// Restores a snapshot. Returns the number of keys now stored and of policies that were reset.
     #[pyo3(signature = (data, now_ms = None))]
     fn _restore(&self, data: &Bound<'_, PyAny>, now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<(u64, usize)> {
         self.warner.warn_if_forked(data.py());
@@ -249,7 +352,7 @@ impl Limiter {
         Ok((restored.keys, restored.changed_policies))
     }
 
-    /// How many keys the limiter may hold. When it is full, a new key gets the answer `"saturated"`.
+    /// The maximum number of keys. At capacity, new keys are denied as `"saturated"`.
     #[getter]
     fn max_identities(&self) -> u64 {
         self.limiter.capabilities().max_identities().unwrap_or_default()
@@ -275,13 +378,13 @@ impl Limiter {
 }
 
 impl Limiter {
-    /// Returns the limiter if it is in memory, and has no fork to warn of.
+    /// Returns the in-memory limiter for the fast path, unless a fork warning is due.
     #[inline(always)]
     pub(crate) fn plain(&self) -> Option<&ratelimit_core::Limiter> {
         self.limiter.memory().filter(|_| !self.warner.has_forked())
     }
 
-    /// A function of its own, so that `allow` in memory does not copy its result.
+    /// Out of line, so that the in-memory path of `allow` does not copy its result.
     #[cold]
     #[inline(never)]
     fn allow_in_file_store(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
@@ -322,7 +425,7 @@ impl Limiter {
     /// Checks keys in a tuple, which cannot change during the call.
     fn check_list<'py>(&self, keys: &Bound<'py, PyTuple>, cost: &Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
         let items: Vec<_> = keys.iter_borrowed().collect();
-        // With room for all keys, so that it does not have to grow.
+        // Preallocated, because `map_while` has no useful size hint.
         let mut texts = Vec::with_capacity(items.len());
         texts.extend(items.iter().map_while(|key| key::text(key)));
         let decisions = if texts.len() == items.len() {

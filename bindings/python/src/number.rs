@@ -8,7 +8,7 @@ use ratelimit_core::driver::{Operation, parse_lockout};
 use ratelimit_core::{Error, Field};
 use std::time::Duration;
 
-/// A cost that may be left out; then it is 1. `None` is not a cost.
+/// An optional cost that defaults to 1. An explicit `None` is an error.
 pub(crate) struct Cost<'a, 'py>(pub(crate) Option<Borrowed<'a, 'py, PyAny>>);
 
 impl<'a, 'py> FromPyObject<'a, 'py> for Cost<'a, 'py> {
@@ -20,7 +20,7 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Cost<'a, 'py> {
 }
 
 impl Cost<'_, '_> {
-    /// Returns whether the cost is left out. The functions of core without a cost cannot fail and are faster.
+    /// Returns whether the cost was omitted. Core's functions without a cost are infallible and faster.
     #[inline]
     pub(crate) fn is_omitted(&self) -> bool {
         self.0.is_none()
@@ -37,7 +37,7 @@ pub(crate) fn integer(given: &Bound<'_, PyAny>, field: Field) -> PyResult<u64> {
     read(given).map_err(|problem| problem.raise(given, field))
 }
 
-/// Reads an integer that has another range than its field. `rule` says it, for a number that core cannot be given.
+/// Reads an integer whose range differs from its field's. `rule` describes the range if the value is not a `u64`.
 pub(crate) fn integer_by_rule(given: &Bound<'_, PyAny>, field: Field, rule: &'static str) -> PyResult<u64> {
     read(given).map_err(|problem| match problem {
         Problem::Range => raise(given.py(), &Error::malformed(field, text(given), rule)),
@@ -89,7 +89,8 @@ pub(crate) fn seconds(given: &Bound<'_, PyAny>, name: &str, field: Field) -> PyR
         Ok(seconds) => Ok(Duration::from_secs(seconds)),
         Err(Problem::Range) => {
             let text = text(given);
-            // In milliseconds, like the range in the message. What Python does not write in digits stays as it is.
+            // Shown in milliseconds, like the range in the message. A `repr` that is not plain digits is left
+            // unchanged.
             let digits = text.bytes().all(|sign| sign.is_ascii_digit() || sign == b'-');
             let value = if digits { text + "000" } else { text };
             Err(raise(given.py(), &Error::out_of_range(field, value)))
@@ -102,14 +103,14 @@ pub(crate) fn seconds(given: &Bound<'_, PyAny>, name: &str, field: Field) -> PyR
     }
 }
 
-/// Reads the timeout of a call that waits, in seconds. `None` waits for ever.
+/// Reads a waiting call's timeout in seconds. `None` waits indefinitely.
 pub(crate) fn timeout(given: &Bound<'_, PyAny>) -> PyResult<Option<Duration>> {
     if given.is_none() {
         return Ok(None);
     }
     let wrong = || format!("timeout is {}, must be seconds from 0, or None to wait for ever", text(given));
     match given.extract::<f64>() {
-        // A time that no `Duration` can hold does not end either.
+        // A timeout that overflows `Duration` also waits indefinitely.
         Ok(seconds) if seconds >= 0.0 && !given.is_instance_of::<PyBool>() => {
             Ok(Duration::try_from_secs_f64(seconds).ok())
         }
@@ -118,7 +119,7 @@ pub(crate) fn timeout(given: &Bound<'_, PyAny>) -> PyResult<Option<Duration>> {
     }
 }
 
-/// Reads a number of a decision.
+/// Reads an integer from 0 to `greatest`.
 pub(crate) fn below<T: TryFrom<u64>>(given: &Bound<'_, PyAny>, name: &str, greatest: u64) -> PyResult<T> {
     let wrong = || format!("{name} is {}, must be an integer from 0 to {greatest}", text(given));
     match read(given) {
@@ -133,7 +134,7 @@ pub(crate) fn below<T: TryFrom<u64>>(given: &Bound<'_, PyAny>, name: &str, great
 enum Problem {
     Range,
     Type,
-    /// The exception of its own `__index__`.
+    /// The value's `__index__` raised an exception.
     Raised(PyErr),
 }
 
@@ -164,7 +165,7 @@ fn read(given: &Bound<'_, PyAny>) -> Result<u64, Problem> {
     })
 }
 
-/// Returns a float of milliseconds that are not whole, in nanoseconds.
+/// Converts fractional milliseconds to nanoseconds; `None` for any other value.
 fn nanoseconds(given: &Bound<'_, PyAny>) -> Option<u128> {
     let ms = given.cast::<PyFloat>().ok()?.extract::<f64>().ok()?;
     let whole = ms.is_finite() && ms.fract() == 0.0;
@@ -173,7 +174,7 @@ fn nanoseconds(given: &Bound<'_, PyAny>) -> Option<u128> {
     (ms.is_finite() && ms > 0.0 && !whole).then(|| (ms * 1e6).round() as u128)
 }
 
-/// Returns a value as Python shows it, or its type if Python cannot show it.
+/// Returns a value's `repr`, or its type name if `repr` fails.
 fn text(given: &Bound<'_, PyAny>) -> String {
     match given.repr() {
         Ok(text) => text.to_string(),

@@ -20,7 +20,7 @@ use std::time::Duration;
 const OF_LIMITER: [&str; 8] =
     ["max_identities", "clock", "name", "path", "deadline_ms", "on_store_error", "max_waiters", "lockout_ms"];
 
-/// Reads keyword arguments. A path among them is replaced by one that holds in every process.
+/// Reads keyword arguments. `path` is replaced by an absolute path, so that it is valid in other processes.
 pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
     warning::forward();
     let (mut options, fail) = (Options::new().on_warning(warn), |error| failed(given.py(), &error));
@@ -60,7 +60,7 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
 
 /// Sets Redis through the user's client as the store.
 fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyResult<Options> {
-    // `read` reports a wrong one.
+    // An invalid value is reported by `read`.
     let deadline_ms = given.get_item("deadline_ms")?.and_then(|ms| ms.extract().ok()).unwrap_or(DEFAULT_DEADLINE_MS);
     let client = Arc::new(Client { outbox: outbox.clone(), deadline: Duration::from_millis(deadline_ms) });
     let identity = format!("{}/{deadline_ms}", outbox.id);
@@ -68,7 +68,7 @@ fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyRe
         .backend(&identity, move |name, policies| Ok(ratelimit_redis_script::through(client.clone(), name, policies)?)))
 }
 
-/// Returns the options of a `Limiter` that are not `None`. Raises a `TypeError` if they do not go together.
+/// Returns the options of a `Limiter` that are not `None`. Raises a `TypeError` if they conflict.
 pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>>) -> PyResult<Bound<'py, PyDict>> {
     let options = PyDict::new(py);
     for (name, value) in given.into_iter().flatten() {
@@ -93,7 +93,7 @@ pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>
     Err(PyTypeError::new_err(rule))
 }
 
-/// Reads the most keys that can be stored.
+/// Reads the option `max_identities`.
 pub(crate) fn max_identities(given: &Bound<'_, PyAny>) -> PyResult<u64> {
     integer(given, Field::MaxIdentities)
 }
@@ -103,7 +103,7 @@ fn warn(text: &str) {
     Python::attach(|py| warning::log(py, "store", text));
 }
 
-/// Makes the exception: an `OSError` of the right kind if a folder or file cannot be used, else a `ValueError`.
+/// Converts an error from opening a store: the matching `OSError` for an I/O error, otherwise a `ValueError`.
 pub(crate) fn failed(py: Python<'_>, error: &OpenError) -> PyErr {
     match error {
         OpenError::Config(error) => raise(py, error),
@@ -120,7 +120,7 @@ pub(crate) fn failed(py: Python<'_>, error: &OpenError) -> PyErr {
     }
 }
 
-/// Raises a `TypeError` for arguments that a limiter does not have, and says what to write.
+/// Raises a `TypeError` for extra positional arguments, suggesting the equivalent policy string.
 pub(crate) fn reject_positional(policies: &Bound<'_, PyAny>, more: &Bound<'_, PyTuple>) -> PyResult<()> {
     if more.is_empty() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! One limit of a limiter.
+//! The `Policy` class.
 
 use crate::failure::{self, OrRaise, wrong_type};
 use crate::number;
@@ -8,15 +8,23 @@ use pyo3::types::{PyBytes, PyString};
 use ratelimit_core::Field;
 use std::time::Duration;
 
-/// One limit: how many permits a key may take, and when it gets new ones.
+/// One rate limit: an algorithm and its parameters.
 ///
-/// Make it from text or with one of three functions. Its numbers are checked when a limiter is made from it, and
-/// when it is pickled. It cannot be changed; it can be compared and hashed. A limiter takes up to four:
+/// Parse a policy string, or call `fixed_window`, `sliding_window` or `token_bucket`. A limiter combines up to four
+/// policies. A policy is immutable, comparable and hashable. Its ranges are validated when a limiter is created from
+/// it, and when it is pickled.
 ///
-/// >>> from ratelimit import Limiter, Policy
-/// >>> burst, day = Policy.token_bucket(10, refill_per_second=1), Policy("1000/day")
-/// >>> Limiter([burst, day])
-/// Limiter('bucket 10 + 1/second; fixed 1000/day', max_identities=100000)
+/// Args:
+///     text: A policy string with exactly one policy, such as `"100/minute"` or `"bucket 10 + 1/s"`.
+///
+/// Raises:
+///     ValueError: `text` is not a valid policy string.
+///
+/// Examples:
+///     >>> from ratelimit import Limiter, Policy
+///     >>> burst, day = Policy.token_bucket(10, refill_per_second=1), Policy("1000/day")
+///     >>> Limiter([burst, day])
+///     Limiter('bucket 10 + 1/second; fixed 1000/day', max_identities=100000)
 #[pyclass(frozen, eq, hash, module = "ratelimit")]
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Policy(ratelimit_core::Policy);
@@ -30,10 +38,14 @@ impl Policy {
         given.to_string_lossy().parse().map(Policy).or_raise(text.py())
     }
 
-    /// Allows `limit` permits in each window.
+    /// Creates a policy that allows `limit` permits per fixed window.
     ///
-    /// Windows start at full minutes, hours or days, so up to twice the limit can pass around the end of a window.
-    /// The window is given in whole seconds or in milliseconds, up to 366 days.
+    /// Windows are aligned to the clock, so up to twice the limit can pass around a window boundary.
+    ///
+    /// Args:
+    ///     limit: The number of permits per window, 0 to 2**32 - 1.
+    ///     per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+    ///     window_ms: The window length in milliseconds, up to 366 days.
     #[staticmethod]
     #[pyo3(signature = (limit, *, per_seconds = None, window_ms = None))]
     fn fixed_window(
@@ -45,10 +57,15 @@ impl Policy {
         Ok(Policy(ratelimit_core::Policy::fixed_window(limit, window(per_seconds, window_ms)?)))
     }
 
-    /// Allows `limit` permits in any period as long as the window, exactly. It remembers each permit.
+    /// Creates a policy that allows `limit` permits in any span as long as the window.
     ///
-    /// The window is given in whole seconds or in milliseconds, up to 366 days. The smaller of `limit` and the window
-    /// in milliseconds is at most 100,000.
+    /// The window is exact, because each grant is logged. The smaller of `limit` and the window length in milliseconds
+    /// must not exceed 100,000.
+    ///
+    /// Args:
+    ///     limit: The number of permits per window, 0 to 2**32 - 1.
+    ///     per_seconds: The window length in whole seconds, up to 366 days. Pass either this or `window_ms`.
+    ///     window_ms: The window length in milliseconds, up to 366 days.
     #[staticmethod]
     #[pyo3(signature = (limit, *, per_seconds = None, window_ms = None))]
     fn sliding_window(
@@ -60,8 +77,13 @@ impl Policy {
         Ok(Policy(ratelimit_core::Policy::sliding_window(limit, window(per_seconds, window_ms)?)))
     }
 
-    /// Allows `capacity` permits at once. New ones come evenly: `refill_per_second`, or `refill` every
-    /// `refill_period_ms`.
+    /// Creates a policy that allows a burst of `capacity` permits and refills at a steady rate.
+    ///
+    /// Args:
+    ///     capacity: The size of the bucket in permits, which is the largest burst, 0 to 2**32 - 1.
+    ///     refill_per_second: The permits added per second. Pass either this, or `refill` and `refill_period_ms`.
+    ///     refill: The permits added per `refill_period_ms`, spread evenly over the period.
+    ///     refill_period_ms: The refill period in milliseconds, up to 366 days.
     #[staticmethod]
     #[pyo3(signature = (capacity, *, refill_per_second = None, refill = None, refill_period_ms = None))]
     fn token_bucket(
@@ -87,19 +109,19 @@ impl Policy {
         self.0.data().algorithm
     }
 
-    /// The permits in a window, or the capacity of a bucket.
+    /// The permits per window, or the capacity of a token bucket.
     #[getter]
     fn limit(&self) -> u64 {
         self.0.data().limit
     }
 
-    /// Length in milliseconds of a window, or of a bucket's refill period.
+    /// The length of the window, or of a token bucket's refill period, in milliseconds.
     #[getter]
     fn window_ms(&self) -> u64 {
         self.0.data().window_ms
     }
 
-    /// The permits that a bucket gets every window_ms; None for windows.
+    /// The permits that a token bucket gains per `window_ms`; None for a window.
     #[getter]
     fn refill(&self) -> Option<u64> {
         self.0.data().refill
@@ -114,7 +136,7 @@ impl Policy {
     }
 
     fn __getnewargs__(&self, py: Python<'_>) -> PyResult<(String,)> {
-        // Checked here, because the text of an invalid policy could not be read again.
+        // Validated here, because an invalid policy's string could not be parsed when unpickling.
         self.0.validate().or_raise(py)?;
         Ok((self.0.to_string(),))
     }
@@ -129,7 +151,7 @@ fn window(per_seconds: Option<&Bound<'_, PyAny>>, window_ms: Option<&Bound<'_, P
     }
 }
 
-/// Reads the policies of a limiter: text, a policy, or a list of policies.
+/// Reads a limiter's policies: a policy string, a policy, or a list of policies.
 pub(crate) fn stack(given: &Bound<'_, PyAny>) -> PyResult<Vec<ratelimit_core::Policy>> {
     if let Ok(text) = given.cast::<PyString>() {
         return ratelimit_core::Policy::parse_stack(&text.to_string_lossy()).or_raise(given.py());

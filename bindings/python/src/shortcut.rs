@@ -1,5 +1,5 @@
-//! Lets `allow("text")` and `check("text")` in memory skip pyo3's reading of arguments, which is a sixth of their
-//! time. Every other call goes on to the method that pyo3 has made.
+//! A fast path for in-memory `allow("key")` and `check("key")` that skips pyo3's argument parsing, which takes a sixth
+//! of their time. All other calls fall through to the method that pyo3 generated.
 
 #![allow(unsafe_code, reason = "CPython calls these functions directly")]
 
@@ -19,12 +19,12 @@ const FLAGS: c_int = ffi::METH_FASTCALL | ffi::METH_KEYWORDS;
 const ALLOW: usize = 0;
 const CHECK: usize = 1;
 
-/// The methods of pyo3, by these two numbers.
+/// The methods that pyo3 generated, indexed by `ALLOW` and `CHECK`.
 static GENERAL: [OnceLock<Method>; 2] = [OnceLock::new(), OnceLock::new()];
 
 /// Replaces the two methods in the class.
 pub(crate) fn install(py: Python<'_>) -> PyResult<()> {
-    // The stable ABI shows the function of a method only when it is bound.
+    // The stable ABI exposes a method's function pointer only when the method is bound.
     let limiter = py.get_type::<Limiter>().call1(("1/day",))?;
     replace::<ALLOW>(&limiter, "allow")?;
     replace::<CHECK>(&limiter, "check")
@@ -82,7 +82,7 @@ fn decide<const WHICH: usize>(py: Python<'_>, limiter: &ratelimit_core::Limiter,
     catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| raise(PanicException::new_err("panic in a check")))
 }
 
-/// Borrows a key that is a `str` with UTF-8, and not empty.
+/// Borrows a key that is a non-empty, exact `str` and encodes as UTF-8.
 #[inline(always)]
 fn text<'a>(given: &'a Bound<'_, PyAny>) -> Option<KeyRef<'a>> {
     let mut length = 0;

@@ -1,5 +1,5 @@
-//! Redis through a client of the user's. A call leaves its commands in an outbox, and its own thread takes them out and
-//! runs them in Python.
+//! The Redis store over a user-supplied client. A call posts its commands to an outbox, and the calling thread then
+//! takes them and runs them in Python.
 
 use crate::call::{PendingCall, PollCall};
 use pyo3::prelude::*;
@@ -17,30 +17,30 @@ use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// How long a command may go on after the deadline, so that a late grant can be given back.
+/// How long a command may run past the deadline, so that a late grant can still be rolled back.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 thread_local! {
-    /// Whether this thread polls a [`BackgroundTask`] now.
+    /// Whether this thread is currently polling a [`BackgroundTask`].
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
 }
 
 type CommandReply = Result<String, String>;
 
-/// What the calls through one client of Redis have left for their threads to do.
+/// The job queue of one user-supplied Redis client. Each job runs on the thread that posted it.
 #[pyclass(frozen, skip_from_py_object, name = "_Outbox", module = "ratelimit._ratelimit")]
 #[derive(Clone)]
 pub(crate) struct Outbox {
     state: Arc<Mutex<State>>,
     max_concurrency: u16,
-    /// It is unique in this process.
+    /// Unique within this process.
     pub(crate) id: u64,
 }
 
 struct State {
     jobs: Vec<(ThreadId, Job)>,
-    /// One for each command that may be under way. A client without a free connection fails, which would turn the limit
-    /// off in a burst.
+    /// One slot per command in flight. A client with an exhausted pool returns errors, so without this bound a burst
+    /// would make the limiter fail open.
     slots: Arc<Semaphore>,
     process: u32,
 }
@@ -60,7 +60,7 @@ impl Outbox {
         Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
     }
 
-    /// Returns the next errand of this thread: a command to send, or a call to finish that has no caller.
+    /// Returns this thread's next job: a command to send, or a background call to drive to completion.
     fn take(&self) -> Option<Job> {
         let (mut state, here) = (self.lock(), thread::current().id());
         let at = state.jobs.iter().position(|(thread, _)| *thread == here)?;
@@ -72,7 +72,7 @@ impl Outbox {
     fn lock(&self) -> MutexGuard<'_, State> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.process != process_id() {
-            // The threads of the parent process never give their turns back here.
+            // After a fork, the parent's threads will never release their slots.
             mem::forget(mem::replace(&mut *state, State::new(self.max_concurrency)));
         }
         state
@@ -89,7 +89,7 @@ impl State {
     }
 }
 
-/// The client as one limiter uses it.
+/// The user's client, with one limiter's deadline.
 pub(crate) struct Client {
     pub(crate) outbox: Outbox,
     pub(crate) deadline: Duration,
@@ -114,11 +114,11 @@ impl ratelimit_redis_script::Client for Client {
     }
 }
 
-/// Waits until a command may be sent. An old one without a caller is given up, so that it holds up no newer ones.
+/// Waits for a free slot. A stale background command gives up, so that it does not delay newer ones.
 async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration) -> Option<OwnedSemaphorePermit> {
     let (mut slot, mut started) = (pin!(slots.acquire_owned()), None::<Instant>);
     poll_fn(|context| {
-        // Half, because the caller's deadline began earlier.
+        // Half, because the caller's deadline started earlier.
         if IS_BACKGROUND.get() && started.is_some_and(|started| started.elapsed() >= deadline / 2) {
             return Poll::Ready(None);
         }
@@ -128,12 +128,12 @@ async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration) -> Option<Owned
     .await
 }
 
-/// A command of Redis that waits for its answer. Only the first `answer` or `fail` counts.
+/// A Redis command awaiting its reply. Only the first `reply` or `fail` takes effect.
 #[pyclass(frozen, name = "_Command", module = "ratelimit._ratelimit")]
 pub(crate) struct Command {
     #[pyo3(get)]
     args: Vec<String>,
-    /// How long an answer is of use.
+    /// How long to wait for the reply.
     #[pyo3(get)]
     seconds: f64,
     pending: Mutex<Option<(oneshot::Sender<CommandReply>, OwnedSemaphorePermit)>>,
@@ -153,13 +153,13 @@ impl Command {
 impl Command {
     fn end(&self, reply: CommandReply) {
         if let Some((sender, _slot)) = self.pending.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            // It fails if nobody waits any more.
+            // Fails only if the receiver is gone.
             let _ = sender.send(reply);
         }
     }
 }
 
-/// What is left of a call when its caller has gone: to receive a late answer, or to give permits back.
+/// Work that outlives its caller: receiving a late reply, or rolling back permits.
 struct BackgroundTask {
     task: Task<()>,
     started: Instant,

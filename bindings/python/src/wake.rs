@@ -1,4 +1,4 @@
-//! Wakes event loops of Python from any thread, without the GIL.
+//! Wakes Python event loops from any thread, without the GIL.
 
 use pyo3::prelude::*;
 use ratelimit_any::process_id;
@@ -12,7 +12,7 @@ use std::net::TcpStream as Socket;
 #[cfg(unix)]
 use std::os::unix::net::UnixStream as Socket;
 
-/// A socket that can be read when calls were woken. One event loop watches it.
+/// A socket that becomes readable when calls are woken. One event loop watches it.
 #[pyclass(frozen, name = "_Notifier", module = "ratelimit._ratelimit")]
 pub(crate) struct Notifier(Arc<Woken>);
 
@@ -40,19 +40,19 @@ impl Notifier {
         self.0.reader().map(std::os::windows::io::AsRawSocket::as_raw_socket)
     }
 
-    /// Returns the numbers of the calls that were woken since the last time, in their order.
+    /// Drains the tokens of the calls that were woken, in FIFO order.
     fn take(&self) -> Vec<u64> {
         if self.is_inherited() {
             return Vec::new();
         }
-        // The socket is read first, so a number that comes after the list is taken makes it readable again.
+        // Drain the socket first, so that a token pushed after the list is taken makes it readable again.
         if let Some((reader, _)) = self.0.sockets.get() {
             let _ = (&*reader).read(&mut [0; 64]);
         }
         mem::take(&mut self.0.tokens())
     }
 
-    /// Returns whether it belongs to the parent of this process.
+    /// Returns whether the notifier was inherited from the parent process in a fork.
     fn is_inherited(&self) -> bool {
         self.0.process != process_id()
     }

@@ -17,7 +17,7 @@ pub(crate) fn log(py: Python<'_>, code: &str, message: &str) {
 }
 
 fn try_log(py: Python<'_>, code: &str, message: &str) -> PyResult<()> {
-    // At the end of an interpreter the module can be gone. Any other failure is reported.
+    // The module can be gone during interpreter shutdown. Any other failure is reported.
     let Ok(logging) = py.import("logging") else {
         return Ok(());
     };
@@ -31,7 +31,7 @@ fn try_log(py: Python<'_>, code: &str, message: &str) -> PyResult<()> {
 /// Logs the warnings of background tasks, in FIFO order.
 static WARNINGS: RuntimeThread = RuntimeThread::new("ratelimit-warn", |builder| builder);
 
-/// Passes on the warnings of stores, which go to the crate `log`.
+/// Forwards the warnings that stores emit through the `log` crate.
 struct Forward;
 
 impl Log for Forward {
@@ -53,10 +53,11 @@ impl Log for Forward {
             PENDING.fetch_sub(1, Ordering::SeqCst);
         };
         if record.target() == "ratelimit" && Handle::try_current().is_err() {
-            // A store that is being opened, in a thread of Python.
+            // A store is being opened on a Python thread.
             warn();
         } else if let Ok(runtime) = WARNINGS.handle() {
-            // Not here: I/O must not wait for the GIL, and a thread with the GIL can wait for a lock of the caller.
+            // Log on another thread: I/O must not wait for the GIL, and its holder may be waiting for a lock that the
+            // caller holds.
             runtime.spawn(async move { warn() });
         } else {
             // Without a thread the warning is lost.
@@ -67,21 +68,21 @@ impl Log for Forward {
     fn flush(&self) {}
 }
 
-/// Has the warnings of stores logged in Python.
+/// Installs the logger that forwards store warnings to Python.
 pub(crate) fn forward() {
-    // It fails if an earlier call has done it.
+    // Fails if an earlier call has installed it.
     if log::set_logger(&Forward).is_ok() {
         log::set_max_level(LevelFilter::Warn);
     }
 }
 
-/// How many warnings are on their way to the interpreter.
+/// The number of warnings in flight to the interpreter.
 static PENDING: AtomicU32 = AtomicU32::new(0);
 static HAS_ENDED: AtomicBool = AtomicBool::new(false);
 
-/// Keeps other threads away from the interpreter. Python calls it at its end.
+/// Stops background threads from entering the interpreter. Python calls it at exit.
 ///
-/// A thread that waits for the GIL then is killed, and the process with it.
+/// A thread that waits for the GIL during finalization is killed, which takes the process down with it.
 #[pyfunction]
 #[pyo3(name = "_detach")]
 pub(crate) fn detach(py: Python<'_>) {
@@ -93,7 +94,7 @@ pub(crate) fn detach(py: Python<'_>) {
     });
 }
 
-/// Forgets the threads of the parent process, in a child.
+/// In a forked child, forgets the warnings that the parent's threads had in flight.
 pub(crate) fn forget_threads() {
     PENDING.store(0, Ordering::SeqCst);
 }

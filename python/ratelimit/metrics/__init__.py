@@ -1,10 +1,10 @@
-"""Counts of limiters for monitoring. They are read when the metrics are collected, so they cost a check nothing.
+"""Limiter metrics for Prometheus and OpenTelemetry. They are read at collection time, so checks pay no overhead.
 
-`ratelimit.metrics.prometheus` needs the extra `ratelimit-rs[prometheus]`, `ratelimit.metrics.opentelemetry` the extra
-`ratelimit-rs[opentelemetry]`. For each limiter, by its name, both report the decisions of each kind, and those that
-were made without the store. For memory and folders they also report the keys that it holds, and how many it may hold.
+`ratelimit.metrics.prometheus` requires the extra `ratelimit-rs[prometheus]`, and `ratelimit.metrics.opentelemetry`
+requires `ratelimit-rs[opentelemetry]`. Both report each limiter's decisions by kind, and those made without the store.
+For in-memory limiters and file stores they also report the current and the maximum number of keys.
 
-A limiter counts the decisions of its views too, and a view reports the same numbers. So give only the limiter.
+A limiter and its views report the same numbers, so register only the limiter.
 """
 
 from collections.abc import Mapping
@@ -21,7 +21,7 @@ MAX_IDENTITIES_HELP = "Keys that the limiter may hold. When it is full, new keys
 
 
 def _validate(limiters: Mapping[str, object]) -> None:
-    """Raises a TypeError now, because later it would end each collection of all metrics."""
+    """Raises a TypeError up front, because a bad entry would otherwise break every metrics collection."""
     for name, given in list(limiters.items()):
         if not hasattr(given, "stats"):
             kind = type(given).__name__

@@ -1,4 +1,4 @@
-"""Limiters for OpenTelemetry."""
+"""Limiter metrics for OpenTelemetry."""
 
 from collections.abc import Iterator, Mapping
 
@@ -21,22 +21,29 @@ from . import (
 
 
 def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
-    """Makes instruments for limiters, each with its name. OpenTelemetry reads them when it collects.
+    """Registers observable instruments that report the limiters' statistics to OpenTelemetry.
 
-    Without `meter` they belong to the global provider.
+    Args:
+        limiters: The limiters, keyed by the value of their `limiter` attribute. The mapping is read at each collection,
+            so entries can be added later.
+        meter: The meter that owns the instruments. Defaults to a meter from the global provider.
 
-    >>> from opentelemetry.sdk.metrics import MeterProvider
-    >>> from opentelemetry.sdk.metrics.export import InMemoryMetricReader
-    >>> from ratelimit import Limiter
-    >>> from ratelimit.metrics.opentelemetry import observe
-    >>> login = Limiter("5/minute")
-    >>> reader = InMemoryMetricReader()
-    >>> observe({"login": login}, MeterProvider([reader]).get_meter("example"))
-    >>> login.allow("ada")
-    True
-    >>> metrics = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
-    >>> [metric.name for metric in metrics]
-    ['ratelimit_decisions', 'ratelimit_degraded_decisions', 'ratelimit_identities', 'ratelimit_max_identities']
+    Raises:
+        TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
+
+    Examples:
+        >>> from opentelemetry.sdk.metrics import MeterProvider
+        >>> from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+        >>> from ratelimit import Limiter
+        >>> from ratelimit.metrics.opentelemetry import observe
+        >>> login = Limiter("5/minute")
+        >>> reader = InMemoryMetricReader()
+        >>> observe({"login": login}, MeterProvider([reader]).get_meter("example"))
+        >>> login.allow("ada")
+        True
+        >>> metrics = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+        >>> [metric.name for metric in metrics]
+        ['ratelimit_decisions', 'ratelimit_degraded_decisions', 'ratelimit_identities', 'ratelimit_max_identities']
     """
     _validate(limiters)
     meter = meter or get_meter("ratelimit", _ratelimit.__version__)

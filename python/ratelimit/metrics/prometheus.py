@@ -1,4 +1,4 @@
-"""Limiters for Prometheus."""
+"""Limiter metrics for Prometheus."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -21,18 +21,26 @@ from . import (
 
 
 class LimiterCollector(Collector):
-    """Collects the counts of limiters, each with its name, when Prometheus asks for them.
+    """A Prometheus collector that reports the limiters' statistics on each scrape.
 
-    >>> from prometheus_client import CollectorRegistry, generate_latest
-    >>> from ratelimit import Limiter
-    >>> from ratelimit.metrics.prometheus import LimiterCollector
-    >>> login = Limiter("5/minute")
-    >>> registry = CollectorRegistry()
-    >>> registry.register(LimiterCollector({"login": login}))
-    >>> login.allow("ada")
-    True
-    >>> registry.get_sample_value("ratelimit_decisions_total", {"limiter": "login", "kind": "allowed"})
-    1
+    Args:
+        limiters: The limiters, keyed by the value of their `limiter` label. The mapping is read on each scrape, so
+            entries can be added later.
+
+    Raises:
+        TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
+
+    Examples:
+        >>> from prometheus_client import CollectorRegistry, generate_latest
+        >>> from ratelimit import Limiter
+        >>> from ratelimit.metrics.prometheus import LimiterCollector
+        >>> login = Limiter("5/minute")
+        >>> registry = CollectorRegistry()
+        >>> registry.register(LimiterCollector({"login": login}))
+        >>> login.allow("ada")
+        True
+        >>> registry.get_sample_value("ratelimit_decisions_total", {"limiter": "login", "kind": "allowed"})
+        1
     """
 
     def __init__(self, limiters: Mapping[str, Handle]) -> None:
@@ -40,7 +48,7 @@ class LimiterCollector(Collector):
         self._limiters = limiters
 
     def collect(self) -> Iterator[Metric]:
-        """Reads each limiter once. Another thread may add limiters at the same time."""
+        """Yields the current metrics. Other threads may add limiters concurrently."""
         decisions = CounterMetricFamily(DECISIONS, DECISIONS_HELP, labels=["limiter", "kind"])
         degraded = CounterMetricFamily(DEGRADED, DEGRADED_HELP, labels=["limiter", "reason"])
         identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP, labels=["limiter"])
@@ -57,7 +65,7 @@ class LimiterCollector(Collector):
         yield from (decisions, identities, max_identities, degraded)
 
     def describe(self) -> Iterable[Metric]:
-        """Returns the names of the metrics, without reading the limiters."""
+        """Returns the metric families without samples, so that registration does not read the limiters."""
         return [
             CounterMetricFamily(DECISIONS, DECISIONS_HELP),
             GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP),

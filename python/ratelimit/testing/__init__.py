@@ -1,16 +1,17 @@
-"""For tests of code with limits: a clock that moves only when you move it, and switches for web limits.
+"""Test helpers: a manual clock, and functions that disable or reset the limits of `ratelimit.web`.
 
->>> from ratelimit import Limiter
->>> from ratelimit.testing import ManualClock
->>> clock = ManualClock()
->>> limiter = Limiter("1/minute", clock=clock)
->>> limiter.allow("ada"), limiter.allow("ada")
-(True, False)
->>> clock.advance(60_000)
->>> limiter.allow("ada")
-True
+pytest discovers the fixtures `manual_clock`, `no_rate_limits` and `fresh_rate_limits` automatically.
 
-pytest finds the fixtures `manual_clock`, `no_rate_limits` and `fresh_rate_limits` automatically.
+Examples:
+    >>> from ratelimit import Limiter
+    >>> from ratelimit.testing import ManualClock
+    >>> clock = ManualClock()
+    >>> limiter = Limiter("1/minute", clock=clock)
+    >>> limiter.allow("ada"), limiter.allow("ada")
+    (True, False)
+    >>> clock.advance(60_000)
+    >>> limiter.allow("ada")
+    True
 """
 
 from collections.abc import Iterator
@@ -26,7 +27,7 @@ __all__ = ["ManualClock", "clear_limits", "limits_off"]
 
 @contextmanager
 def limits_off() -> Iterator[None]:
-    """Turns all limits of `ratelimit.web` off in all threads, for a `with` block or a decorated plain function."""
+    """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function."""
     disabled_blocks.append(None)
     try:
         yield
@@ -35,7 +36,10 @@ def limits_off() -> Iterator[None]:
 
 
 def clear_limits() -> None:
-    """Forgets the counts of all limits of `ratelimit.web` that this process has, also those in a store."""
+    """Resets the counters of every `ratelimit.web` limit in this process, including those kept in a store.
+
+    Function stores and async Redis clients cannot be cleared this way; they are skipped with a warning.
+    """
     for limiter in list(in_use):
         if only_counts(limiter):
             report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")

@@ -1,4 +1,4 @@
-"""The plugin for pytest, which finds it by the package's entry point."""
+"""The pytest plugin, which is discovered through the package's entry point."""
 
 from collections.abc import Iterator
 
@@ -9,20 +9,20 @@ from . import ManualClock, clear_limits, limits_off
 
 @pytest.fixture
 def manual_clock() -> ManualClock:
-    """A clock for limiters. It is 0 until the test moves it."""
+    """A `ManualClock` that starts at 0. Pass it to a limiter as `clock`."""
     return ManualClock()
 
 
 @pytest.fixture
 def no_rate_limits() -> Iterator[None]:
-    """Turns all limits of `ratelimit.web` off for the test."""
+    """Disables all `ratelimit.web` limits for the test."""
     with limits_off():
         yield
 
 
 @pytest.fixture
 def fresh_rate_limits() -> Iterator[None]:
-    """Forgets the counts of all limits of `ratelimit.web`, before the test and after it."""
+    """Resets the counters of all `ratelimit.web` limits before and after the test."""
     clear_limits()
     yield
     clear_limits()

@@ -1,18 +1,19 @@
-"""Rate limits for web services: FastAPI, Flask, Django, and everything that speaks ASGI or WSGI.
+"""Rate limiting middleware for FastAPI, Flask, Django and any other ASGI or WSGI application.
 
-Make a limit once and attach it at any level:
-
->>> from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
->>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
+Create a `RateLimit` once, then attach it to an application or to individual routes:
 
 - ASGI, Starlette and FastAPI: `app.add_middleware(RateLimitMiddleware, limit="100/minute")`
-- one route of FastAPI: `@app.post("/login", dependencies=[login.fastapi()])`
+- one FastAPI route: `@app.post("/login", dependencies=[login.fastapi()])`
 - Flask: `login.init_app(app)` for all views, `@login.flask` for one
-- Django: `"ratelimit.web.django.RateLimitMiddleware"` in MIDDLEWARE, `@login.django` for one view, `login.drf` as a
-  throttle of the Django REST framework
+- Django: `"ratelimit.web.django.RateLimitMiddleware"` in `MIDDLEWARE`, `@login.django` for one view, `login.drf` as a
+  Django REST framework throttle
 - WSGI: `app = login.wsgi(app)`
 
-This module imports no framework.
+Importing this module does not import any framework.
+
+Examples:
+    >>> from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
+    >>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
 """
 
 from .._guard import RateLimited

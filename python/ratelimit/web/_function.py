@@ -1,4 +1,4 @@
-"""Calls the functions that an application gives to a limit, plain or async, under any server."""
+"""Invokes the application's callbacks, sync or async, under any server."""
 
 import re
 import sys
@@ -11,11 +11,11 @@ from ._report import report_once
 T = TypeVar("T")
 
 COMMON_RESULT_TYPES = frozenset({str, bytes, int, bool, tuple, type(None)})
-"""These need no `isawaitable`, which is slow."""
+"""Results of these types skip `isawaitable`, which is slow."""
 
 
 class Callback:
-    """A function of the application, and the name of the option that it was given as."""
+    """An application callback, with the name of the option it was passed as."""
 
     __slots__ = ("_needs_thread", "function", "option")
 
@@ -30,14 +30,15 @@ class Callback:
         return f"the {self.option} function ({place})"
 
     async def call(self, can_wait: bool, *given: Any) -> Any:
-        """Returns the function's answer. `can_wait` says whether an event loop runs the caller, and not `run`."""
+        """Returns the callback's result. `can_wait` is true if an event loop drives the caller, false under `run`."""
         if self._needs_thread and can_wait:
             result = await self._call_in_thread(given)
         else:
             try:
                 result = self.function(*given)
             except Exception as error:
-                # Django keeps its database out of the event loop. A thread is slow, so only such functions get one.
+                # Django forbids ORM queries in the event loop. Threads are slow, so only callbacks that hit this error
+                # are moved to one.
                 django = sys.modules.get("django.core.exceptions")
                 if not (can_wait and django and isinstance(error, django.SynchronousOnlyOperation)):
                     raise
@@ -53,14 +54,14 @@ class Callback:
         return sync_to_async(self.function)(*given)
 
     def warn_if_not_bool(self, result: object) -> None:
-        """Reports an answer that may be true by mistake, as `path == "/a" or "/b"` always is."""
+        """Warns of a result that may be truthy by accident, as `path == "/a" or "/b"` always is."""
         if result is not True and not isinstance(result, re.Match):
             kind = type(result).__name__
             report_once(f"wrong_result: {self} returned {kind}, which counts as True. Return True or False")
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Runs a coroutine that has nothing to wait for, without an event loop."""
+    """Runs a coroutine that never suspends, without an event loop."""
     try:
         coroutine.send(None)
     except StopIteration as done:
@@ -71,12 +72,12 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 def wait_for(result: Awaitable[T]) -> T:
-    """Blocks the thread of a synchronous server until an async function has ended."""
+    """Blocks a sync server's thread until an awaitable completes."""
 
     async def finish() -> T:
         return await result
 
-    # It uses the server's event loop if there is one, and runs Django's queries in this thread.
+    # asgiref uses the server's event loop if there is one, and runs Django's queries on this thread.
     if "asgiref.sync" in sys.modules:
         from asgiref.sync import async_to_sync
 
@@ -87,6 +88,6 @@ def wait_for(result: Awaitable[T]) -> T:
 
 
 def is_loop_running() -> bool:
-    """Says whether this is the thread of an asyncio event loop."""
+    """Returns whether an asyncio event loop is running on this thread."""
     asyncio = sys.modules.get("asyncio")
     return asyncio is not None and asyncio._get_running_loop() is not None

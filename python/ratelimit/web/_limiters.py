@@ -1,4 +1,4 @@
-"""The limiters of one RateLimit: made from its text, or from each text that its function returns."""
+"""Creates the limiters of one `RateLimit`: for its policy string, or for each one that its plan function returns."""
 
 import re
 from collections.abc import Iterable
@@ -17,11 +17,11 @@ STORE_OPTIONS = ("store", "on_store_error", "deadline_ms")
 LIMITER_OPTIONS = ("max_identities", "clock", "lockout_ms", *STORE_OPTIONS)
 
 in_use: "WeakSet[AnyLimiter]" = WeakSet()
-"""The limiters of all limits, which `ratelimit.testing` clears."""
+"""The limiters of every `RateLimit`, so that `ratelimit.testing` can clear them."""
 
 
 class Limiters:
-    """Makes limiters with the options of a limit."""
+    """A factory for limiters with the options of one `RateLimit`."""
 
     def __init__(self, options: Options) -> None:
         self.options: dict[str, Any] = {
@@ -41,26 +41,26 @@ class Limiters:
             raise TypeError("clock cannot be given with store, because a store has its own time")
 
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
-        """Makes a limiter. In a store its name is that of the limit and `suffix`."""
+        """Creates a limiter. In a store, it is named after the limit plus `suffix`."""
         if "store" in self.options:
             return shared(policies, name=self._name + suffix, **self.options)
         return Limiter(policies, **self.options)
 
     def of_plan(self, given: Policies) -> AnyLimiter:
-        """Returns the same limiter for the same policies, however they are written, also to two threads at once."""
+        """Returns the one limiter for these policies, however they are spelled. Thread-safe."""
         policies = Limiter(given, max_identities=1).policies
         if policies not in self._by_policies:
-            # A store that is a function tells limits apart by their names only.
+            # A function store distinguishes limits by name only.
             suffix = re.sub(r"\W+", "-", f" {policies[0]}") if callable(self.options.get("store")) else ""
             self._by_policies.setdefault(policies, self.make(policies, suffix))
         return self._by_policies[policies]
 
 
 def only_counts(limiter: AnyLimiter) -> bool:
-    """Says whether the store is a function, which can neither give back nor forget."""
+    """Returns whether the store is a function, which supports neither refunds nor resets."""
     return isinstance(limiter, SharedLimiter) and limiter.only_counts
 
 
 def has_async_client(limiter: AnyLimiter) -> bool:
-    """Says whether the store is Redis through a client that needs an event loop."""
+    """Returns whether the store is a user-supplied Redis client that needs an event loop."""
     return any(client._is_async for client in limiter._clients)

@@ -1,4 +1,4 @@
-"""Reports typical mistakes, each once, to the logger `ratelimit`."""
+"""Logs common configuration mistakes to the `ratelimit` logger, once each."""
 
 import logging
 import sys
@@ -13,7 +13,7 @@ reported: set[str] = set()
 
 
 def report_once(warning: str, error: Exception | None = None) -> None:
-    """Logs a warning, which begins with its code, the first time that it is given in this process."""
+    """Logs a warning at most once per process. The message starts with the warning's code."""
     if warning not in reported:
         reported.add(warning)
         logger.warning("%s", warning, exc_info=error, extra={"ratelimit_warning": warning.partition(":")[0]})
@@ -28,14 +28,14 @@ made: "deque[weakref.ref[Limiter]]" = deque(maxlen=TRACKED_LIMITERS)
 
 
 def track_limiter(limiter: Limiter) -> None:
-    """Notes a limiter that is attached; reports it if all before it are gone, as if each served one request."""
+    """Records an attached limiter. Warns if all recent ones were collected, which suggests one per request."""
     if len(made) == TRACKED_LIMITERS and all(other() is None for other in made):
         report_once(LIMITER_PER_REQUEST)
     made.append(weakref.ref(limiter))
 
 
 def report_if_dropped(middleware: object, advice: str) -> Callable[[], object]:
-    """Reports a middleware that is thrown away in the line that makes it. Returns what to call when it is used."""
+    """Warns if a middleware is discarded on the line that creates it. Returns a function to call on first use."""
     made_at = line_of_caller()
 
     def report() -> None:
@@ -46,7 +46,7 @@ def report_if_dropped(middleware: object, advice: str) -> Callable[[], object]:
 
 
 def line_of_caller() -> str:
-    """Returns the file and the line of the application that runs now."""
+    """Returns the file and line of the application code that is currently running."""
     frame = sys._getframe()
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(("ratelimit.", "weakref")):
         frame = frame.f_back

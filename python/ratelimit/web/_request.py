@@ -1,4 +1,4 @@
-"""A request as the limits see it, whichever interface it came by."""
+"""A framework-independent view of a request."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, MutableMapping
@@ -8,7 +8,7 @@ from .routes import NO_ROUTE, Route
 
 
 class Header:
-    """Names a header field in the forms in which the interfaces hold it."""
+    """A header name in its ASGI and WSGI spellings."""
 
     __slots__ = ("asgi", "name", "wsgi")
 
@@ -25,45 +25,45 @@ REQUESTED_METHOD = Header("access-control-request-method")
 
 
 class Request(ABC):
-    """Gives the limits what they need of a request."""
+    """The parts of a request that a limit needs."""
 
     __slots__ = ("_route", "can_wait", "method")
 
     method: str
-    """The method, in capitals."""
+    """The HTTP method in upper case."""
     can_wait: bool
-    """Whether an event loop runs the limits. Else they block their thread."""
+    """Whether the limits run in an event loop. Otherwise they block their thread."""
     _route: Route | None
 
     @abstractmethod
     def peer(self) -> str | None:
-        """Returns the address of the other end of the connection."""
+        """Returns the connection's remote address."""
 
     @abstractmethod
     def lines(self, header: Header) -> list[bytes]:
-        """Returns the values of a header field, in their order."""
+        """Returns all values of a header, in order."""
 
     @abstractmethod
     def given(self) -> Any:
-        """Returns the request as the framework has it, for the application's own functions."""
+        """Returns the framework's own request object, which callbacks receive."""
 
     def route(self) -> Route:
-        """Returns the route that will answer the request."""
+        """Returns the route that will handle the request."""
         if self._route is None:
             self._route = self.find_route()
         return self._route
 
     def find_route(self) -> Route:
-        """Asks the framework for the route."""
+        """Resolves the route through the framework."""
         return NO_ROUTE
 
     def is_preflight(self) -> bool:
-        """Says whether a browser asks for permission to send the real request (CORS)."""
+        """Returns whether this is a CORS preflight request."""
         return self.method == "OPTIONS" and bool(self.lines(ORIGIN)) and bool(self.lines(REQUESTED_METHOD))
 
 
 class EnvironRequest(Request):
-    """Reads a request from a WSGI environ, which Flask and Django have too."""
+    """A request backed by a WSGI environ, which Flask and Django also expose."""
 
     __slots__ = ("_environ", "_given")
 
@@ -86,7 +86,7 @@ class EnvironRequest(Request):
 
 
 class ScopeRequest(Request):
-    """Reads a request from an ASGI scope."""
+    """A request backed by an ASGI scope."""
 
     __slots__ = ("_given", "_scope")
 
@@ -110,7 +110,7 @@ class ScopeRequest(Request):
 
 
 def carrier(given: Any) -> MutableMapping[str, Any]:
-    """Returns the ASGI scope or the WSGI environ of any framework's request. Middleware around it see the same."""
+    """Returns the ASGI scope or WSGI environ behind any framework's request. Outer middleware see the same dict."""
     for name in ("scope", "META", "environ", "env"):
         if isinstance(held := getattr(given, name, None), dict):
             return held
@@ -120,7 +120,7 @@ def carrier(given: Any) -> MutableMapping[str, Any]:
 
 
 def request_of(given: Any) -> Request:
-    """Reads any framework's request."""
-    # Middleware of Django correct the address in META, also under ASGI.
+    """Wraps any framework's request."""
+    # Django middleware rewrite the client address in META, even under ASGI.
     held = getattr(given, "META", None) or carrier(given)
     return ScopeRequest(held, given) if "headers" in held else EnvironRequest(held, given)

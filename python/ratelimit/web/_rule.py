@@ -1,4 +1,4 @@
-"""Decides about one request by one limit, whichever framework it is attached to."""
+"""Applies one limit to one request, independently of the framework."""
 
 import logging
 from typing import Any, TypeAlias, cast
@@ -19,14 +19,14 @@ from .options import Options, refunds_of
 logger = logging.getLogger("ratelimit")
 
 Attached: TypeAlias = tuple[AnyLimiter, _Terms]
-"""A limiter, and how it answers over HTTP."""
+"""A limiter and its HTTP settings."""
 
 NOT_INHERITED = ("name", "names", "skip")
-"""A limit that a plan function returns keeps its own names, and the outer `skip` was asked already."""
+"""A limit that a plan function returns keeps its own names, and the outer `skip` has already run."""
 
 
 class Rule:
-    """A limiter, or a function that chooses one, with the options that say how a request is counted."""
+    """A limiter, or a plan function that selects one, with the options for counting a request."""
 
     def __init__(self, limit: AnyLimiter | Callback, limiters: Limiters, options: Options) -> None:
         self.limit = limit
@@ -49,7 +49,7 @@ class Rule:
         self._attached = None if isinstance(limit, Callback) else self._attach(limit)
 
     async def decide(self, request: Request, exchange: Exchange, owner: object) -> Denial | None:
-        """Notes the decision in the exchange, as that of `owner`; returns what to answer if the request is refused."""
+        """Checks the request and records the decision in the exchange under `owner`. Returns the denial, if any."""
         can_wait = request.can_wait
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
             return await self.bypass(exchange)
@@ -91,7 +91,7 @@ class Rule:
         return denial._replace(custom=await self._on_denied.call(can_wait, request.given(), decision))
 
     async def bypass(self, exchange: Exchange) -> Denial | None:
-        """Notes that the limit was not asked. The limits after it keep their names."""
+        """Records that the limit was not checked, so that later limits keep their names in the headers."""
         if self._attached:
             exchange.attached.append((self._attached[1], None))
         return None
@@ -133,7 +133,7 @@ class Rule:
             raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
 
     def check_plan_options(self) -> None:
-        """Finds at the start what would fail when the function first returns a text."""
+        """Detects at startup what would fail when the plan function first returns a policy string."""
         name = self.options.get("name")
         try:
             if only_counts(self.limiters.make("1/day", "-probe")):
@@ -142,11 +142,11 @@ class Rule:
         except (TypeError, ValueError) as error:
             if self.limiters.options.keys() & {"store", "lockout_ms"}:
                 raise
-            # No error: the function may never return a text.
+            # Only a warning: the function may never return a policy string.
             report_once(f"wrong_option: requests fail when {self.limit} returns a limit: {error}")
 
     def _read_plan(self, chosen: Any) -> "Attached | Rule | None":
-        """Reads what the function that chooses the limit has returned."""
+        """Resolves the result of the plan function."""
         if chosen is None:
             return None
         if isinstance(chosen, (str, Policy, list, tuple)):
@@ -164,7 +164,7 @@ class Rule:
         return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
 
     def _read_limiter(self, chosen: AnyLimiter) -> Attached:
-        """Nothing is kept of a view, because each request can have another one."""
+        """Resolves a limiter or view. Views are not cached, because each request may create a new one."""
         original = chosen._original or chosen
         if original not in self._by_limiter:
             if isinstance(original, Limiter):
@@ -175,7 +175,7 @@ class Rule:
         return chosen, self._by_limiter[chosen] if chosen is original else self._terms_of(chosen)
 
     def _complete(self, chosen: "Rule") -> "Rule":
-        """Returns a chosen limit with its own counts and options, and with ours where it was given none."""
+        """Returns the selected limit with its own counters and options, inheriting the options that it leaves unset."""
         for name in ("count_preflight", "override_defaults"):
             if chosen.options.get(name) and not self.options.get(name):
                 report_once(

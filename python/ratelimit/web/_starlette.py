@@ -1,4 +1,4 @@
-"""What the ASGI middleware does only for Starlette and FastAPI: it finds routes, and calls exception handlers."""
+"""The Starlette and FastAPI parts of the ASGI middleware: route lookup and exception handlers."""
 
 import sys
 from collections.abc import Iterable, Iterator
@@ -26,7 +26,7 @@ else:
 
 
 class RefusedRequest(RateLimited, FrameworkException):
-    """Ends a request that a limit refused. `decision` and `key` are None if the request has no key."""
+    """Aborts a denied request. `decision` and `key` are None if the request has no key."""
 
     def __init__(self, denial: Denial, exchange: Exchange) -> None:
         headers = dict(as_text(exchange.denial_headers or []))
@@ -40,13 +40,13 @@ class RefusedRequest(RateLimited, FrameworkException):
 
 
 def application_of(scope: Scope, wrapped: Any) -> Starlette | None:
-    """Returns the application that a middleware stands before or in."""
+    """Returns the application that a middleware wraps or is installed in."""
     app = wrapped if isinstance(wrapped, Starlette) else scope.get("app")
     return app if isinstance(app, Starlette) else None
 
 
 def with_handler(denial: Denial, exchange: Exchange, scope: Scope, wrapped: Any = None) -> Denial:
-    """Has the application's handler for 429 answer a refusal, unless `on_denied` has answered it."""
+    """Delegates a denial to the application's 429 handler, unless `on_denied` has supplied a response."""
     app = application_of(scope, wrapped)
     if denial.custom is None and denial.status == 429 and app is not None and 429 in app.exception_handlers:
         return denial._replace(custom=exception_app(RefusedRequest(denial, exchange), scope, app))
@@ -54,7 +54,7 @@ def with_handler(denial: Denial, exchange: Exchange, scope: Scope, wrapped: Any 
 
 
 def exception_app(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | None:
-    """Returns what answers an HTTPException as if a route had raised it; None for other exceptions."""
+    """Returns an ASGI app that handles an HTTPException as if a route had raised it; None for other exceptions."""
     app = application_of(scope, wrapped)
     if app is None or not isinstance(raised, HTTPException):
         return None
@@ -71,7 +71,7 @@ def find_route(scope: Scope, wrapped: Any) -> Route | None:
     top = scope.get("router") or application_of(scope, wrapped) or wrapped
     if not isinstance(top, (Starlette, Router)):
         return None
-    # Routing starts again at the outermost router, without what it has noted in the scope.
+    # Route again from the outermost router, ignoring what routing has already written to the scope.
     fresh = {**scope, "root_path": scope.get("app_root_path", scope.get("root_path", "")), "fastapi": {}}
     return route_among(top.routes, fresh, "")
 
@@ -100,7 +100,7 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
 
 
 def single_routes(routes: Iterable[Any]) -> Iterator[Any]:
-    """Lists routes with those of included routers. Older versions of FastAPI copy these, and need no function."""
+    """Yields routes, flattening included routers. Older FastAPI versions flatten them on inclusion."""
     find_all = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)
     for route in routes:
         if hasattr(route, "path"):
@@ -110,14 +110,14 @@ def single_routes(routes: Iterable[Any]) -> Iterator[Any]:
 
 
 def layers(app: Any) -> Iterator[Any]:
-    """Lists an ASGI application and, if it is a middleware, those within it."""
+    """Yields an ASGI application and, if it is a middleware, the applications that it wraps."""
     while app is not None:
         yield app
         app = getattr(app, "__dict__", {}).get("app")
 
 
 def dependencies_of(dependant: Any) -> Iterator[Any]:
-    """Lists the functions that FastAPI calls for a route."""
+    """Yields a FastAPI route's dependencies, recursively."""
     for dependency in dependant.dependencies if dependant else ():
         yield dependency.call
         yield from dependencies_of(dependency)

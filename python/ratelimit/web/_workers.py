@@ -1,4 +1,4 @@
-"""Finds settings of the server that weaken limits: several worker processes, and trust in every proxy."""
+"""Detects server settings that weaken limits: multiple worker processes, and trusting every proxy."""
 
 import functools
 import os
@@ -38,7 +38,7 @@ def count_workers(arguments: Sequence[str], environment: Mapping[str, str]) -> i
 
 @functools.cache
 def warn_of_workers() -> None:
-    """Warns if a limit is split over worker processes."""
+    """Warns if several worker processes each have their own counters."""
     count = count_workers(sys.argv, os.environ)
     if count > 1:
         report_once(SPLIT_OVER_WORKERS.format(count))
@@ -46,7 +46,7 @@ def warn_of_workers() -> None:
 
 @functools.cache
 def warn_of_spoofing() -> None:
-    """Warns if the server passes on any address that a client claims."""
+    """Warns if the server trusts any forwarded address that a client sends."""
     option = re.search(r"--forwarded-allow-ips[= ](\S+)", " ".join(sys.argv))
     trusted = option[1] if option else os.environ.get("FORWARDED_ALLOW_IPS")
     if trusted == "*" and "uvicorn" in sys.modules and "--no-proxy-headers" not in sys.argv:

@@ -29,7 +29,7 @@ Send: TypeAlias = Callable[[Message], Awaitable[None]]
 App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 REJECTED_HANDSHAKE = 403
-"""What a server answers if a websocket is closed before it is accepted."""
+"""The status that a server sends when a WebSocket is closed before it is accepted."""
 NOT_GIVEN: Any = object()
 LIMIT_IS_NONE = "missing_limit: limit is None, so the application has no limit. Give one, or leave the argument out"
 NO_ROUTES = (
@@ -39,7 +39,7 @@ NO_ROUTES = (
 
 
 class Body(list[Message]):
-    """The messages that a function of the limit has read. The application gets them again."""
+    """Buffers the messages that a callback has read, so they can be replayed to the application."""
 
     __slots__ = ("receive",)
     receive: Receive
@@ -53,7 +53,7 @@ class Body(list[Message]):
 
 
 class AsgiRequest(ScopeRequest):
-    """A request in a middleware, or in a route that has Starlette's request already."""
+    """A request in a middleware, or in a route that already has a Starlette request."""
 
     middleware: "RateLimitMiddleware | None" = None
     receive: Receive
@@ -82,20 +82,20 @@ class AsgiRequest(ScopeRequest):
 
 
 def is_routed(scope: Scope) -> bool:
-    """Says whether the request has reached its route, and not only a mounted application."""
-    # Older versions of Starlette note only the endpoint.
+    """Returns whether the request has reached its endpoint, rather than just a mounted application."""
+    # Older versions of Starlette set only the endpoint.
     return hasattr(scope.get("route"), "endpoint") or hasattr(scope.get("endpoint"), "__name__")
 
 
 def with_method(websocket: Any) -> Any:
-    """Gives a websocket the method of its handshake, so that a function of the request can read it."""
+    """Sets a WebSocket's `method` to that of its handshake, so that callbacks can read it."""
     websocket.method = "GET"
     return websocket
 
 
 @functools.cache
 def starlette_requests() -> Any:
-    """Returns Starlette's module of requests, None if it is not installed."""
+    """Returns `starlette.requests`, or None if Starlette is not installed."""
     try:
         from starlette import requests
     except ImportError:
@@ -104,7 +104,7 @@ def starlette_requests() -> Any:
 
 
 def starlette_support() -> Any:
-    """Returns our module for Starlette, None if the program has no routes of Starlette."""
+    """Returns the `_starlette` module, or None if the program does not use Starlette's routing."""
     return load_starlette_support() if "starlette.routing" in sys.modules else None
 
 
@@ -116,15 +116,23 @@ def load_starlette_support() -> Any:
 
 
 class RateLimitMiddleware:
-    """Limits the requests to an ASGI application, and tells clients what they have left.
+    """ASGI middleware that rate-limits requests and adds the rate limit headers to responses.
 
-    `limit` is a RateLimit, or what one is made of, with its options. Without it the middleware limits nothing and
-    only serves limits on single routes: it sends their fields and asks `refund_if`. In both cases it answers a
-    RateLimited that a handler raises with 429. The handshake of a websocket counts as one request, its messages do not.
+    It also turns a `RateLimited` raised by a handler into a 429 response. A WebSocket handshake counts as one request;
+    its messages do not count.
 
-    >>> from ratelimit.web import RateLimitMiddleware
-    >>> async def app(scope, receive, send): ...
-    >>> limited = RateLimitMiddleware(app, limit="100/minute")
+    Args:
+        app: The ASGI application to wrap. `app.add_middleware` passes it for you.
+        limit: The application-wide limit: a `RateLimit`, or anything that `RateLimit` accepts, such as `"100/minute"`.
+            If omitted, the middleware only supports per-route limits, by sending their headers and applying their
+            `refund_if`.
+        **options: The keyword arguments of `RateLimit`, such as `key`, `name` and `store`. Not allowed if `limit` is
+            omitted or is already a `RateLimit`.
+
+    Examples:
+        >>> from ratelimit.web import RateLimitMiddleware
+        >>> async def app(scope, receive, send): ...
+        >>> limited = RateLimitMiddleware(app, limit="100/minute")
     """
 
     def __init__(
@@ -134,7 +142,9 @@ class RateLimitMiddleware:
         **options: "Unpack[Options]",
     ) -> None:
         self.app = app
+        """The wrapped application."""
         self.limit = None
+        """The application-wide `RateLimit`, or None."""
         self._error: Exception | None = None
         self._on_first_use = None
         if limit is None and not options:
@@ -142,8 +152,8 @@ class RateLimitMiddleware:
         try:
             self.limit = limit_of(None if limit is NOT_GIVEN else limit, options)
         except Exception as error:
-            # Starlette makes its middleware at the server's first call. To a server an exception there means only
-            # that the application has no lifespan, and it would start.
+            # Starlette builds its middleware during the lifespan call. Servers take an exception there to mean that
+            # lifespan is unsupported and start anyway, so the error is reported as a failed startup instead.
             if not any(frame.name == "build_middleware_stack" for frame in traceback.extract_stack()):
                 raise
             self._error = error
@@ -203,7 +213,7 @@ class RateLimitMiddleware:
 
 
 def add_headers(exchange: Exchange, send: Send) -> Send:
-    """Wraps `send` so that the first message of the response carries the fields."""
+    """Wraps `send` to add the rate limit headers to the first message of the response."""
     exchange.has_sender = True
 
     async def send_with_headers(message: Message) -> None:
@@ -219,7 +229,7 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
 
 
 async def respond(denial: Denial, scope: Scope, receive: Receive, send: Send) -> None:
-    """Sends a refusal. Its fields are added on the way."""
+    """Sends a denial. The wrapped `send` adds the rate limit headers."""
     prefix = ""
     if scope["type"] == "websocket":
         if "websocket.http.response" not in scope.get("extensions", ()):

@@ -1,4 +1,4 @@
-"""The middleware for Django, and the limit of a single view."""
+"""The Django middleware and view decorator."""
 
 import functools
 from collections.abc import Callable
@@ -31,14 +31,14 @@ UNUSED_SETTING = (
 
 
 class DjangoRequest(EnvironRequest):
-    """A request of Django or of the REST framework."""
+    """A Django or Django REST framework request."""
 
     __slots__ = ()
 
     def lines(self, header: Header) -> list[bytes]:
         joined = EnvironRequest.lines(self, header)
         if joined and b"," in joined[0] and hasattr(self._given, "scope"):
-            # ASGI has the lines apart. They count unless a middleware has changed the header.
+            # ASGI keeps repeated headers separate. Use those values unless a middleware has changed the header.
             separate = ScopeRequest(self._given.scope).lines(header)
             if b",".join(separate) == joined[0]:
                 return separate
@@ -54,7 +54,7 @@ class DjangoRequest(EnvironRequest):
         if not match:
             return NO_ROUTE
         view = match.func
-        # A view set of the REST framework has `cls`, and an action for each method.
+        # A REST framework viewset has `cls`, and an action for each method.
         view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
         method = getattr(view, "actions", {}).get(self.method.lower(), self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
@@ -65,33 +65,47 @@ class DjangoRequest(EnvironRequest):
         )
         is_replaced = any(isinstance(limit, RateLimit) and limit._is_replacing for limit in limits)
         is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
-        # i18n_patterns puts the language before the route, and each language would count apart.
+        # i18n_patterns prefixes the route with the language, which would give each language its own counter.
         name = match.route.removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
         return Route(f"/{name}", is_replaced or is_view_marked(view, view_class, method), is_static)
 
 
 class RateLimitMiddleware:
-    """Limits all requests, and serves the limits on single views. Add its name to the setting MIDDLEWARE.
+    """Django middleware that rate-limits all requests and adds the rate limit headers to responses.
 
-    The setting RATELIMIT is the limit: text such as `"100/minute"`, a RateLimit, or a dict with `limit` and the options
-    of RateLimit. Without it only single views are limited. The middleware adds the fields to each response, also when a
-    view raises, and answers a RateLimited that a view raises with 429.
+    Add `"ratelimit.web.django.RateLimitMiddleware"` to `MIDDLEWARE`. The `RATELIMIT` setting defines the site-wide
+    limit: a policy string such as `"100/minute"`, a `RateLimit`, or a dict of `limit` and the options of `RateLimit`.
+    Without that setting, only per-view limits apply.
+
+    The headers are added even if the view raises, and a `RateLimited` raised by a view becomes a 429 response.
+
+    Args:
+        get_response: The next middleware or the view. Django passes it.
+
+    Raises:
+        ImproperlyConfigured: The `RATELIMIT` setting is invalid.
     """
 
     sync_capable = True
+    """Tells Django that the middleware supports WSGI."""
     async_capable = True
+    """Tells Django that the middleware supports ASGI."""
 
     def __init__(self, get_response: Callable[[HttpRequest], Any]) -> None:
         self.get_response = get_response
+        """The next middleware or the view."""
         self.limit = limit_of_settings()
+        """The site-wide `RateLimit`, or None."""
         self.is_async = iscoroutinefunction(get_response)
+        """Whether `get_response` is async."""
         if self.is_async:
             markcoroutinefunction(self)
         self._has_views = False
 
     def __call__(self, request: HttpRequest) -> Any:
         if not self._has_views:
-            # Django imports the views after the middleware of the first request. Whether one is exempt is needed now.
+            # Django imports the views only after the middleware has run for the first request, but exemptions must be
+            # known now.
             if hasattr(settings, "ROOT_URLCONF"):
                 _ = get_resolver().url_patterns
             self._has_views = True
@@ -99,7 +113,15 @@ class RateLimitMiddleware:
         return coroutine if self.is_async else run(coroutine)
 
     def process_exception(self, request: HttpRequest, raised: Exception) -> Any:
-        """Answers the refusal of a decorator or a guard in a view."""
+        """Turns a denial raised by a decorator or guard in a view into a 429 response. Django calls this hook.
+
+        Args:
+            request: The current request.
+            raised: The exception that the view raised.
+
+        Returns:
+            The response, or None if the exception is not a denial.
+        """
         if not isinstance(raised, (RateLimited, RateLimitException)):
             return None
         exchange = carrier(request)[NAME]
@@ -107,7 +129,7 @@ class RateLimitMiddleware:
 
 
 def limit_of_settings() -> RateLimit | None:
-    """Reads the setting RATELIMIT."""
+    """Builds the limit from the `RATELIMIT` setting."""
     given = getattr(settings, "RATELIMIT", None)
     options = dict(given) if isinstance(given, dict) else {"limit": given}
     if hasattr(settings, "RATELIMIT") and not given:
@@ -119,14 +141,14 @@ def limit_of_settings() -> RateLimit | None:
 
 
 def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
-    """Limits one view. See `RateLimit.django`."""
+    """Implements `RateLimit.django`."""
     is_async = iscoroutinefunction(view)
-    # In a class with async methods `dispatch` is a plain function that returns a coroutine.
+    # In an async class-based view, `dispatch` is a sync function that returns a coroutine.
     is_dispatch = getattr(view, "__name__", "") == "dispatch"
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
-        # A method of a view class has its object before the request.
+        # In a class-based view, `self` precedes the request.
         request = next(value for value in args if hasattr(value, "META"))
         can_wait = is_async or (is_dispatch and is_of_async_class(view, args[0]))
         coroutine = handle_request(
@@ -141,7 +163,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
 
 
 def is_of_async_class(dispatch: Any, first: object) -> bool:
-    """Finds the object of a `dispatch`: its first argument, unless `method_decorator` has bound it already."""
+    """Returns whether `dispatch` belongs to an async view. Its instance is `first`, unless it is already bound."""
     bound = unwrap(dispatch, stop=lambda function: isinstance(function, functools.partial))
     owner = getattr(getattr(bound, "func", bound), "__self__", first)
     return bool(getattr(owner, "view_is_async", False))
@@ -155,7 +177,7 @@ async def handle_request(
     *,
     is_default: bool,
 ) -> Any:
-    """Decides about a request and returns its response. Without an event loop `get_response` is a plain function."""
+    """Applies a limit to a request and returns the response. Without an event loop, `get_response` is sync."""
     held = carrier(request)
     exchange = held.get(NAME)
     is_outermost = exchange is None
@@ -171,7 +193,7 @@ async def handle_request(
             response = await response
     else:
         response = response_of(denial)
-        # Django renders the template of a view's response only.
+        # Django renders a template response only if a view returns it.
         if is_default and hasattr(response, "render"):
             response = await sync_to_async(response.render)() if can_wait else response.render()
     if is_outermost:
@@ -183,7 +205,7 @@ async def handle_request(
 
 @functools.cache
 def check_setting_is_used() -> None:
-    """Reports a limit in the settings. Is called for a request that has not passed the middleware."""
+    """Warns if `RATELIMIT` is set without the middleware. Called for requests that did not pass through it."""
     is_listed = any("ratelimit" in name.lower() for name in settings.MIDDLEWARE)
     if getattr(settings, "RATELIMIT", None) is not None and not is_listed:
         report_once(UNUSED_SETTING)

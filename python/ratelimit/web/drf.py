@@ -1,4 +1,4 @@
-"""The throttle for views of the Django REST framework."""
+"""The throttle for Django REST framework views."""
 
 from typing import Any
 
@@ -21,20 +21,31 @@ MISSING_MIDDLEWARE = (
 
 
 class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework has no types.
-    """Limits views of the Django REST framework, which answers a refusal in its own style. See `RateLimit.drf`."""
+    """A Django REST framework throttle. Use it as `throttle_classes = [limit.drf]`.
+
+    The framework renders denials in its own format.
+
+    Args:
+        limit: The limit to enforce.
+    """
 
     def __init__(self, limit: RateLimit) -> None:
         self._limit = limit
         self._wait: float | None = None
 
     def allow_request(self, request: Request, view: Any) -> bool:
-        """Decides about a request."""
+        """Checks a request against the limit, and returns whether it is allowed.
+
+        Args:
+            request: The REST framework's request.
+            view: The view instance that handles it.
+        """
         held = carrier(request._request)
         exchange = held.get(NAME)
         if exchange is None:
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
-        # The framework asks all throttles, also after one has refused.
+        # The framework calls every throttle, even after one has denied the request.
         if exchange.denial_headers is not None:
             return False
         is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
@@ -44,7 +55,8 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         wait = dict[bytes, bytes](exchange.denial_headers or ()).get(b"retry-after")
         self._wait = float(wait) if wait else None
         if denial.custom is not None:
-            # A throttle cannot return a response. The view is made for this request, and handles the refusal next.
+            # A throttle cannot return a response. The view instance is per request and handles the denial next, so
+            # override its handler.
             response = response_of(denial)
             view.handle_exception = lambda _: response
         elif denial.status == 403:
@@ -56,5 +68,5 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         return False
 
     def wait(self) -> float | None:  # pyright: ignore[reportIncompatibleMethodOverride]
-        """Returns the seconds after which the request succeeds."""
+        """Returns the seconds until a retry can succeed, or None if waiting cannot help."""
         return self._wait

@@ -1,4 +1,4 @@
-"""What the limits decided about one request, and what its response contains because of them."""
+"""Per-request state: the decisions of all limits, and the headers and denial that result from them."""
 
 import json
 import math
@@ -17,11 +17,11 @@ from ._report import report_once
 from ._request import ACCEPT, Request, carrier
 
 NAME = "ratelimit"
-"""Where a request holds its exchange: this key of an ASGI scope or a WSGI environ."""
+"""The key under which the ASGI scope or WSGI environ holds the request's exchange."""
 
 HeaderPair = tuple[bytes, bytes]
 MAX_WAIT_S = 10**9
-# As the interfaces have them: ASGI in bytes, the others in text.
+# In both forms: ASGI uses bytes, and the other interfaces use str.
 LIST_HEADERS = {"ratelimit-policy", "ratelimit", b"ratelimit-policy", b"ratelimit"}
 SINGLE_HEADERS = (
     "x-ratelimit-limit",
@@ -33,22 +33,22 @@ SINGLE_HEADERS = (
 NAMES = {*LIST_HEADERS, *SINGLE_HEADERS, *(name.encode() for name in SINGLE_HEADERS)}
 
 Charge: TypeAlias = tuple[object, AnyLimiter, Key, Decision, Callback | None]
-"""What one limit took for the request: the RateLimit, its limiter, the key, the decision, and its `refund_if`."""
+"""The permits that one limit took: the RateLimit, its limiter, the key, the decision, and its `refund_if`."""
 
 
 class Denial(NamedTuple):
-    """What a refused request is answered with."""
+    """The response to a denied request."""
 
     status: int
     content_type: str
     body: bytes
     custom: Any = None
-    """The response that `on_denied` returned, in place of the other three."""
+    """The response that `on_denied` returned, which replaces the three attributes above."""
     decision: Any = None
     key: Any = None
 
     def with_custom_body(self) -> "Denial":
-        """Reads an answer of `on_denied` that is no response of the framework, but text, bytes or data for JSON."""
+        """Applies an `on_denied` result that is a body (str, bytes or JSON data) rather than a response object."""
         custom = self.custom
         if isinstance(custom, (str, bytes)):
             body = custom.encode() if isinstance(custom, str) else custom
@@ -63,14 +63,14 @@ class Denial(NamedTuple):
         return self
 
     def custom_response(self) -> Any:
-        """Returns the response of `on_denied`; reports it if its status was left out."""
+        """Returns the response from `on_denied`, and warns if its status was left at 200."""
         if getattr(self.custom, "status_code", None) == 200:
             report_once("wrong_result: on_denied returned a response with status 200. Give it the status 429")
         return self.custom
 
 
 class Exchange:
-    """Collects the decisions about one request. The outermost limit makes it, those within it add to it."""
+    """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
     __slots__ = (
         "attached",
@@ -90,21 +90,21 @@ class Exchange:
         self.refunded: tuple[object, ...] = ()
         """The limits whose `refund` the handler has called."""
         self.has_default = False
-        """Whether a limit of the whole application applies."""
+        """Whether an application-wide limit applies."""
         self.denial_headers: list[HeaderPair] | None = None
-        """The fields of a refusal; None if no limit refused the request."""
+        """The headers of the denial, or None if no limit denied the request."""
         self.has_sender = False
-        """Whether something adds the fields to the response."""
+        """Whether a middleware or hook will add the headers to the response."""
         self.is_finalized = False
 
     async def deny_raised(self, raised: Exception, request: Request) -> Denial:
-        """Refuses a request whose handler raised a refusal. Its limit is not public, only the time to wait is."""
+        """Denies a request whose handler raised a denial. Clients see only the wait, not the limit behind it."""
         decision = decision_of(raised)
         self.attached.append((UNNAMED, decision))
         return await self.deny(request, decision, getattr(raised, "key", None))
 
     async def deny(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Denial:
-        """Returns what the request is answered with, and gives back what the limits around the refusing one took."""
+        """Rolls back the permits that outer limits took, and returns the denial."""
         await self._roll_back(request.can_wait)
         accept = request.lines(ACCEPT)
         self.denial_headers, denial = self._respond(accept)
@@ -119,11 +119,11 @@ class Exchange:
                 await self._roll_back(can_wait)
 
     async def finalize(self, status: int, can_wait: bool) -> list[HeaderPair]:
-        """Returns the fields of the response, which has this status; gives back what the request does not cost."""
+        """Applies the refunds due for a response with this status, and returns its rate limit headers."""
         self.is_finalized = True
         if self.denial_headers is not None:
             return self.denial_headers
-        # Each is given back once, also if a WSGI application starts its response again.
+        # Popping refunds each charge only once, even if a WSGI application calls `start_response` again.
         while self.charges:
             owner, _, _, _, refund_if = charge = self.charges.pop(0)
             if owner in self.refunded or (refund_if is not None and await should_refund(refund_if, status, can_wait)):
@@ -131,10 +131,10 @@ class Exchange:
         return self._respond([])[0] if self.attached else []
 
     def merge(self, limit_headers: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
-        """Adds the fields to the headers of the response, both as text or both as bytes.
+        """Merges the rate limit headers into the response's headers. Both must be str, or both bytes.
 
-        The application may have set such fields itself, if it passes on the response of another server. Items of
-        RateLimit stay then, after ours. Of the others one set is right: ours in a refusal, else the application's.
+        An application that proxies another server may have set such headers itself. Its items in the list headers are
+        kept, after ours. For the other headers one set wins: ours on a denial, otherwise the application's.
         """
         headers = list(headers)
         for name, _ in headers:
@@ -165,16 +165,19 @@ class Exchange:
 
 
 def decisions(request: object) -> list[Decision]:
-    """Returns the decisions of the limits that were asked about a request, the outermost first.
+    """Returns the decisions of the limits that have checked a request, outermost first.
 
-    That of a dry run can be a refusal. `request` is the framework's request, an ASGI scope or a WSGI environ.
+    The decision of a dry run can be a denial.
+
+    Args:
+        request: The framework's request object, an ASGI scope or a WSGI environ.
     """
     exchange = carrier(request).get(NAME)
     return list(exchange.decisions) if exchange else []
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:
-    """Asks `refund_if`. The handler has done its work, so an error here must not take the response away."""
+    """Calls `refund_if`. The handler has already run, so an error here must not discard its response."""
     try:
         if result := await refund_if.call(can_wait, status):
             refund_if.warn_if_not_bool(result)
@@ -186,9 +189,9 @@ async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> boo
 
 
 async def release(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
-    """Gives back what a limiter took. All web limits do it here.
+    """Refunds or rolls back the permits of one charge.
 
-    A request that was not served gets all of it back. A refund would subtract what a bucket has gained since.
+    A request that was not served is rolled back in full, whereas a refund subtracts what a bucket has since refilled.
     """
     _, limiter, key, decision, _ = charge
     if only_counts(limiter):
@@ -196,7 +199,7 @@ async def release(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
     if can_wait and isinstance(limiter, SharedLimiter):
         await (limiter.arefund(key, decision) if was_served else finish_in_loop(limiter._undo(key, decision), limiter))
     elif has_async_client(limiter):
-        # Under ASGI, Django runs a plain view in a thread.
+        # Under ASGI, Django runs a sync view in a thread.
         wait_for(release(charge, True, was_served=was_served))
     elif was_served:
         limiter.refund(key, decision)
@@ -208,7 +211,7 @@ UNNAMED = _Terms("1/second", [], "off", 429)
 
 
 def decision_of(raised: Exception) -> Decision:
-    """Returns the decision that an exception of a decorator or a guard stands for."""
+    """Returns the decision that corresponds to the exception of a decorator or guard."""
     if isinstance(raised, RateLimited):
         return raised.decision
     wait_s = raised.period_remaining if isinstance(raised, RateLimitException) else 0
@@ -219,12 +222,12 @@ def decision_of(raised: Exception) -> Decision:
 
 
 def join(first: AnyStr, more: list[AnyStr]) -> AnyStr:
-    """Joins the lines of a list field. An empty line would make the list invalid."""
+    """Joins the values of a list header, skipping empty ones, which would make the list invalid."""
     comma: Any = ", " if isinstance(first, str) else b", "
     joined: AnyStr = comma.join([first] + [line for line in more if line.strip()])
     return joined
 
 
 def as_text(limit_headers: Iterable[HeaderPair]) -> list[tuple[str, str]]:
-    """Returns fields as WSGI has them."""
+    """Decodes headers to str, as WSGI requires."""
     return [(name.decode(), value.decode()) for name, value in limit_headers]

@@ -1,4 +1,4 @@
-"""Limits on single routes of FastAPI, and the exception handler for Starlette and FastAPI."""
+"""Per-route limits for FastAPI, and the exception handler for Starlette and FastAPI."""
 
 import functools
 from collections.abc import Callable, Iterable, Mapping
@@ -16,7 +16,7 @@ from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit
 
 HANDLERS = "starlette.exception_handlers"
-"""Where a scope holds Starlette's handlers, by exception and by status."""
+"""The scope key that holds Starlette's handlers, by exception type and by status."""
 DOCUMENTED = {"description": "Too Many Requests"}
 MISSING_MIDDLEWARE = (
     "missing_middleware: limits on single routes hold, but clients get no RateLimit fields and refund_if is not asked. "
@@ -25,7 +25,7 @@ MISSING_MIDDLEWARE = (
 
 
 class AnsweredRequest(RateLimited):
-    """Ends a refused request whose response is chosen already. No handler of the application gets it."""
+    """Aborts a denied request whose response is already chosen, bypassing the application's handlers."""
 
     def __init__(self, denial: Denial) -> None:
         super().__init__(denial.decision, denial.key)
@@ -33,7 +33,7 @@ class AnsweredRequest(RateLimited):
 
 
 class DenialResponse:
-    """Sends a refusal as an ASGI application; with its fields, if no middleware is there to add them."""
+    """An ASGI application that sends a denial, and adds the headers if no middleware will."""
 
     def __init__(self, denial: Denial, exchange: Exchange) -> None:
         self._refusal = denial
@@ -46,9 +46,13 @@ class DenialResponse:
 
 
 async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
-    """Answers a RateLimited or a RateLimitException that a handler raised with 429.
+    """An exception handler that turns `RateLimited` or `RateLimitException` into a 429 response.
 
-    RateLimitMiddleware does so too. Without it, write `app.add_exception_handler(RateLimited, rate_limited)`.
+    `RateLimitMiddleware` already does this. Without it, call `app.add_exception_handler(RateLimited, rate_limited)`.
+
+    Args:
+        connection: The current request or WebSocket.
+        raised: The exception that the handler raised.
     """
     exchange = connection.scope.setdefault(NAME, Exchange())
     if isinstance(raised, (RefusedRequest, AnsweredRequest)):
@@ -58,9 +62,9 @@ async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
 
 
 def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
-    """Returns the function that is `limit.fastapi`."""
+    """Implements `RateLimit.fastapi`."""
     document_denials()
-    # A dependency cannot tell whether it belongs to one route or to many, but only many need to be counted apart.
+    # A dependency cannot tell whether it covers one route or many, but `per_route` implies many.
     is_default = limit._rule.per_route
 
     async def check_limit(connection: HTTPConnection) -> None:
@@ -82,7 +86,7 @@ def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
         if connection is None:
             # Not cached: a limit that is attached twice counts twice.
             return Depends(check_limit, use_cache=False)
-        # It was given as Depends(limit.fastapi), so FastAPI calls it for each request, in a thread.
+        # Used as Depends(limit.fastapi), so FastAPI calls this for each request, in a worker thread.
         return from_thread.run(check_limit, connection)
 
     for function in (check_limit, make):
@@ -93,9 +97,9 @@ def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
 
 @functools.cache
 def document_denials() -> None:
-    """Has OpenAPI list status 429 for the routes that have a limit.
+    """Makes OpenAPI list status 429 for rate-limited routes.
 
-    A dependency cannot add a response to its route, so the schema is completed when it is made.
+    A dependency cannot add a response to its route, so the schema is patched when it is generated.
     """
     make_schema = FastAPI.openapi
 

@@ -1,4 +1,4 @@
-"""Limits on Flask applications, blueprints and single views."""
+"""Limits for Flask applications, blueprints and individual views."""
 
 import functools
 import inspect
@@ -23,7 +23,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDictionary()
-"""For each function that was given to `limit.flask`, the function with the limit."""
+"""Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
 checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 
 
@@ -32,7 +32,7 @@ class FlaskRequest(EnvironRequest):
 
     __slots__ = ("group",)
     group: Flask | Blueprint | None
-    """What the limit is attached to. Only a blueprint within it can be exempt from the limit."""
+    """The application or blueprint that the limit is attached to. Only blueprints nested in it can be exempt."""
 
     def find_route(self) -> Route:
         endpoint = request.endpoint
@@ -51,7 +51,7 @@ class FlaskRequest(EnvironRequest):
 
 
 class RefusedRequest(TooManyRequests):
-    """What the application's handler for 429 gets. `retry_after` is in whole seconds."""
+    """The error passed to the 429 handler. It has `decision`, `key` and `retry_after` (in whole seconds)."""
 
     def __init__(self, denial: Denial) -> None:
         wait = denial.decision.retry_after
@@ -63,7 +63,7 @@ class RefusedRequest(TooManyRequests):
 
 
 def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
-    """Limits all requests to an application or a blueprint. See `RateLimit.init_app`."""
+    """Implements `RateLimit.init_app`."""
     limit.need_plain_functions("Flask")
     app.before_request(functools.partial(check, limit, app))
     for raised in (RateLimited, RateLimitException):
@@ -77,7 +77,7 @@ def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
 
 
 def catch_denials(app: Any) -> None:
-    """Gives a view's RateLimited to Flask's own handlers. Extensions such as Flask-RESTful would answer it with 500."""
+    """Routes a view's RateLimited to Flask's own handlers. Extensions such as Flask-RESTful would respond with 500."""
     dispatch = app.dispatch_request
     if hasattr(dispatch, "catches_denials"):
         return
@@ -93,7 +93,7 @@ def catch_denials(app: Any) -> None:
 
 
 def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
-    """Limits one view. See `RateLimit.flask`."""
+    """Implements `RateLimit.flask`."""
     limit.need_plain_functions("Flask")
 
     @functools.wraps(view)
@@ -109,7 +109,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
 
 
 def check_order(app: Flask) -> None:
-    """Reports views whose route was made before they got their limit, at the application's first request."""
+    """On an application's first request, warns of views that were routed before their limit was applied."""
     if app in checked_apps:
         return
     checked_apps.add(app)
@@ -120,14 +120,14 @@ def check_order(app: Flask) -> None:
 
 
 def layers(view: Any) -> Iterator[Any]:
-    """Lists a function, and those that its decorators wrap."""
+    """Yields a function and each function that its decorators wrap."""
     while inspect.isfunction(view):
         yield view
         view = getattr(view, "__wrapped__", None)
 
 
 def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Response | None:
-    """Decides about the current request by the limit of a view or of a `group`; returns the response to a refusal."""
+    """Checks the current request against the limit of a view or `group`. Returns the response if it is denied."""
     exchange, flask_request = current(group)
     if limit._override_defaults and group is not None and flask_request.route().is_exempt:
         return None
@@ -136,9 +136,12 @@ def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Response 
 
 
 def rate_limited(raised: Exception) -> Response:
-    """Answers a RateLimited or a RateLimitException that a view raised with 429.
+    """An error handler that turns `RateLimited` or `RateLimitException` into a 429 response.
 
-    `RateLimit.init_app` registers it. Without that write `app.register_error_handler(RateLimited, rate_limited)`.
+    `RateLimit.init_app` registers it. Otherwise call `app.register_error_handler(RateLimited, rate_limited)`.
+
+    Args:
+        raised: The exception that the view raised.
     """
     if isinstance(raised, RefusedRequest):
         return default_response(raised.refusal)
@@ -147,7 +150,7 @@ def rate_limited(raised: Exception) -> Response:
 
 
 def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRequest]:
-    """Returns the exchange of the current request, and the request as the limits see it."""
+    """Returns the current request's exchange, and the request in its framework-independent form."""
     environ = request.environ
     exchange = environ.get(NAME)
     if exchange is None:
@@ -170,7 +173,7 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
 
 
 def response_of(denial: Denial) -> Response:
-    """Returns the response of `on_denied`, else that of the handler for 429, else ours."""
+    """Returns the response from `on_denied`, or else from the 429 handler, or else the default one."""
     custom = denial.custom
     if custom is None and denial.status == 429 and (handler := handler_for_429()):
         custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
@@ -184,7 +187,7 @@ def response_of(denial: Denial) -> Response:
 
 
 def handler_for_429() -> Any:
-    """Returns the innermost handler that is registered for 429 itself. Flask's own search finds general ones too."""
+    """Returns the innermost handler registered specifically for 429. Flask's own lookup also finds generic ones."""
     handlers = current_app.error_handler_spec
     for name in (*request.blueprints, None):
         if handler := handlers[name][429].get(TooManyRequests):

@@ -1,4 +1,4 @@
-"""Where the key of a request comes from: its client's address, a header, a function, or several of these."""
+"""Key sources, which derive a request's key from its IP address, a header, a function, or several of these."""
 
 import functools
 from abc import ABC, abstractmethod
@@ -14,7 +14,7 @@ from ._request import Header, Request, request_of
 from ._workers import warn_of_spoofing
 
 TrustedProxies: TypeAlias = int | str | Iterable[str]
-"""How many proxies stand before the server, or their networks: `1`, `"10.0.0.0/8"`, `["10.0.0.0/8", "192.0.2.7"]`."""
+"""The number of proxies in front of the server, or their networks: `1`, `"10.0.0.0/8"`, or a list of networks."""
 
 UNKNOWN = "unknown"
 UNKNOWN_PEER = (
@@ -24,19 +24,19 @@ UNKNOWN_PEER = (
 
 
 class KeySource(ABC):
-    """Finds the key of a request; None if it has none."""
+    """Derives the key of a request. Get one from `by_ip`, `by_header` or `by`."""
 
     is_async = False
-    """Whether a function of the application is async."""
+    """Whether an application callback involved is async."""
     is_awaited = False
     """Whether `find` returns a coroutine."""
 
     @abstractmethod
     def find(self, request: Request) -> Any:
-        """Returns the key, or something to await for it."""
+        """Returns the key or None, as an awaitable if `is_awaited` is set."""
 
     def missing_warning(self) -> str:
-        """Returns the text for the log if a request without a key is not limited."""
+        """Returns the warning to log when a request goes unlimited because it has no key."""
         return (
             f'missing_key: {self} gave no key, so a request is not limited. Write on_missing_key="deny" to refuse such '
             'requests, or on_missing_key="allow" if that is intended'
@@ -44,7 +44,7 @@ class KeySource(ABC):
 
 
 class ByIp(KeySource):
-    """Counts by the client's address. See `by_ip`."""
+    """The key source behind `by_ip`, which limits by the client's IP address."""
 
     def __init__(
         self, trusted_proxies: TrustedProxies = 0, forwarding_field: str = "x-forwarded-for", ipv6_prefix: int = 64
@@ -65,7 +65,7 @@ class ByIp(KeySource):
         ipv6_prefix: int = 64,
     ) -> "ByIp": ...
     def __call__(self, request: object = None, /, **options: Any) -> "ByIp | str":
-        """Returns the key source with options, `by_ip(trusted_proxies=1)`, or a request's key, `by_ip(request)`."""
+        """Returns a configured key source, as in `by_ip(trusted_proxies=1)`, or the key for `by_ip(request)`."""
         if request is None:
             return ByIp(**options)
         return (ByIp(**options) if options else self).find(request_of(request))
@@ -83,7 +83,7 @@ class ByIp(KeySource):
 
 
 def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> _Clients:
-    """Checks the options."""
+    """Validates the options and builds the native address resolver."""
     if isinstance(trusted_proxies, str):
         trusted_proxies = [trusted_proxies]
     elif isinstance(trusted_proxies, Iterable):
@@ -92,21 +92,29 @@ def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix:
 
 
 by_ip = ByIp()
-"""Counts by the client's address: IPv4 as it is, IPv6 by its first 64 bits (`ipv6_prefix`, 32 to 128).
+"""Limits by the client's IP address. This is the default key.
 
-Use it as it is, or call it for one with options. Behind proxies give `trusted_proxies`: how many there are, or their
-networks. The client is then the rightmost address in `forwarding_field` that is not a trusted proxy's. Called with a
-request it returns the address, for a key function of your own.
+Use it as is, or call it with options. Behind a proxy or load balancer, set `trusted_proxies`, or all clients share one
+counter. The client is then the rightmost forwarded address that is not a trusted proxy.
 
->>> from ratelimit.web import RateLimit, by_ip
->>> behind_one_proxy = RateLimit("100/minute", key=by_ip(trusted_proxies=1))
->>> behind_a_network = RateLimit("100/minute", key=by_ip(trusted_proxies=["10.0.0.0/8"], ipv6_prefix=56))
->>> by_user_or_address = RateLimit("100/minute", key=lambda request: request.state.user or by_ip(request))
+`by_ip(request)` returns the address as a string, for use in your own key function.
+
+Args:
+    trusted_proxies: The number of proxies in front of the server, or their networks, such as `["10.0.0.0/8"]`. If the
+        number is too high, clients can spoof their address. Defaults to 0, which ignores the header.
+    forwarding_field: The header that lists forwarded addresses. Defaults to `"x-forwarded-for"`.
+    ipv6_prefix: The prefix length in bits by which IPv6 clients are grouped, 32 to 128. Defaults to 64.
+
+Examples:
+    >>> from ratelimit.web import RateLimit, by_ip
+    >>> behind_one_proxy = RateLimit("100/minute", key=by_ip(trusted_proxies=1))
+    >>> behind_a_network = RateLimit("100/minute", key=by_ip(trusted_proxies=["10.0.0.0/8"], ipv6_prefix=56))
+    >>> by_user_or_address = RateLimit("100/minute", key=lambda request: request.state.user or by_ip(request))
 """
 
 
 class ByHeader(KeySource):
-    """Counts by the value of a header. See `by_header`."""
+    """The key source behind `by_header`, which limits by the value of a header."""
 
     def __init__(self, name: str) -> None:
         if not isinstance(name, str):
@@ -125,19 +133,27 @@ class ByHeader(KeySource):
 
 
 def by_header(name: str) -> KeySource:
-    """Counts by the value of a header, without the spaces around it.
+    """Limits by the value of a request header, with surrounding whitespace removed.
 
-    A request without the header, or with an empty one, is not limited, unless `on_missing_key` is `"deny"`. Use only a
-    header whose value was checked before: a client that can choose its key has no limit.
+    A request whose header is missing or empty is not limited, unless `on_missing_key` is `"deny"`.
 
-    >>> from ratelimit.web import RateLimit, by_header
-    >>> by_api_key = RateLimit("1000/hour", key=by_header("x-api-key"), on_missing_key="deny")
+    Use only a header that has already been authenticated: a client that can choose its key can evade the limit.
+
+    Args:
+        name: The header's name, in any case.
+
+    Returns:
+        A value for the `key` option of `RateLimit`.
+
+    Examples:
+        >>> from ratelimit.web import RateLimit, by_header
+        >>> by_api_key = RateLimit("1000/hour", key=by_header("x-api-key"), on_missing_key="deny")
     """
     return ByHeader(name)
 
 
 class ByFunction(KeySource):
-    """Counts by what a function returns. See `by`."""
+    """The key source behind `by`, which limits by the result of a function."""
 
     is_awaited = True
 
@@ -155,18 +171,24 @@ class ByFunction(KeySource):
 
 
 def by(function: Callable[[Any], Key | Awaitable[Key | None] | None]) -> KeySource:
-    """Counts by what a function of the request returns: text, bytes, an integer or a tuple of these; None for no limit.
+    """Limits by the key that a function derives from the request.
 
-    The function may be async where the server is. It gets the framework's own request.
+    Args:
+        function: Receives the framework's request and returns a str, int, bytes or a tuple of these. If it returns
+            None, `on_missing_key` applies. It may be async under an async server.
 
-    >>> from ratelimit.web import RateLimit, by
-    >>> by_user = RateLimit("100/minute", key=by(lambda request: request.headers.get("x-user")))
+    Returns:
+        A value for the `key` option of `RateLimit`.
+
+    Examples:
+        >>> from ratelimit.web import RateLimit, by
+        >>> by_user = RateLimit("100/minute", key=by(lambda request: request.headers.get("x-user")))
     """
     return ByFunction(function)
 
 
 class ByAll(KeySource):
-    """Joins several keys into one; if one is missing, there is none."""
+    """Combines several keys into a composite key, which is missing if any part is."""
 
     is_awaited = True
 
@@ -183,7 +205,7 @@ class ByAll(KeySource):
             part = await source.find(request) if source.is_awaited else source.find(request)
             if part is None:
                 return None
-            # A tuple is refused by the limiter, as part of a key.
+            # The limiter rejects a part that is itself a tuple.
             parts.append(part)
         return tuple(parts)
 
@@ -193,7 +215,7 @@ AnyKey: TypeAlias = KeySource | Callable[[Any], Any] | Sequence[KeySource | Call
 
 
 def source_of(given: AnyKey) -> KeySource:
-    """Reads the option `key`."""
+    """Converts the `key` option to a key source."""
     if isinstance(given, KeySource):
         return given
     if isinstance(given, (list, tuple)):
@@ -216,13 +238,23 @@ def client(
     forwarding_field: str = "x-forwarded-for",
     ipv6_prefix: int = 64,
 ) -> str:
-    """Returns the key of a client, for a middleware of your own: the address that `by_ip` would count.
+    """Returns the key that `by_ip` would use for a client, for use in your own middleware.
 
-    `peer` is the address of the other end of the connection, `headers` are the request's: a mapping or pairs.
+    Args:
+        peer: The connection's remote address, or None if it has none.
+        headers: The request headers, as a mapping or as name-value pairs. Defaults to none.
+        trusted_proxies: The number of proxies in front of the server, or their networks, such as `["10.0.0.0/8"]`. If
+            the number is too high, clients can spoof their address. Defaults to 0, which ignores the header.
+        forwarding_field: The header that lists forwarded addresses. Defaults to `"x-forwarded-for"`.
+        ipv6_prefix: The prefix length in bits by which IPv6 clients are grouped, 32 to 128. Defaults to 64.
 
-    >>> from ratelimit.web import client
-    >>> client("10.0.0.1", {"X-Forwarded-For": "6.6.6.6, 203.0.113.9"}, trusted_proxies=1)
-    '203.0.113.9'
+    Returns:
+        An IPv4 address, an IPv6 network such as `"2001:db8:1:2::/64"`, or `"unknown"`.
+
+    Examples:
+        >>> from ratelimit.web import client
+        >>> client("10.0.0.1", {"X-Forwarded-For": "6.6.6.6, 203.0.113.9"}, trusted_proxies=1)
+        '203.0.113.9'
     """
     if not isinstance(trusted_proxies, (int, str)):
         trusted_proxies = tuple(trusted_proxies)

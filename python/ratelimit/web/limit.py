@@ -1,4 +1,4 @@
-"""A limit for requests: made once, attached wherever it should hold."""
+"""`RateLimit`: a limit for HTTP requests, and the methods that attach it to each framework."""
 
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
@@ -34,41 +34,71 @@ NOT_REPLACED = (
 )
 
 disabled_blocks: list[object] = []
-"""Has an item for each block of `ratelimit.testing.limits_off` that runs."""
+"""Holds one item for each active `ratelimit.testing.limits_off` block."""
 
 
 class RateLimit:
-    """Limits requests. Make it once, when the program starts, and attach it to an application or to single routes.
+    """A rate limit for HTTP requests. Create it once at startup, and attach it to an application or to routes.
 
-    `limit` is text as for `Limiter` (`"100/minute"`), a Policy, a Limiter, or a function of the request that returns
-    one of these, for limits by plan; None is no limit. Wherever the same RateLimit is attached, it counts together.
-    Each text has its own counts. To keep them when a plan changes, return a view: `api.with_limits(text)`.
+    All routes that use the same `RateLimit` share its counters. Callbacks receive the framework's request, and may be
+    async under an async server.
 
-    - `key`: who is limited: `by_ip` (the default), `by_header(name)`, a function of the request, or a list of these.
-    - `cost`: the permits that a request takes, or a function that returns them; 0 from it is a free request.
-    - `name`: what clients see as the name of the limit, instead of `"default"`; `names` has one for each policy.
-    - `refund_if`: which requests cost nothing: a function of the response's status, or statuses: `range(200, 400)`.
-    - `skip`: a function that says which requests are not limited.
-    - `on_denied`: a function of the request and the decision that returns a response of your own, or None for ours.
-    - `on_missing_key`: `"allow"` lets requests without a key pass, `"deny"` answers them with 403.
-    - `count_preflight`: whether a browser's CORS preflight counts too.
-    - `dry_run`: decide, count and log, but let every request pass.
-    - `fields`: `"standard"`, `"legacy"` for the X-RateLimit fields too, or `"off"`.
-    - `saturated_status`: 429 or 503, for new clients while the limiter holds `max_identities` keys.
-    - `enabled`: False turns the limit off. It is an attribute too.
-    - `per_route`: count for each route apart, and not for static files.
-    - `override_defaults`: on a route, this limit applies instead of those of the application.
-    - `store`, `on_store_error`, `deadline_ms`: as for `ratelimit.shared`, to count in many processes. It needs `name`.
-    - `lockout_ms`: a key that is denied stays refused for so long.
-    - `max_identities`, `clock`: as for `Limiter`.
+    Without a `store`, each worker process has its own counters. With one, the limit fails open by default; set
+    `on_store_error="local"` in production so that it still applies during an outage.
 
-    Functions get the framework's request, and may be async where the server is.
+    Args:
+        limit: A policy string such as `"100/minute"`, a `Policy` or a list of them, a `Limiter` or a `SharedLimiter`.
+            For limits by plan, a function of the request that returns one of these, a `RateLimit`, or None for no
+            limit. Each distinct policy string has separate counters; to keep usage across a plan change, return a view
+            from `with_limits`.
 
-    >>> from ratelimit.web import RateLimit, by_ip
-    >>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
-    >>> RateLimit("5/fortnight")
-    Traceback (most recent call last):
-    ValueError: ...
+    Keyword Args:
+        key (KeySource | Callable | list): Who is limited: `by_ip` (the default), `by_header(name)`, a function of the
+            request, or a list of these.
+        cost (int | Callable): The permits per request, or a function of the request that returns them (0 is free).
+            Defaults to 1.
+        name (str): The limit's name in the response headers and in a store. Defaults to `"default"`; `store` requires
+            one.
+        names (Sequence[str]): One name per policy for the response headers, instead of `name`.
+        refund_if (Callable | range | list): Which responses are refunded: a function of the status, or statuses such as
+            `range(200, 400)`.
+        skip (Callable): A function of the request that returns True to bypass the limit.
+        on_denied (Callable): A function of the request and the decision that returns a custom response or body (str,
+            bytes, dict or list), or None for the default response.
+        on_missing_key (str): What happens to a request without a key: `"allow"` lets it through, `"deny"` responds with
+            403. By default it is allowed, and a warning is logged once.
+        count_preflight (bool): Whether CORS preflight requests count. Defaults to False.
+        dry_run (bool): Whether to count and log denials without enforcing them. Defaults to False.
+        fields (str): The headers to send: `"standard"` (`RateLimit` and `RateLimit-Policy`, the default), `"legacy"`
+            (also `X-RateLimit-*`) or `"off"` (only `Retry-After`).
+        saturated_status (int): The status for new clients while the limiter is at `max_identities`: 429 (the default)
+            or 503.
+        enabled (bool): Whether the limit is active. Defaults to True.
+        per_route (bool): Whether each route has separate counters. Static files are then not counted. Defaults to
+            False.
+        override_defaults (bool): On a route, whether this limit replaces the application-wide limits. Defaults to
+            False.
+        store (str | Cluster | RedisThrough | Callable): The store that shares the counters between processes: a URL
+            such as `"redis://cache:6379"`, or any other store that `ratelimit.shared` accepts. It requires `name`. By
+            default counters are in process.
+        on_store_error (str): What happens during a store failure: `"allow"` (fail open, the default), `"deny"` (fail
+            closed) or `"local"` (in-memory fallback in each process).
+        deadline_ms (int): How long a request waits for the store, in milliseconds. Defaults to 1,000.
+        lockout_ms (int): How long a denied request blocks its key, in milliseconds. Defaults to no lockout.
+        max_identities (int): The maximum number of keys in memory or in a file store. Defaults to 100,000.
+        clock (ManualClock): A `ManualClock` for tests. It cannot be combined with `store`. Defaults to the system
+            clock.
+
+    Raises:
+        ValueError: The policy string or the value of an option is invalid.
+        TypeError: An option is unknown, has the wrong type, or conflicts with another.
+
+    Examples:
+        >>> from ratelimit.web import RateLimit, by_ip
+        >>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
+        >>> RateLimit("5/fortnight")
+        Traceback (most recent call last):
+        ValueError: ...
     """
 
     def __init__(
@@ -78,6 +108,7 @@ class RateLimit:
     ) -> None:
         check_options(options)
         self.enabled = options.get("enabled", True)
+        """Whether the limit is active. It can be changed at runtime."""
         self._override_defaults = options.get("override_defaults", False)
         limiters = Limiters(options)
         if isinstance(limit, (Limiter, SharedLimiter)):
@@ -103,16 +134,19 @@ class RateLimit:
 
     @property
     def limiter(self) -> "Limiter | Any | None":
-        """The limiter, to look at its counts or to reset a key; None if a function chooses it.
+        """The underlying limiter, for inspecting counters or resetting a key; None if a function selects it.
 
-        It is a `SharedLimiter` if one was given, or a `store`.
+        It is a `SharedLimiter` if the limit was given one or has a `store`, and otherwise a `Limiter`.
         """
         return None if isinstance(self._rule.limit, Callback) else self._rule.limit
 
     def refund(self, request: object) -> None:
-        """Makes this request free, from its handler. The permits come back when the response begins.
+        """Refunds the current request, from within its handler. The refund happens when the response starts.
 
-        It is for outcomes that the status does not show, such as a login that redirects whether it failed or not.
+        Use it for outcomes that the status does not reveal, such as a login that redirects on success and on failure.
+
+        Args:
+            request: The framework's request object, an ASGI scope or a WSGI environ.
         """
         if exchange := carrier(request).get(NAME):
             exchange.refunded += (self,)
@@ -120,53 +154,95 @@ class RateLimit:
                 report_once("ignored_option: refund has no effect, because the store only counts. Use another store")
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
-        """Limits an ASGI application: returns it with this limit before it."""
+        """Wraps an ASGI application in this limit: `app = limit.asgi(app)`.
+
+        Args:
+            app: The ASGI application.
+
+        Returns:
+            The wrapped application, which must be served in place of `app`.
+        """
         from .asgi import RateLimitMiddleware
 
         return RateLimitMiddleware(app, self)
 
     def wsgi(self, app: "wsgi.App") -> "wsgi.WsgiMiddleware":
-        """Limits a WSGI application: `app.wsgi_app = limit.wsgi(app.wsgi_app)`."""
+        """Wraps a WSGI application in this limit: `app.wsgi_app = limit.wsgi(app.wsgi_app)`.
+
+        Args:
+            app: The WSGI application.
+
+        Returns:
+            The wrapped application, which must be served in place of `app`.
+
+        Raises:
+            TypeError: The limit has an async callback or store, or uses `per_route` or `override_defaults`.
+        """
         from .wsgi import WsgiMiddleware
 
         return WsgiMiddleware(app, self)
 
     @property
     def fastapi(self) -> Callable[[], Any]:
-        """Limits one route of FastAPI, or a router: `dependencies=[limit.fastapi()]`. OpenAPI lists status 429.
+        """Creates a FastAPI dependency that limits a route or router: `dependencies=[limit.fastapi()]`.
 
-        Add the RateLimitMiddleware too, with or without a limit of its own: it adds the fields and asks `refund_if`.
+        Also add `RateLimitMiddleware`, with or without a limit of its own: it sends the rate limit headers and applies
+        `refund_if`. The OpenAPI schema lists status 429 for the route.
         """
         from .fastapi import dependency_maker
 
         return dependency_maker(self)
 
     def flask(self, view: Callable[P, R]) -> Callable[P, R]:
-        """Limits one view of Flask, as the decorator below its route: `@limit.flask`."""
+        """Limits one Flask view. Put `@limit.flask` below the route decorator.
+
+        Args:
+            view: The view function.
+
+        Raises:
+            TypeError: The limit has an async callback or store.
+        """
         from .flask import limit_view
 
         return limit_view(self, view)
 
     def init_app(self, app: "Flask | Blueprint") -> None:
-        """Limits a whole Flask application or a blueprint, and answers a RateLimited that a view raises with 429."""
+        """Limits every request to a Flask application or blueprint.
+
+        It also turns a `RateLimited` raised by a view into a 429 response.
+
+        Args:
+            app: The application or blueprint.
+
+        Raises:
+            TypeError: The limit has an async callback or store.
+        """
         from .flask import limit_app
 
         limit_app(self, app)
 
     def django(self, view: Callable[P, R]) -> Callable[P, R]:
-        """Limits one view of Django, plain or async: `@limit.django`, or `limit.django(view)` in the list of URLs."""
+        """Limits one Django view: `@limit.django`, or `limit.django(view)` in `urlpatterns`.
+
+        Args:
+            view: The view function, sync or async.
+        """
         from .django import limit_view
 
         return limit_view(self, view)
 
     def drf(self) -> "RateLimitThrottle":
-        """Limits views of the Django REST framework: `throttle_classes = [limit.drf]`."""
+        """Creates a Django REST framework throttle. List it without calling it: `throttle_classes = [limit.drf]`."""
         from .drf import RateLimitThrottle
 
         return RateLimitThrottle(self)
 
     def need_plain_functions(self, where: str) -> None:
-        """Raises a TypeError if a function of this limit is async: `where` no event loop runs."""
+        """Raises a TypeError if this limit has an async callback or store. The framework integrations call this.
+
+        Args:
+            where: The name of the sync interface, for the error message.
+        """
         functions = {"limit": self._rule.limit.function} if isinstance(self._rule.limit, Callback) else {}
         given = {**functions, **self._rule.options}
         names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
@@ -178,9 +254,15 @@ class RateLimit:
     def decide(
         self, request: Request, exchange: Exchange, is_default: bool = False
     ) -> Coroutine[Any, Any, Denial | None]:
-        """Decides about a request and notes it in the exchange; returns what to answer if it is refused.
+        """Checks a request and records the decision. The framework integrations call this.
 
-        `is_default` says that the limit is attached to many routes, of which some can be exempt.
+        Args:
+            request: The request in its framework-independent form.
+            exchange: The per-request state that collects the decisions.
+            is_default: Whether the limit is attached to many routes, some of which may be exempt. Defaults to False.
+
+        Returns:
+            A coroutine that returns the denial, or None if the request may proceed.
         """
         rule = self._rule
         if disabled_blocks or not self.enabled:
@@ -198,11 +280,11 @@ class RateLimit:
 
     @property
     def _is_replacing(self) -> bool:
-        """A limit that refuses nothing leaves the default in place."""
+        """Whether this limit overrides the defaults. One that is disabled or a dry run leaves them in place."""
         return self._override_defaults and self.enabled and not self._rule.dry_run
 
     def _mark(self, view: object) -> None:
-        """Notes on a view that this limit replaces the default ones, if it does."""
+        """Marks a view as exempt from the default limits, if this limit overrides them."""
         if self._override_defaults:
             vars(view).setdefault(MARK, self)
 
@@ -210,7 +292,7 @@ class RateLimit:
 def limit_of(
     limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[[Any], Any] | None", options: Options
 ) -> RateLimit | None:
-    """Reads what a middleware is given: a RateLimit, or what one is made of."""
+    """Converts a middleware's arguments to a `RateLimit`, or to None if it has no limit."""
     if isinstance(limit, RateLimit) or limit is None:
         if options:
             rule = "has its options already" if limit else "is missing"

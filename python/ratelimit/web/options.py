@@ -1,4 +1,4 @@
-"""The options of a limit, and what is wrong with them."""
+"""The options of `RateLimit`, and their validation."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Literal, TypeAlias, TypedDict
@@ -11,37 +11,68 @@ from .keys import AnyKey
 
 Fields: TypeAlias = Literal["standard", "legacy", "off"]
 RefundIf: TypeAlias = Callable[[int], Any] | range | Sequence[int | tuple[int, int]]
-"""Statuses: a function, or a list of statuses and pairs of the first and the last one."""
+"""A predicate on the response status, a range, or a list of statuses and inclusive `(first, last)` pairs."""
 
 
 class Options(TypedDict, total=False):
-    """The options of RateLimit, which the middleware take too."""
+    """The keyword arguments of `RateLimit` and `RateLimitMiddleware`."""
 
     key: AnyKey
+    """Who is limited: `by_ip` (the default), `by_header(name)`, a function of the request, or a list of these."""
     cost: int | Callable[[Any], int | Awaitable[int]]
+    """The permits per request, or a function of the request that returns them (0 is free). Defaults to 1."""
     name: str | None
+    """The limit's name in the response headers and in a store. Defaults to `"default"`; `store` requires one."""
     names: Sequence[str]
+    """One name per policy for the response headers, instead of `name`."""
     refund_if: RefundIf | None
+    """Which responses are refunded: a function of the status, or statuses such as `range(200, 400)`."""
     skip: Callable[[Any], bool | Awaitable[bool]] | None
+    """A function of the request that returns True to bypass the limit."""
     on_denied: Callable[[Any, Decision], Any] | None
+    """A function of the request and the decision that returns a custom response or body (str, bytes, dict or list), or
+    None for the default response.
+    """
     on_missing_key: Literal["allow", "deny"]
+    """What happens to a request without a key: `"allow"` lets it through, `"deny"` responds with 403. By default it is
+    allowed, and a warning is logged once.
+    """
     count_preflight: bool
+    """Whether CORS preflight requests count. Defaults to False."""
     dry_run: bool
+    """Whether to count and log denials without enforcing them. Defaults to False."""
     fields: Fields
+    """The headers to send: `"standard"` (`RateLimit` and `RateLimit-Policy`, the default), `"legacy"` (also
+    `X-RateLimit-*`) or `"off"` (only `Retry-After`).
+    """
     saturated_status: Literal[429, 503]
+    """The status for new clients while the limiter is at `max_identities`: 429 (the default) or 503."""
     max_identities: int
+    """The maximum number of keys in memory or in a file store. Defaults to 100,000."""
     clock: ManualClock | None
+    """A `ManualClock` for tests. It cannot be combined with `store`. Defaults to the system clock."""
     enabled: bool
+    """Whether the limit is active. Defaults to True."""
     per_route: bool
+    """Whether each route has separate counters. Static files are then not counted. Defaults to False."""
     override_defaults: bool
+    """On a route, whether this limit replaces the application-wide limits. Defaults to False."""
     store: str | Cluster | RedisThrough | Callable[[str, int, int], Any] | None
+    """The store that shares the counters between processes: a URL such as `"redis://cache:6379"`, or any other store
+    that `ratelimit.shared` accepts. It requires `name`. By default counters are in process.
+    """
     on_store_error: Literal["allow", "deny", "local"]
+    """What happens during a store failure: `"allow"` (fail open, the default), `"deny"` (fail closed) or `"local"`
+    (in-memory fallback in each process).
+    """
     deadline_ms: int
+    """How long a request waits for the store, in milliseconds. Defaults to 1,000."""
     lockout_ms: int | None
+    """How long a denied request blocks its key, in milliseconds. Defaults to no lockout."""
 
 
 def check_options(options: Mapping[str, Any]) -> None:
-    """Raises a TypeError for an unknown option or one of the wrong type, and reports those that may be a mistake."""
+    """Raises a TypeError for an unknown or mistyped option, and warns of values that are probably mistakes."""
     for name in options:
         if name not in Options.__annotations__:
             raise TypeError(f"unknown option {name}; expected one of {', '.join(Options.__annotations__)}")
@@ -82,7 +113,7 @@ def is_list_of(kind: type, given: object) -> bool:
 
 
 def refunds_of(given: RefundIf | None) -> Callable[[int], Any] | None:
-    """Reads `refund_if`."""
+    """Converts `refund_if` to a predicate on the status."""
     if given is None or callable(given):
         return given
     if isinstance(given, range) and given.step == 1 and given:

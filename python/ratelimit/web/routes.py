@@ -1,4 +1,4 @@
-"""What a default limit needs to know of a route: its name, and whether it is exempt."""
+"""What an application-wide limit needs to know about a route: its name, and whether it is exempt."""
 
 import inspect
 import sys
@@ -7,14 +7,14 @@ from typing import Any, ClassVar, NamedTuple, TypeVar
 T = TypeVar("T")
 
 MARK = "ratelimit_exempt"
-"""The attribute of a view to which default limits do not apply. `functools.wraps` copies it to later decorators.
+"""The attribute that exempts a view from the default limits. `functools.wraps` copies it to outer decorators.
 
-It is True, or the limit that replaces the default ones.
+Its value is True, or the limit that overrides the defaults.
 """
 
 
 class Marks:
-    """Holds whether any view of this process can have a mark. Until then nobody has to look for a request's route."""
+    """Tracks whether any view in this process may be marked. Until one is, route lookups are skipped."""
 
     exist: ClassVar[bool] = False
 
@@ -23,24 +23,34 @@ class Route(NamedTuple):
     """The route of a request."""
 
     name: str
-    """The same in all processes, and for all values of the path's parameters."""
+    """Identical in all processes, and independent of the values of path parameters."""
     is_exempt: bool = False
     is_static: bool = False
 
 
 NO_ROUTE = Route("-")
-"""All requests that match no route count together, so a client gets no new limit by inventing paths."""
+"""Unmatched requests share one counter, so a client cannot get a fresh limit by inventing paths."""
 
 
 def exempt(view: T) -> T:
-    """Frees a view from the default limits: those of its application or blueprint. Its own limits still apply.
+    """Exempts a view from the limits of its application or blueprint. The view's own limits still apply.
 
-    It takes a function, a class of views, or a blueprint of Flask. It may stand above or below the route's decorator.
+    The decorator can go above or below the route decorator.
 
-    >>> from ratelimit.web import exempt
-    >>> @exempt
-    ... def health() -> str:
-    ...     return "ok"
+    Args:
+        view: A view function, a class-based view or a Flask blueprint. Subclasses do not inherit the exemption.
+
+    Returns:
+        The same view.
+
+    Raises:
+        TypeError: `view` is none of these. For other groups of routes, use the `skip` option.
+
+    Examples:
+        >>> from ratelimit.web import exempt
+        >>> @exempt
+        ... def health() -> str:
+        ...     return "ok"
     """
     marked = getattr(view, "__func__", view)
     flask = sys.modules.get("flask")
@@ -53,13 +63,13 @@ def exempt(view: T) -> T:
 
 
 def is_marked(view: Any) -> bool:
-    """Says whether default limits do not apply. A class does not inherit that: it would lose its limit unseen."""
+    """Returns whether a view is exempt. Subclasses do not inherit the mark, or they would silently lose their limit."""
     mark = getattr(view, "__dict__", {}).get(MARK)
     return mark is not None and (mark is True or bool(mark._is_replacing))
 
 
 def is_view_marked(view: Any, view_class: Any, method: str) -> bool:
-    """Looks at a view, at the class that it was made of, and at that class's function for the request's method."""
+    """Returns whether a view, its class, or the class's handler for the HTTP method is exempt."""
     if is_marked(view):
         return True
     if view_class is None:

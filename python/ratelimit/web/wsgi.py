@@ -18,7 +18,12 @@ App: TypeAlias = Callable[[Any, Any], Iterable[bytes]]
 
 
 class WsgiMiddleware:
-    """Limits the requests to a WSGI application. Made by `RateLimit.wsgi`."""
+    """WSGI middleware that rate-limits requests and adds the rate limit headers. `RateLimit.wsgi` creates it.
+
+    Args:
+        app: The WSGI application to wrap.
+        limit: The limit to apply to every request.
+    """
 
     def __init__(self, app: App, limit: RateLimit) -> None:
         limit.need_plain_functions("WSGI")
@@ -50,7 +55,7 @@ class WsgiMiddleware:
 
 
 def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:
-    """Wraps `start_response` so that the response carries the fields."""
+    """Wraps `start_response` to add the rate limit headers."""
     exchange.has_sender = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
@@ -61,7 +66,7 @@ def add_headers(exchange: Exchange, start_response: StartResponse) -> StartRespo
 
 
 def respond(denial: Denial, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
-    """Answers with a refusal. Its fields are added on the way."""
+    """Sends a denial. The wrapped `start_response` adds the rate limit headers."""
     if callable(denial.custom):
         body: Iterable[bytes] = denial.custom_response()(environ, start_response)
         return body
