@@ -1,4 +1,4 @@
-"""A Django login. After five failures the next try locks the name for 15 minutes, in all workers.
+"""A Django login. After five failures, the next attempt locks the user out for 15 minutes in all workers.
 
 REDIS_URL=redis://localhost gunicorn --workers 4 lockout:app
 curl -i -d 'name=ada&password=wrong' http://127.0.0.1:8000/login
@@ -18,19 +18,20 @@ settings.configure(ALLOWED_HOSTS=["127.0.0.1", "localhost"], ROOT_URLCONF=__name
 
 failures = RateLimit(
     "sliding 5/10m",
-    # With the name alone, a stranger could lock its owner out.
+    # Keyed by IP address too: with the name alone, anyone could lock the real user out.
     key=[by_ip, lambda request: request.POST.get("name", "")],
     refund_if=range(200, 400),
     lockout_ms=15 * 60_000,
     name="login",
     store=os.environ["REDIS_URL"],
+    # Keeps limiting in each worker if Redis is down. The default fails open.
     on_store_error="local",
 )
 
 
 @failures.django
 def login(request: HttpRequest) -> HttpResponse:
-    # A project calls django.contrib.auth.authenticate here.
+    # A real project calls django.contrib.auth.authenticate here.
     if request.POST.get("name") == "ada" and constant_time_compare(request.POST.get("password", ""), "correct horse"):
         return HttpResponse("hello")
     return HttpResponse("wrong name or password", status=401)

@@ -1,4 +1,4 @@
-"""Limits a Django project in one file: all of it by address, and a search more narrowly.
+"""A single-file Django project with a site-wide limit by IP address and a stricter limit on search.
 
 Install this package (see Install in README.md of the project), then:
 
@@ -29,13 +29,13 @@ searches = RateLimit("bucket 5 + 1/s", name="search")
 
 
 def greet(_: HttpRequest) -> HttpResponse:
-    """Answers everybody."""
+    """Has only the site-wide limit."""
     return HttpResponse("hello", content_type="text/plain")
 
 
 @searches.django
 def search(request: HttpRequest) -> HttpResponse:
-    """Allows five searches at once, then one a second."""
+    """Allows a burst of five searches, then one per second."""
     return HttpResponse(f"nothing found for {request.GET.get('text', '')}", content_type="text/plain")
 
 

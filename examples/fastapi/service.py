@@ -1,4 +1,4 @@
-"""Limits a FastAPI service: by address, by the account's plan, and for logins only the failures.
+"""A FastAPI service with limits by IP address, by the account's plan, and on failed logins.
 
 Install this package (see Install in README.md of the project), then:
 
@@ -18,7 +18,7 @@ from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
 
 
 class Account(NamedTuple):
-    """Holds what the service knows about a customer."""
+    """A customer and their plan."""
 
     name: str
     plan: str
@@ -30,14 +30,14 @@ PLANS = {"free": RateLimit("5/minute", name="free"), "paid": RateLimit("1000/min
 
 
 async def authenticate(request: Request, x_api_key: Annotated[str, Header()]) -> None:
-    """Checks the API key, and keeps the account for the limit and the route."""
+    """Validates the API key, and stores the account on the request for the limit and the route."""
     if x_api_key not in ACCOUNTS:
         raise HTTPException(401, "unknown API key")
     request.state.account = ACCOUNTS[x_api_key]
 
 
 by_plan = RateLimit(lambda request: PLANS[request.state.account.plan], key=lambda request: request.state.account.name)
-# Three wrong passwords an hour for each name and address. Right ones cost nothing.
+# Three failed logins per hour for each name and IP address. Successful logins are refunded.
 failed_logins = RateLimit(
     "sliding 3/hour",
     key=[by_ip, lambda request: request.query_params.get("name")],
@@ -47,13 +47,13 @@ failed_logins = RateLimit(
 
 app = FastAPI()
 app.add_middleware(RateLimitMiddleware, limit="300/minute", name="address")
-# The middleware that is added last is the outermost one. So browsers can read refusals too.
+# Added last, so it is outermost and 429 responses get CORS headers too.
 app.add_middleware(CORSMiddleware, allow_origins=["https://shop.example"], expose_headers=["RateLimit", "Retry-After"])
 
 
 @app.post("/login", dependencies=[failed_logins.fastapi()])
 async def log_in(name: str, password: str) -> str:
-    """Answers 401 to a wrong password."""
+    """Responds with 401 to a wrong password."""
     if PASSWORDS.get(name) != password:
         raise HTTPException(401, "wrong name or password")
     return f"welcome {name}"
@@ -61,5 +61,5 @@ async def log_in(name: str, password: str) -> str:
 
 @app.get("/items", dependencies=[Depends(authenticate), by_plan.fastapi()])
 async def list_items() -> list[str]:
-    """Answers customers, as often as their plan allows."""
+    """Is limited by the customer's plan."""
     return ["apple", "pear"]

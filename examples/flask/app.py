@@ -1,4 +1,4 @@
-"""Limits a Flask application: all of it by address, and for logins only the failures.
+"""A Flask application with a site-wide limit by IP address and a limit on failed logins.
 
 Install this package (see Install in README.md of the project), then:
 
@@ -18,7 +18,7 @@ PASSWORDS = {"ada": "correct horse"}
 app = Flask(__name__)
 RateLimit("300/minute", name="address").init_app(app)
 
-# Three wrong passwords an hour for each name and address. Right ones cost nothing.
+# Three failed logins per hour for each name and IP address. Successful logins are refunded.
 failed_logins = RateLimit(
     "sliding 3/hour",
     key=[by_ip, lambda request: request.form.get("name")],
@@ -29,14 +29,14 @@ failed_logins = RateLimit(
 
 @app.get("/")
 def greet() -> str:
-    """Answers everybody."""
+    """Has only the site-wide limit."""
     return "hello"
 
 
 @app.post("/login")
 @failed_logins.flask
 def log_in() -> str:
-    """Answers 401 to a wrong password."""
+    """Responds with 401 to a wrong password."""
     name = request.form["name"]
     if PASSWORDS.get(name) != request.form["password"]:
         abort(401)

@@ -1,4 +1,4 @@
-"""Asks a language model within its limits of requests and tokens, from any number of processes.
+"""Calls a language model API within its request and token limits, from any number of processes.
 
 python mock_api.py 8000 &
 API=http://127.0.0.1:8000 REDIS_URL=redis://localhost python client.py 'one prompt' 'another one'
@@ -27,7 +27,7 @@ def ask(prompt: str) -> str:
             answer = response.raise_for_status().json()
             tokens.settle(MODEL, held.decisions[1], answer["usage"]["total_tokens"])
             return str(answer["text"])
-        # Every process pauses, not only the one that was told to.
+        # Pause every process, not only the one that received the 429.
         requests.block(MODEL, seconds=max(1, float(response.headers["retry-after"])))
         tokens.settle(MODEL, held.decisions[1], 0)
 

@@ -1,9 +1,9 @@
-"""Stands in for the API of a language model, with a limit of 60,000 tokens a minute: `python mock_api.py [PORT]`.
+"""A mock language model API with a limit of 60,000 tokens per minute: `python mock_api.py [PORT]`.
 
-POST /chat      takes {"prompt": ...} and answers {"text": ..., "usage": {"total_tokens": 500}}, or 429 with Retry-After
+POST /chat      takes {"prompt": ...} and returns {"text": ..., "usage": {"total_tokens": 500}}, or 429 with Retry-After
 POST /overload  takes {"retry_after": SECONDS}; the next chat, and only that one, gets 429 with it
-GET  /usage     answers {"answered": ..., "refused": ..., "used": ..., "offered": ...}: the chats of each outcome, the
-                tokens that they took, and the tokens that the limit had for them from the first chat to the last one
+GET  /usage     returns {"answered": ..., "refused": ..., "used": ..., "offered": ...}: the number of chats by outcome,
+                the tokens that they used, and the tokens that the limit made available between the first and last chat
 """
 
 import json
@@ -30,7 +30,7 @@ class Account:
         self._last: float | None = None
 
     def take(self) -> int:
-        """Books one chat. Returns 0, or the seconds to wait if it is refused."""
+        """Charges one chat. Returns 0, or the seconds to wait if it is denied."""
         now = time.monotonic()
         refill = (now - (self._last or now)) * TOKENS_A_SECOND
         self._last, self._level = now, min(CAPACITY, self._level + refill)

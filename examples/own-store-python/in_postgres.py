@@ -1,9 +1,9 @@
-"""Counts in a table of PostgreSQL: all machines that use the database share the limit.
+"""A PostgreSQL table as the store: all machines that use the database share the limit.
 
     pip install asyncpg
     python in_postgres.py postgresql://localhost/app
 
-Run it a second time within the minute, and no login is allowed.
+Run it again within the same minute, and every login is denied.
 """
 
 import asyncio
@@ -14,14 +14,14 @@ import asyncpg
 
 import ratelimit
 
-# For a migration. An unlogged table is faster; it is empty after a crash of the server.
+# Put this in a migration. An unlogged table is faster, but is emptied if the server crashes.
 TABLE = """
 CREATE UNLOGGED TABLE IF NOT EXISTS hits (
     key text COLLATE "C" PRIMARY KEY, number bigint NOT NULL, count bigint NOT NULL, expires_at_ms bigint NOT NULL
 ) WITH (fillfactor = 70);
 CREATE INDEX IF NOT EXISTS hits_expiry ON hits (expires_at_ms);
 """
-# One atomic statement. A hit for an older window than the row has counts in the newer one.
+# One atomic upsert. A late hit for an older window is counted in the row's newer window.
 INCREMENT = """
 INSERT INTO hits AS old VALUES ($1, $2, 1, $3) ON CONFLICT (key) DO UPDATE SET
     count = CASE WHEN old.number >= excluded.number THEN old.count + 1 ELSE 1 END,
@@ -37,7 +37,7 @@ DELETE FROM hits WHERE key IN (
 
 
 async def main(address: str) -> None:
-    """Logs in a few times, all at once."""
+    """Makes several concurrent login attempts."""
     # Behind PgBouncer add statement_cache_size=0.
     async with asyncpg.create_pool(address, min_size=1, max_size=4) as pool:
         await pool.execute(TABLE)
@@ -48,7 +48,7 @@ async def main(address: str) -> None:
         logins = ratelimit.shared("5/minute", name="login", store=increment)
         decisions = await asyncio.gather(*(logins.acheck("ada") for _ in range(7)))
         print(sum(map(bool, decisions)), "of", len(decisions), "logins are allowed")
-        # Call this now and then, for example once a minute.
+        # Run this periodically, for example once a minute.
         await pool.execute(REMOVE_OLD, int(time.time() * 1000))
 
 

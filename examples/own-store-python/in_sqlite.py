@@ -1,8 +1,8 @@
-"""Counts in SQLite: all processes that open the file share the limit.
+"""SQLite as the store: all processes that open the file share the limit.
 
     python in_sqlite.py limits.db
 
-Run it a second time within the minute, and the counts go on.
+Run it again within the same minute, and it continues from the stored count.
 """
 
 import sqlite3
@@ -17,7 +17,7 @@ CREATE TABLE IF NOT EXISTS hits (
     key TEXT PRIMARY KEY, number INTEGER NOT NULL, count INTEGER NOT NULL, expires_at_ms INTEGER NOT NULL
 ) WITHOUT ROWID
 """
-# One atomic statement. A hit for an older window than the row has counts in the newer one.
+# One atomic upsert. A late hit for an older window is counted in the row's newer window.
 INCREMENT = """
 INSERT INTO hits VALUES (?, ?, 1, ?) ON CONFLICT (key) DO UPDATE SET
     count = CASE WHEN number >= excluded.number THEN count + 1 ELSE 1 END,
@@ -28,7 +28,7 @@ RETURNING count
 
 
 class Counts(threading.local):
-    """The store. Each thread has a connection of its own."""
+    """The store. Each thread has its own connection."""
 
     def __init__(self, path: str) -> None:
         self.connection = sqlite3.connect(path, timeout=1, isolation_level=None)
@@ -42,12 +42,12 @@ class Counts(threading.local):
         return int(count)
 
     def remove_old(self) -> None:
-        """Deletes what nobody needs. Call it now and then, for example once a minute."""
+        """Deletes expired rows. Call it periodically, for example once a minute."""
         self.connection.execute("DELETE FROM hits WHERE expires_at_ms < ?", (time.time() * 1000,))
 
 
 def main(path: str) -> None:
-    """Logs in a few times."""
+    """Makes several login attempts."""
     counts = Counts(path)
     logins = ratelimit.shared("5/minute", name="login", store=counts.increment)
     for _ in range(7):

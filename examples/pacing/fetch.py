@@ -3,7 +3,7 @@
     pip install httpx
     python fetch.py https://api.example.com/items/1 https://api.example.com/items/2
 
-The API allows 10 requests at once and 20 a second. Each task waits for its turn, first come, first served.
+The API allows a burst of 10 requests, then 20 per second. Tasks wait for permits in FIFO order.
 """
 
 import asyncio
@@ -17,13 +17,13 @@ API = Limiter("bucket 10 + 20/s")
 
 
 async def fetch(client: httpx.AsyncClient, url: str) -> httpx.Response:
-    """Sends a request when the limit allows it. After 30 seconds without a turn it raises RateLimited."""
+    """Sends a request when the limit allows it. Raises RateLimited if that takes over 30 seconds."""
     async with API.slot(httpx.URL(url).host, timeout=30):
         return await client.get(url)
 
 
 async def main(urls: list[str]) -> None:
-    """Fetches all addresses at the same time."""
+    """Fetches all URLs concurrently."""
     async with httpx.AsyncClient() as client:
         for response in await asyncio.gather(*(fetch(client, url) for url in urls)):
             print(response.status_code, response.url)

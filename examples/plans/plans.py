@@ -1,4 +1,4 @@
-"""An API whose limits come from a table. When a customer's plan changes, what was used still counts.
+"""An API whose limits come from a database table. Usage carries over when a customer's plan changes.
 
 sqlite3 plans.db "CREATE TABLE plans (api_key, limits); INSERT INTO plans VALUES ('key-of-ada', 'sliding 50/day')"
 DATABASE=plans.db REDIS_URL=redis://localhost gunicorn --workers 4 plans:app
@@ -14,7 +14,7 @@ from flask import Flask, Request, abort
 import ratelimit
 from ratelimit.web import RateLimit, by_header
 
-# This text names the counts in Redis, so it stays as it is. Each plan has the same window.
+# The policy string is part of the storage key: changing it resets the counters. All plans must use the same window.
 api = ratelimit.shared("sliding 100/day", name="api", store=os.environ["REDIS_URL"])
 
 

@@ -1,8 +1,8 @@
-"""Lets each account fail to log in three times an hour, and each address ask thirty times a minute.
+"""Allows three failed logins per hour for each account, and thirty attempts per minute for each IP address.
 
     python login.py
 
-A right password gives its permit back, so only failures count.
+A successful login is refunded, so only failures count.
 """
 
 from ratelimit import Limiter
@@ -13,7 +13,7 @@ PASSWORDS = {"ada": "correct horse"}
 
 
 def log_in(address: str, account: str, password: str) -> str:
-    """Answers a request as a server would."""
+    """Handles a login attempt as a server would."""
     if not BY_ADDRESS.allow(address):
         return "429, too many requests from here"
     attempt = FAILURES.check(account)
@@ -26,7 +26,7 @@ def log_in(address: str, account: str, password: str) -> str:
 
 
 def main() -> None:
-    """Logs in rightly, then guesses."""
+    """Logs in with the correct password, then tries to guess it."""
     print(log_in("203.0.113.7", "ada", "correct horse"))
     for guess in ("battery", "staple", "horse", "correct horse"):
         print(log_in("198.51.100.9", "ada", guess))

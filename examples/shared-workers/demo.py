@@ -1,8 +1,8 @@
-"""Starts a Redis server and three workers of worker.py, sends them requests, and counts the answers.
+"""Starts a Redis server and three workers of worker.py, sends them requests, and counts the responses.
 
     python demo.py
 
-It needs the program redis-server, and the packages fastapi and uvicorn.
+It requires redis-server and the packages fastapi and uvicorn.
 """
 
 import contextlib
@@ -24,14 +24,14 @@ PATIENCE_S = 60
 
 
 def free_port() -> int:
-    """Returns a port that no program uses."""
+    """Returns an unused port."""
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         return int(free.getsockname()[1])
 
 
 def wait_for(port: int) -> None:
-    """Waits until a server has started."""
+    """Waits until a server accepts connections."""
     end = time.monotonic() + PATIENCE_S
     while True:
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):

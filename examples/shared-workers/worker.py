@@ -2,7 +2,7 @@
 
     STORE=redis://localhost:6379 uvicorn worker:app --workers 4
 
-STORE is the address of a Redis or Valkey server.
+STORE is the URL of a Redis or Valkey server.
 """
 
 import os
@@ -21,5 +21,5 @@ app.add_middleware(RateLimitMiddleware, limit=site)
 
 @app.get("/")
 async def home() -> str:
-    """Answers requests that the limit allows."""
+    """Runs only for requests that the limit allows."""
     return "welcome"
