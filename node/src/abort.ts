@@ -1,7 +1,7 @@
 /** The functions to call when a signal is aborted. */
 class Listeners {
   readonly all = new Set<() => void>();
-  readonly ring = () => this.all.forEach((listener) => listener());
+  readonly notify = () => this.all.forEach((listener) => listener());
 }
 
 const listening = new WeakMap<AbortSignal, Listeners>();
@@ -15,11 +15,11 @@ export function onAbort(signal: AbortSignal, listener: () => void): () => void {
   const listeners = listening.get(signal) ?? new Listeners();
   if (listeners.all.size === 0) {
     listening.set(signal, listeners);
-    signal.addEventListener("abort", listeners.ring);
+    signal.addEventListener("abort", listeners.notify);
   }
   listeners.all.add(listener);
   return () => {
     listeners.all.delete(listener);
-    if (listeners.all.size === 0) signal.removeEventListener("abort", listeners.ring);
+    if (listeners.all.size === 0) signal.removeEventListener("abort", listeners.notify);
   };
 }

@@ -36,13 +36,13 @@ function setTimer(): void {
   if (firstMs === undefined) return;
   const nowMs = performance.now();
   const waitMs = Math.min(Math.max(0, firstMs - nowMs), MAX_TIMER_MS);
-  const own: Timer = { id: setTimeout(() => ring(own), Math.ceil(waitMs)), atMs: nowMs + waitMs, setBy: setTimeout };
+  const own: Timer = { id: setTimeout(() => fire(own), Math.ceil(waitMs)), atMs: nowMs + waitMs, setBy: setTimeout };
   timer = own;
   if (!isFresh) void Promise.resolve().then(() => (isFresh = false));
   isFresh = true;
 }
 
-function ring(own: Timer): void {
+function fire(own: Timer): void {
   if (timer === own) timer = undefined;
   // A test runner may have faked the timers but not the clock, which then lags behind.
   sleepers.wakeUntil(Math.max(own.atMs, performance.now()));

@@ -1,8 +1,8 @@
 // Checks across several limiters: either all permits are taken, or none.
-import { type Subject, later, poll, result, wait } from "./calls.js";
+import { type CallTarget, callAsync, poll, result, wait } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
-import { checkOptions, integer, mistake, wrongType } from "./error.js";
+import { checkOptions, integer, misuse, wrongType } from "./error.js";
 import { type KeyLike, ownKey, pack, packKey } from "./key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
@@ -71,14 +71,14 @@ export function checkAll(parts: readonly Part<Limiter>[]): Decisions;
 export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions>;
 export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions> {
   const isShared = (part: Part) => countsOf(part?.[0]) !== undefined && !(part[0] instanceof Limiter);
-  if (Array.isArray(parts) && parts.some(isShared)) return checkLater(parts);
+  if (Array.isArray(parts) && parts.some(isShared)) return checkAsync(parts);
   readParts(parts).start();
   return result<Decisions>();
 }
 
-async function checkLater(parts: readonly Part[]): Promise<Decisions> {
+async function checkAsync(parts: readonly Part[]): Promise<Decisions> {
   const all = readParts(parts);
-  return later(all, () => all.start());
+  return callAsync(all, () => all.start());
 }
 
 /**
@@ -112,13 +112,13 @@ function readPart(part: Part, index: number) {
   return { counts, cost: integer("cost", cost), isList: Array.isArray(key), packed: packKey(key).slice() };
 }
 
-function readParts(given: readonly Part[]): Subject & { start(timeoutMs?: number): void } {
+function readParts(given: readonly Part[]): CallTarget & { start(timeoutMs?: number): void } {
   if (!Array.isArray(given)) wrongType("parts", given, "a list such as [[limiter, key], [other, key, cost]]");
   const parts = Array.from(given, readPart);
   const all = parts.map(({ counts }) => counts);
   const [timed, ...others] = all.filter(({ traits }) => traits.clock !== undefined);
   if (others.some(({ traits }) => traits.clock !== timed?.traits.clock)) {
-    mistake("clock", "the limiters have different clocks. Give the same clock to all of them");
+    misuse("clock", "the limiters have different clocks. Give the same clock to all of them");
   }
   return {
     now: () => timed?.now() ?? NaN,

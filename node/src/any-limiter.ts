@@ -1,5 +1,5 @@
 // Helpers for middleware, whose limiter may also be a user-defined object.
-import { later, result } from "./calls.js";
+import { callAsync, result } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import type { Key } from "./key.js";
@@ -26,7 +26,7 @@ export function undo<T>(
 ): T | number | Promise<number> {
   const counts = countsOf(limiter);
   if (counts === undefined) return limiter.refund(key, decision);
-  if (!(limiter instanceof Limiter)) return later<number>(counts, () => counts.undo(key, decision));
+  if (!(limiter instanceof Limiter)) return callAsync<number>(counts, () => counts.undo(key, decision));
   counts.undo(key, decision);
   return result<number>();
 }

@@ -1,6 +1,6 @@
 // Checks a batch of keys at a single timestamp.
-import { BATCH, OUTCOME, FAILED } from "./border.js";
-import { readNews, result } from "./calls.js";
+import { BATCH, OUTCOME, FAILED } from "./ffi.js";
+import { drainEvents, result } from "./calls.js";
 import type { Counts } from "./counts.js";
 import { type Decision, read as readDecision } from "./decision.js";
 import { engine, hot } from "./engine.js";
@@ -31,6 +31,6 @@ export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number
     if (hot.slots[OUTCOME] === FAILED) engine.raise();
     for (let index = 0; index < batch.length; index++) decisions[from++] = readDecision(index);
   } while (from < runs.length);
-  if (counts.traits.store !== undefined) readNews();
+  if (counts.traits.store !== undefined) drainEvents();
   return decisions;
 }

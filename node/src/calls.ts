@@ -2,8 +2,8 @@
 import { onAbort } from "./abort.js";
 import { clearAlarm, setAlarm } from "./alarm.js";
 import {
-  CALL, CONTINUED, COUNTED, FAILED, LENGTH, LIST, NOW, NUMBER, OUTCOME, PART_REFUSED, SLEEP, SLEEPS,
-} from "./border.js";
+  CALL, CONTINUED, COUNTED, FAILED, LENGTH, LIST, NOW, NUMBER, OUTCOME, PART_DENIED, SLEEP, SLEEPS,
+} from "./ffi.js";
 import { type ManualClock, sleepersOf } from "./clock.js";
 import { type Decision, read } from "./decision.js";
 import { engine, hot } from "./engine.js";
@@ -11,7 +11,7 @@ import type { Sleeper } from "./sleepers.js";
 import { report } from "./warning.js";
 
 /** What a pending call needs from its limiters. */
-export interface Subject {
+export interface CallTarget {
   /** Returns the time of their custom clock, or NaN for the system clock. */
   now(): number;
   /** Throws if one of them was disposed of. */
@@ -25,10 +25,10 @@ export interface Subject {
 export type Start = (elapsedMs: number) => void;
 
 /** Filled in by optional modules, so that bundlers can drop those a program does not use. */
-export const hooks: { sendRequest?(): void; Call?: typeof Call } = {};
+export const hooks: { sendRequest?(): void; Pending?: typeof PendingCall } = {};
 
 /** The pending calls, indexed by their ID in the engine. */
-export const calls: (Call | undefined)[] = [undefined];
+export const calls: (PendingCall | undefined)[] = [undefined];
 
 /** Polls a call and leaves its outcome in the slots. */
 export function poll(call: number, nowMs = NaN): void {
@@ -43,7 +43,7 @@ export function result<T>(): T {
   try {
     return readResult() as T;
   } finally {
-    readNews();
+    drainEvents();
   }
 }
 
@@ -51,7 +51,7 @@ function readResult(): unknown {
   const [outcome, number] = [hot.slots[OUTCOME] as number, hot.slots[NUMBER]];
   if (outcome === FAILED) engine.raise();
   if (outcome <= COUNTED) return outcome === COUNTED ? number : read(0);
-  if (outcome === PART_REFUSED) return { allowed: false, decisions: [], refusal: read(0), index: number };
+  if (outcome === PART_DENIED) return { allowed: false, decisions: [], refusal: read(0), index: number };
   const decisions: Decision[] = [];
   for (; ; hot.poll()) {
     for (let index = 0; index < (hot.slots[LENGTH] as number); index++) decisions.push(read(index));
@@ -60,48 +60,48 @@ function readResult(): unknown {
 }
 
 /** Schedules the calls that were woken, and dispatches the requests and warnings of stores. */
-export function readNews(): void {
+export function drainEvents(): void {
   for (;;) {
-    hot.news();
+    hot.events();
     const { slots } = hot;
     const end = LIST + (slots[LENGTH] as number);
     for (let at = LIST; at < end; at++) calls[slots[at] as number]?.schedule();
-    if (slots[NUMBER] === 1) serveStores();
+    if (slots[NUMBER] === 1) dispatchStores();
     else if (slots[OUTCOME] !== CONTINUED) return;
   }
 }
 
-function serveStores(): void {
+function dispatchStores(): void {
   // Deferred, so that an error in the user's warning handler does not fail an unrelated call.
   for (const message of engine.warnings()) void Promise.resolve({ code: "store", message }).then(report);
   hooks.sendRequest?.();
 }
 
 /** Starts a call and returns a promise of its result. */
-export function later<T>(subject: Subject, start: Start): Promise<T> {
-  return promise(subject, start, false, undefined);
+export function callAsync<T>(target: CallTarget, start: Start): Promise<T> {
+  return promise(target, start, false, undefined);
 }
 
 /** Starts a call that waits for permits, and returns a promise of its result. */
-export function wait<T>(subject: Subject, signal: AbortSignal | undefined, start: Start): Promise<T> {
-  return promise(subject, start, true, signal);
+export function wait<T>(target: CallTarget, signal: AbortSignal | undefined, start: Start): Promise<T> {
+  return promise(target, start, true, signal);
 }
 
-function promise<T>(subject: Subject, start: Start, waits: boolean, signal: AbortSignal | undefined): Promise<T> {
+function promise<T>(target: CallTarget, start: Start, waits: boolean, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     start(0);
     if (hot.slots[OUTCOME] !== SLEEPS) resolve(result());
-    else new (hooks.Call ?? Call)(subject, resolve, reject, signal).begin(start, waits);
+    else new (hooks.Pending ?? PendingCall)(target, resolve, reject, signal).begin(start, waits);
   });
 }
 
 /** The calls that were woken, in FIFO order. */
-const due: Call[] = [];
+const due: PendingCall[] = [];
 
 async function runDue(): Promise<void> {
   await undefined;
   for (let index = 0; index < due.length; index++) {
-    const call = due[index] as Call;
+    const call = due[index] as PendingCall;
     // Let the previous caller resume first, because it may abort this call.
     if (call.forget !== undefined) await undefined;
     call.advance();
@@ -110,7 +110,7 @@ async function runDue(): Promise<void> {
 }
 
 /** A call that has no result yet. */
-export class Call implements Sleeper {
+export class PendingCall implements Sleeper {
   atMs = 0;
   index = -1;
   /** The call's ID in the engine, or 0 once it has finished. */
@@ -118,10 +118,10 @@ export class Call implements Sleeper {
   /** Stops listening to the signal. */
   readonly forget: (() => void) | undefined;
   protected isDue = false;
-  #hasOvertime = false;
+  #hasGrace = false;
 
   constructor(
-    protected readonly subject: Subject,
+    protected readonly target: CallTarget,
     private readonly resolve: (value: never) => void,
     private readonly reject: (error: unknown) => void,
     signal: AbortSignal | undefined,
@@ -137,9 +137,9 @@ export class Call implements Sleeper {
 
   /** Runs when the call's timer fires. */
   wake(): void {
-    if (!this.#hasOvertime) return this.schedule();
+    if (!this.#hasGrace) return this.schedule();
     // If this thread was busy, the reply may have arrived without being read. Allow one more tick before timing out.
-    this.#hasOvertime = false;
+    this.#hasGrace = false;
     this.sleep(1);
   }
 
@@ -153,8 +153,8 @@ export class Call implements Sleeper {
     this.isDue = false;
     if (this.number === 0) return;
     try {
-      this.subject.checkAlive();
-      poll(this.number, this.subject.now());
+      this.target.checkAlive();
+      poll(this.number, this.target.now());
       this.#follow();
     } catch (error) {
       this.fail(error);
@@ -166,7 +166,7 @@ export class Call implements Sleeper {
     const { number } = this;
     this.#leave();
     // After a WebAssembly trap, `cancel` does nothing and returns true.
-    if (number !== 0 && !(engine.cancel(number, this.subject.manualClock?.nowMs ?? NaN) as unknown)) readNews();
+    if (number !== 0 && !(engine.cancel(number, this.target.manualClock?.nowMs ?? NaN) as unknown)) drainEvents();
   }
 
   protected fail(error: unknown): void {
@@ -176,7 +176,7 @@ export class Call implements Sleeper {
   }
 
   protected sleep(waitMs: number): void {
-    const clock = this.subject.manualClock;
+    const clock = this.target.manualClock;
     if (clock === undefined) return setAlarm(this, waitMs);
     this.atMs = clock.nowMs + waitMs;
     sleepersOf(clock).add(this);
@@ -184,9 +184,9 @@ export class Call implements Sleeper {
 
   #follow(): void {
     if (hot.slots[OUTCOME] === SLEEPS) {
-      this.#hasOvertime = this.subject.hasClient;
+      this.#hasGrace = this.target.hasClient;
       this.sleep(hot.slots[SLEEP] as number);
-      readNews();
+      drainEvents();
     } else {
       this.#leave();
       this.forget?.();
@@ -197,7 +197,7 @@ export class Call implements Sleeper {
   #leave(): void {
     calls[this.number] = undefined;
     this.number = 0;
-    const clock = this.subject.manualClock;
+    const clock = this.target.manualClock;
     if (clock === undefined) clearAlarm(this);
     else sleepersOf(clock).delete(this);
   }

@@ -1,4 +1,4 @@
-import { integer, refuse } from "./error.js";
+import { integer, invalid } from "./error.js";
 import { Sleepers } from "./sleepers.js";
 
 /**
@@ -67,5 +67,5 @@ export class ManualClock {
 
 function checked(field: "now_ms" | "ms", value: number): number {
   const ms = integer(field, value);
-  return ms >= 0 && ms < 2 ** 52 ? ms : refuse(field, ms);
+  return ms >= 0 && ms < 2 ** 52 ? ms : invalid(field, ms);
 }

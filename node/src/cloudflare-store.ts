@@ -39,14 +39,14 @@ export function storeOf(namespace: DurableNamespace): ClientStore {
 }
 
 async function send(namespace: DurableNamespace, { limit, key, message, shard }: RecordRequest): Promise<string> {
-  async function ask(index: number): Promise<string> {
+  async function sendTo(index: number): Promise<string> {
     // The name locates stored counters, so it must never change. A stub is not reused: it belongs to one request, and
     // stays broken after an error.
     const stub = namespace.get(namespace.idFromName(`${index} ${limit}`));
     const response = await stub.fetch("http://ratelimit/", { method: "POST", body: JSON.stringify({ key, message }) });
     return response.text();
   }
-  if (key !== undefined) return ask(shard);
-  await Promise.all(Array.from({ length: shard }, (_, index) => ask(index)));
+  if (key !== undefined) return sendTo(shard);
+  await Promise.all(Array.from({ length: shard }, (_, index) => sendTo(index)));
   return "";
 }

@@ -1,6 +1,6 @@
-import { type Subject, later, poll } from "./calls.js";
+import { type CallTarget, callAsync, poll } from "./calls.js";
 import type { Native } from "./engine.js";
-import { checkOptions, duration, integer, refuse, wrongType } from "./error.js";
+import { checkOptions, duration, integer, invalid, wrongType } from "./error.js";
 import { pack } from "./key.js";
 import { native } from "./open.js";
 
@@ -40,7 +40,7 @@ export interface ClusterOptions {
   readonly maxIdentities?: number | undefined;
 }
 
-const TEXTS = ["listen", "name", "announce", "secretFile", "certFile", "keyFile", "caFile"] as const;
+const STRINGS = ["listen", "name", "announce", "secretFile", "certFile", "keyFile", "caFile"] as const;
 const BYTES = ["secret", "cert", "key", "ca"] as const;
 
 /** Returns the names and values of the options that are set, as the engine reads them. */
@@ -48,7 +48,7 @@ function pairs(options: ClusterOptions): (string | Uint8Array)[] {
   const { insecure = false } = options;
   if (typeof insecure !== "boolean") wrongType("insecure", insecure, "true or false");
   const all: (string | Uint8Array)[] = ["insecure", String(insecure)];
-  for (const field of [...TEXTS, ...BYTES]) {
+  for (const field of [...STRINGS, ...BYTES]) {
     const { [field]: value = "" } = options;
     const isBytes = BYTES.some((name) => name === field) && ArrayBuffer.isView(value);
     if (typeof value !== "string" && !isBytes) wrongType(field, value, "a string");
@@ -74,7 +74,7 @@ export function network(): Native {
  */
 export const memberships = new Map<unknown, object>();
 
-const NO_LIMITER: Subject = { now: () => NaN, checkAlive() {}, manualClock: undefined, hasClient: false };
+const NO_LIMITER: CallTarget = { now: () => NaN, checkAlive() {}, manualClock: undefined, hasClient: false };
 
 /**
  * A group of processes that share exact limits peer to peer, without a server. Join once at startup, and pass the
@@ -96,11 +96,11 @@ export class Cluster {
    * @throws If an option is invalid, the port cannot be bound, or the native addon is missing.
    */
   static join(addresses: readonly string[], options: ClusterOptions = {}): Cluster {
-    checkOptions(options, ...TEXTS, ...BYTES, "insecure", "maxIdentities");
+    checkOptions(options, ...STRINGS, ...BYTES, "insecure", "maxIdentities");
     if (!Array.isArray(addresses)) wrongType("addresses", addresses, "a list of addresses");
     const { maxIdentities } = options;
     for (const address of addresses) if (typeof address !== "string") wrongType("addresses", address, "a string");
-    if (maxIdentities !== undefined && integer("max_identities", maxIdentities) < 0) refuse("max_identities", maxIdentities);
+    if (maxIdentities !== undefined && integer("max_identities", maxIdentities) < 0) invalid("max_identities", maxIdentities);
     return new Cluster(network().join(addresses, pack(pairs(options)), maxIdentities));
   }
 
@@ -112,6 +112,6 @@ export class Cluster {
    */
   async leave(deadlineMs = 5000): Promise<boolean> {
     const ms = duration("deadlineMs", deadlineMs);
-    return (await later(NO_LIMITER, () => poll(network().leave(this.#membership, ms)))) === 1;
+    return (await callAsync(NO_LIMITER, () => poll(network().leave(this.#membership, ms)))) === 1;
   }
 }

@@ -1,11 +1,11 @@
 // A handle to a limiter in the engine, behind both `Limiter` and `shared`. Its methods start a call and leave the
 // outcome in the slots.
-import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "./border.js";
-import { type Subject, calls, poll, readNews, result, wait } from "./calls.js";
+import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "./ffi.js";
+import { type CallTarget, calls, poll, drainEvents, result, wait } from "./calls.js";
 import { type Clock, ManualClock } from "./clock.js";
 import { type Decision, given } from "./decision.js";
 import { engine, hot, platform } from "./engine.js";
-import { BLOCK_RANGE, asWritten, checkOptions, integer, mistake } from "./error.js";
+import { BLOCK_RANGE, asWritten, checkOptions, integer, misuse } from "./error.js";
 import { type KeyLike, encode, ownKey, packKey } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
@@ -45,12 +45,12 @@ export function countsOf(limiter: unknown): Counts | undefined {
 export interface Traits {
   readonly clock?: Clock | undefined;
   /** `"file"` is the file store, which is synchronous. `"counter"` is an increment function. */
-  readonly store?: "folder" | "counter" | "other" | undefined;
+  readonly store?: "file" | "counter" | "other" | undefined;
   /** The store's callback, referenced here so that it lives as long as the limiter and its calls. */
   readonly sender?: object | undefined;
 }
 
-export class Counts implements Subject {
+export class Counts implements CallTarget {
   /** The public object that wraps this handle. */
   limiter: object | undefined;
   readonly original: Counts;
@@ -174,7 +174,7 @@ export class Counts implements Subject {
   }
 
   block(key: KeyLike, nowMs: number, options: BlockOptions): void {
-    if (typeof options === "number") mistake("options", `write block(key, { ms: ${options} })`);
+    if (typeof options === "number") misuse("options", `write block(key, { ms: ${options} })`);
     checkOptions(options, "ms");
     const { ms } = options;
     asWritten({ ms: ["ms", ms, BLOCK_RANGE] }, () => this.#run(engine.block, key, nowMs, integer("ms", ms)));
@@ -194,7 +194,7 @@ export class Counts implements Subject {
 
   close(): void {
     engine.close(this.number);
-    readNews();
+    drainEvents();
   }
 
   stats(): Stats {

@@ -1,4 +1,4 @@
-import { DECISION_LENGTH, LIST } from "./border.js";
+import { DECISION_LENGTH, LIST } from "./ffi.js";
 import { hot } from "./engine.js";
 import { integer, wrongType } from "./error.js";
 
@@ -44,7 +44,7 @@ export interface Decision {
   readonly degraded?: true;
   /**
    * Who made a degraded decision: `"local"` for the local fallback, `"nobody"` if the limiter failed open or closed, or
-   * `"store"` for a cached denial. Absent unless `degraded` is set.
+   * `"store"` for a cached denial. Absent unless `degraded` is set. A refund goes to whoever counted.
    */
   readonly decidedBy?: (typeof DECIDERS)[number];
   /** `true` if `consume` gave up because the permits are not available within its timeout. Absent otherwise. */

@@ -6,7 +6,7 @@ type CamelCased<Name> = Name extends `${infer Head}_${infer Rest}` ? `${Head}${C
 /** The class `Engine` of `bindings/javascript`. Where WebAssembly returns a `Float64Array`, the addon returns an array. */
 export type Engine = { readonly [Name in keyof Generated as CamelCased<Name>]: Generated[Name] };
 
-type Run = string | Uint8Array;
+type KeyPart = string | Uint8Array;
 
 /** The calls of `bindings/javascript/src/hot.rs`. They read numeric arguments from `slots`, and write results there. */
 export interface Hot {
@@ -14,18 +14,18 @@ export interface Hot {
   readonly slots: Float64Array;
   /** The same memory as integers, for decisions. */
   readonly integers: Int32Array;
-  check(key: Run): void;
-  peek(key: Run): void;
-  remaining(key: Run): void;
-  consume(key: Run): void;
-  checkMany(keys: readonly Run[]): void;
+  check(key: KeyPart): void;
+  peek(key: KeyPart): void;
+  remaining(key: KeyPart): void;
+  consume(key: KeyPart): void;
+  checkMany(keys: readonly KeyPart[]): void;
   poll(): void;
-  news(): void;
+  events(): void;
 }
 
 /** The functions that only the native addon has. */
 export interface Native {
-  inFolder(policies: Float64Array, options: Uint8Array, path: string): number;
+  inFile(policies: Float64Array, options: Uint8Array, path: string): number;
   inCluster(policies: Float64Array, options: Uint8Array, membership: object): number;
   join(addresses: readonly string[], options: Uint8Array, maxIdentities: number | undefined): object;
   leave(membership: object, deadlineMs: number): number;

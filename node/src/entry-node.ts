@@ -1,7 +1,7 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
 import module from "../dist/ratelimit.wasm";
 import { platform } from "./engine.js";
-import { addonPackages, findAddon, waysFromBundle } from "./find-addon.js";
+import { addonPackages, findAddon, loadersFromBundle } from "./find-addon.js";
 import { useAddon } from "./native.js";
 import { warn } from "./warning.js";
 import { useWasm } from "./wasm.js";
@@ -22,7 +22,7 @@ function named(): unknown {
 }
 
 try {
-  useAddon(findAddon([named, ...addonPackages().map((name) => () => require(name)), ...waysFromBundle()]));
+  useAddon(findAddon([named, ...addonPackages().map((name) => () => require(name)), ...loadersFromBundle()]));
 } catch (error) {
   const why = error instanceof Error ? error.message.split("\n")[0] : String(error);
   const effect = "uses WebAssembly, which gives the same results but is slower";

@@ -49,19 +49,19 @@ export function asWritten<T>(written: Written, action: () => T): T {
 
 /** Validates a duration option in milliseconds, and returns it. */
 export function duration(option: string, ms: unknown): number {
-  return asWritten({ ms: [option, ms] }, () => (integer("ms", ms) >= 0 ? (ms as number) : refuse("ms", ms)));
+  return asWritten({ ms: [option, ms] }, () => (integer("ms", ms) >= 0 ? (ms as number) : invalid("ms", ms)));
 }
 
 /** Returns the value if it is an integer, and otherwise throws the engine's error. The engine checks the range. */
 export function integer(field: Field, value: unknown): number {
-  return Number.isSafeInteger(value) ? (value as number) : refuse(field, value);
+  return Number.isSafeInteger(value) ? (value as number) : invalid(field, value);
 }
 
 /** Throws the engine's error for a value that is not an integer or is out of range. */
-export function refuse(field: Field, value: unknown): never {
+export function invalid(field: Field, value: unknown): never {
   const whole = Number.isInteger(value);
   try {
-    return engine.refuse(field, whole ? BigInt(value as number).toString() : show(value), whole) as never;
+    return engine.invalid(field, whole ? BigInt(value as number).toString() : show(value), whole) as never;
   } catch (error) {
     throw typeof value === "number" ? error : Object.assign(new TypeError((error as Error).message), error);
   }
@@ -69,7 +69,7 @@ export function refuse(field: Field, value: unknown): never {
 
 /** Throws a `TypeError` for an argument of the wrong type. */
 export function wrongType(field: string, value: unknown, wanted: string): never {
-  mistake(field, `${field} is ${show(value)}, must be ${wanted}`);
+  misuse(field, `${field} is ${show(value)}, must be ${wanted}`);
 }
 
 /** Throws unless `options` is an object with only these properties. A value of `undefined` counts as absent. */
@@ -81,12 +81,12 @@ export function checkOptions(options: unknown, ...names: string[]): void {
   if (above !== null && Object.getPrototypeOf(above) !== null) return;
   for (const name of Object.keys(options)) {
     if (names.includes(name) || options[name as keyof object] === undefined) continue;
-    mistake(name, `unknown option ${name}; expected one of ${names.join(", ")}`);
+    misuse(name, `unknown option ${name}; expected one of ${names.join(", ")}`);
   }
 }
 
 /** Throws a `TypeError` for incorrect use of the API. */
-export function mistake(field: string, message: string): never {
+export function misuse(field: string, message: string): never {
   const details: Details = { code: "wrong_type", number: 0, field, offset: null };
   throw Object.assign(new TypeError(message), details);
 }

@@ -22,7 +22,7 @@ export function addonPackages(): string[] {
  * Returns loaders that find the addon from a bundle, as a copy beside it or in the installed package. Bundlers cannot
  * trace them.
  */
-export function waysFromBundle(): (() => unknown)[] {
+export function loadersFromBundle(): (() => unknown)[] {
   const from = (file: string) => process.getBuiltinModule("module").createRequire(file);
   // A bundle that is an ES module has no __filename.
   return [() => from(__filename), () => from(process.argv[1] as string)].flatMap((beside) => [
@@ -32,11 +32,11 @@ export function waysFromBundle(): (() => unknown)[] {
 }
 
 /** Returns the addon from the first loader that succeeds. Otherwise it throws a version mismatch, or the first error. */
-export function findAddon(ways: readonly (() => unknown)[]): Addon {
+export function findAddon(loaders: readonly (() => unknown)[]): Addon {
   const errors: unknown[] = [];
-  for (const way of ways) {
+  for (const load of loaders) {
     try {
-      const addon = way() as Addon | undefined;
+      const addon = load() as Addon | undefined;
       if (addon?.VERSION === VERSION) return addon;
       if (addon?.VERSION !== undefined) errors.unshift(new Error(`the addon has version ${addon.VERSION}, not ${VERSION}`));
     } catch (error) {

@@ -1,6 +1,6 @@
 // HTTP support for the middleware in `web/`. The core formats all headers and bodies; nothing here depends on a
 // framework.
-import { DECISION_LENGTH } from "./border.js";
+import { DECISION_LENGTH } from "./ffi.js";
 import { type Decision, numbers } from "./decision.js";
 import { engine } from "./engine.js";
 import { asWritten, checkOptions, wrongType } from "./error.js";
@@ -57,7 +57,7 @@ export function makeClient(options: ClientOptions): number {
   checkOptions(options, "trustedProxies", "forwardingField", "ipv6Prefix");
   const { trustedProxies = 0, forwardingField, ipv6Prefix = 64 } = options;
   const hasHops = typeof trustedProxies === "number";
-  const networks = hasHops ? [] : texts("trustedProxies", trustedProxies, 'a number or a list such as ["10.0.0.0/8"]');
+  const networks = hasHops ? [] : strings("trustedProxies", trustedProxies, 'a number or a list such as ["10.0.0.0/8"]');
   const hops = hasHops ? trustedProxies || 0 : undefined;
   const field = forwardingField ?? "x-forwarded-for";
   if (typeof field !== "string") wrongType("forwardingField", field, "the name of a header");
@@ -68,7 +68,7 @@ export function makeClient(options: ClientOptions): number {
 }
 
 /** Validates a list of strings, and returns it as an array. */
-function texts(option: string, list: Iterable<string>, wanted: string): string[] {
+function strings(option: string, list: Iterable<string>, wanted: string): string[] {
   const isList = typeof list === "string" ? list === "" : Symbol.iterator in Object(list);
   const items = isList ? [...list] : undefined;
   return items !== undefined && areText(items) ? items : wrongType(option, list, wanted);
@@ -105,7 +105,7 @@ export function termsOf(owner: object, policies: readonly Policy[], options: Ter
 export function makeTerms(policies: readonly Policy[], options: TermsOptions): number {
   checkOptions(options, "names", "fields", "saturatedStatus");
   const { names = [], fields = "standard", saturatedStatus = 429 } = options;
-  const list = texts("names", names, 'a list such as ["burst", "daily"]');
+  const list = strings("names", names, 'a list such as ["burst", "daily"]');
   if (typeof fields !== "string") wrongType("fields", fields, '"standard", "legacy" or "off"');
   const make = () => withHttp().makeTerms(numbersOf(policies), pack(list), fields, +saturatedStatus);
   return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
@@ -118,12 +118,12 @@ export interface AttachedLimit {
 }
 
 /** A response header: its lowercase name and its value. */
-export type Field = readonly [name: string, value: string];
+export type Header = readonly [name: string, value: string];
 
 /** What the limits contribute to a response. */
 export interface Response {
   /** The headers to set, whether the request is allowed or denied. */
-  readonly fields: readonly Field[];
+  readonly fields: readonly Header[];
   /** The response to a denied request, or `null` if it is allowed. */
   readonly refusal: Refusal | null;
   /** A warning to log once, or an empty string. */
@@ -146,18 +146,18 @@ const NO_LINES: Lines = [];
 /** How many numbers encode one limit: the ID of its terms, then its decision. */
 const LIMIT_LENGTH = 1 + DECISION_LENGTH;
 /** Replaces the decision of a limit that was not checked. */
-const NOT_ASKED = [-1];
+const NOT_CHECKED = [-1];
 
 /**
  * Builds the headers and any denial for the limits of a route, given outermost first. Only the last one checked can
  * have denied. `accept` returns the request's `Accept` header, and is called only for a denial.
  */
 export function respond(limits: readonly AttachedLimit[], accept: () => Lines): Response {
-  const isRefused = limits.some(({ decision }) => decision !== null && !decision.allowed);
-  const lines = isRefused ? accept() : NO_LINES;
+  const isDenied = limits.some(({ decision }) => decision !== null && !decision.allowed);
+  const lines = isDenied ? accept() : NO_LINES;
   const list = new Float64Array(limits.length * LIMIT_LENGTH);
   limits.forEach(({ terms, decision }, index) => {
-    list.set([terms, ...(decision === null ? NOT_ASKED : numbers(decision))], index * LIMIT_LENGTH);
+    list.set([terms, ...(decision === null ? NOT_CHECKED : numbers(decision))], index * LIMIT_LENGTH);
   });
   const [fields = "", warning = "", ...refusal] = withHttp().respond(list, pack(lines)).split(PART);
   return { fields: pairs(fields), refusal: refusal.length > 1 ? refusalOf(refusal) : null, warning };
@@ -168,9 +168,9 @@ function refusalOf([status, contentType = "", body = ""]: string[]): Refusal {
 }
 
 /** Parses alternating lines of names and values. */
-function pairs(text: string): Field[] {
+function pairs(text: string): Header[] {
   const lines = text.split("\n");
-  const fields: Field[] = [];
+  const fields: Header[] = [];
   for (let at = 0; at + 1 < lines.length; at += 2) fields.push([lines[at] as string, lines[at + 1] as string]);
   return fields;
 }
@@ -183,7 +183,7 @@ const MAX_INTEGER = 999_999_999_999_999;
 
 /** Formats the headers of allowed requests. */
 export interface Template {
-  fields(decision: Decision): Field[];
+  fields(decision: Decision): Header[];
   /** A warning to log once, or an empty string. */
   readonly warning: string;
 }
@@ -195,7 +195,7 @@ export interface Template {
 export function template(terms: number, decision: Decision): Template {
   const probe = { ...decision, remaining: Number(REMAINING), resetAfterMs: 1000 * Number(SECONDS) };
   const { fields, warning } = respond([{ terms, decision: probe }], () => NO_LINES);
-  const texts = fields.map(([name, value]) => {
+  const strings = fields.map(([name, value]) => {
     // The policy and the quoted name could contain the placeholder digits themselves.
     const numbers = name === "ratelimit-policy" ? value.length : value.lastIndexOf('"') + 1;
     return { name, head: value.slice(0, numbers), rest: value.slice(numbers).split(/(1234567890|987654321)/) };
@@ -204,7 +204,7 @@ export function template(terms: number, decision: Decision): Template {
     warning,
     fields({ remaining, resetAfterMs }) {
       const seconds = Math.min(Math.ceil(resetAfterMs / 1000), MAX_INTEGER);
-      return texts.map(({ name, head, rest }) => {
+      return strings.map(({ name, head, rest }) => {
         let value = head;
         for (const part of rest) value += part === REMAINING ? remaining : part === SECONDS ? seconds : part;
         return [name, value];

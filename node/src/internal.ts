@@ -2,7 +2,7 @@
 // middleware and the program's own limiters run on the same engine.
 export { countsOnly, isShared, originalOf, undo } from "./any-limiter.js";
 export { attached } from "./attached.js";
-export { asWritten, checkOptions, mistake, show, wrongType } from "./error.js";
+export { asWritten, checkOptions, misuse, show, wrongType } from "./error.js";
 export { client, headerKey, makeClient, missingKey, refunds, respond, template, termsOf } from "./http.js";
 export { readKey } from "./key.js";
 export { Limiter } from "./limiter.js";

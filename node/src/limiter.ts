@@ -1,11 +1,11 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { checkMany } from "./batch.js";
-import { FAILED, OUTCOME } from "./border.js";
-import { poll, readNews, result } from "./calls.js";
+import { FAILED, OUTCOME } from "./ffi.js";
+import { poll, drainEvents, result } from "./calls.js";
 import { Counts } from "./counts.js";
 import { type Decision, read } from "./decision.js";
 import { engine, hot } from "./engine.js";
-import { integer, mistake, wrongType } from "./error.js";
+import { integer, misuse, wrongType } from "./error.js";
 import { type KeyLike, encode, isBytes } from "./key.js";
 import { native, openLocal, openShared } from "./open.js";
 import type { BlockOptions, ConsumeOptions, Handle, Options, Restored, Stats } from "./options.js";
@@ -25,12 +25,12 @@ import { report } from "./warning.js";
  *
  * ```js
  * const limiter = new Limiter("5/second; 1000/day");
- * if (!limiter.allow("203.0.113.7")) console.log("refused");
+ * if (!limiter.allow("203.0.113.7")) console.log("denied");
  * ```
  */
 export class Limiter {
   readonly #counts: Counts;
-  readonly #hasFolder: boolean;
+  readonly #hasStore: boolean;
 
   /**
    * Creates a limiter.
@@ -43,7 +43,7 @@ export class Limiter {
    */
   constructor(policies: string | Policy | readonly Policy[], options: Options = {}) {
     this.#counts = (policies instanceof Counts ? policies : openLocal(policies, options)).belongTo(this);
-    this.#hasFolder = this.#counts.traits.store !== undefined;
+    this.#hasStore = this.#counts.traits.store !== undefined;
   }
 
   /**
@@ -59,7 +59,7 @@ export class Limiter {
 
   /** Returns the decision in the slots. An in-memory check causes no events, so they are not drained. */
   #decision(): Decision {
-    return this.#hasFolder || hot.slots[OUTCOME] === FAILED ? result() : read(0);
+    return this.#hasStore || hot.slots[OUTCOME] === FAILED ? result() : read(0);
   }
 
   /**
@@ -127,7 +127,7 @@ export class Limiter {
     if ((this as unknown) === undefined) detached("allow");
     hot.check(this.#counts.begin(key, this.#counts.now(), cost));
     const kind = hot.slots[OUTCOME];
-    if (this.#hasFolder || kind === FAILED) result();
+    if (this.#hasStore || kind === FAILED) result();
     return kind === 0;
   }
 
@@ -412,7 +412,7 @@ export class Limiter {
   #restore(bytes: Uint8Array, nowMs: number): Restored {
     if (!isBytes(bytes)) wrongType("bytes", bytes, "the Uint8Array that save returned");
     const [keys = 0, changedPolicies = 0] = engine.restore(this.#counts.number, encode(bytes), nowMs);
-    readNews();
+    drainEvents();
     if (changedPolicies > 0) {
       const all = `${changedPolicies} of ${this.policies.length} policies`;
       const message = `changed_policies: ${all} start with their full limit, because no saved policy is equal to them`;
@@ -468,5 +468,5 @@ function count(call: number): number {
 }
 
 function detached(method: string): never {
-  mistake("limiter", `${method} was called without its limiter. Write limiter.${method}(key)`);
+  misuse("limiter", `${method} was called without its limiter. Write limiter.${method}(key)`);
 }

@@ -1,9 +1,9 @@
 // Runs the package on the native addon.
-import { readNews } from "./calls.js";
+import { drainEvents } from "./calls.js";
 import { type Hot, type Native, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
 
-type WithEngine = "inFolder" | "inCluster" | "leave" | "share" | "openShared";
+type WithEngine = "inFile" | "inCluster" | "leave" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
 export type Addon = {
@@ -13,7 +13,7 @@ export type Addon = {
   Engine: new () => object;
   connect(engine: object): Omit<Hot, "integers"> & Pick<Native, "weigh">;
   join: Native["join"];
-  listen(engine: object, look: () => void): void;
+  listen(engine: object, onEvents: () => void): void;
   command(args: readonly string[]): number;
 };
 
@@ -38,7 +38,7 @@ export function useAddon(addon: Addon): void {
   });
   let listens = false;
   platform.native = {
-    inFolder: guard(addon.inFolder.bind(addon, engine)),
+    inFile: guard(addon.inFile.bind(addon, engine)),
     inCluster: guard(addon.inCluster.bind(addon, engine)),
     leave: guard(addon.leave.bind(addon, engine)),
     share: guard(addon.share.bind(addon, engine)),
@@ -46,7 +46,7 @@ export function useAddon(addon: Addon): void {
     join: guard(addon.join),
     weigh,
     listen() {
-      if (!listens) addon.listen(engine, readNews);
+      if (!listens) addon.listen(engine, drainEvents);
       listens = true;
     },
   };

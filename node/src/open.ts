@@ -2,11 +2,11 @@
 import { ManualClock } from "./clock.js";
 import { Counts } from "./counts.js";
 import { type Native, engine, platform } from "./engine.js";
-import { BLOCK_RANGE, asWritten, checkOptions, duration, fail, integer, mistake, wrongType } from "./error.js";
+import { BLOCK_RANGE, asWritten, checkOptions, duration, fail, integer, misuse, wrongType } from "./error.js";
 import { pack } from "./key.js";
 import type { Handle, Options } from "./options.js";
 import { type Policies, numbersOf } from "./policy.js";
-import { report, tellWarnings } from "./warning.js";
+import { report, flushWarnings } from "./warning.js";
 
 /** Returns the addon, or throws an error that says how to get it. */
 export function native(field: string, what: string, instead = ""): Native {
@@ -16,20 +16,20 @@ export function native(field: string, what: string, instead = ""): Native {
 
 /** Opens the limiter of `new Limiter`. */
 export function openLocal(policies: Policies, options: Options): Counts {
-  const ofFolder = options?.path === undefined ? [] : ["name", "deadlineMs", "onStoreError"];
-  checkOptions(options, "maxIdentities", "clock", "path", "maxWaiters", "lockoutMs", ...ofFolder);
+  const ofFileStore = options?.path === undefined ? [] : ["name", "deadlineMs", "onStoreError"];
+  checkOptions(options, "maxIdentities", "clock", "path", "maxWaiters", "lockoutMs", ...ofFileStore);
   const { clock, path } = options;
   checkClock(clock);
   if (path === undefined) {
     const open: Open = (numbers, ...more) => engine.inMemory(numbers, ...more, clock !== undefined);
     return new Counts(withCommonOptions(policies, options, open), { clock });
   }
-  if (clock !== undefined) mistake("clock", "clock cannot be given with path: processes that share a limit use one clock");
+  if (clock !== undefined) misuse("clock", "clock cannot be given with path: processes that share a limit use one clock");
   for (const [field, text] of Object.entries({ path, onStoreError: options.onStoreError ?? "" })) {
     if (typeof text !== "string") wrongType(field, text, "a string");
   }
-  const open: OpenStore = (...common) => native("path", "path").inFolder(...common, path);
-  return adopt(openStore(policies, options, open), { store: "folder" });
+  const open: OpenStore = (...common) => native("path", "path").inFile(...common, path);
+  return adopt(openStore(policies, options, open), { store: "file" });
 }
 
 /** Opens a limiter that another thread has shared. */
@@ -42,7 +42,7 @@ export function openShared(handle: Handle, options: Pick<Options, "clock">): Cou
   const { openShared, listen } = native("", "share");
   const limiter = openShared(number);
   listen();
-  const counts = adopt(limiter, { clock, store: engine.hasStore(limiter) ? "folder" : undefined });
+  const counts = adopt(limiter, { clock, store: engine.hasStore(limiter) ? "file" : undefined });
   counts.share(() => number);
   return counts;
 }
@@ -80,7 +80,7 @@ function withCommonOptions(policies: Policies, { maxIdentities, maxWaiters, lock
   if (maxWaiters !== undefined && !(Number.isInteger(maxWaiters) && maxWaiters >= 0 && maxWaiters < 2 ** 32)) {
     wrongType("maxWaiters", maxWaiters, "an integer from 0 to 4294967295");
   }
-  tellWarnings();
+  flushWarnings();
   if (maxIdentities !== undefined) integer("max_identities", maxIdentities);
   return asWritten({ ms: ["lockoutMs", lockoutMs, BLOCK_RANGE] }, () => {
     if (lockoutMs !== undefined) integer("ms", lockoutMs);

@@ -1,5 +1,5 @@
 import { engine } from "./engine.js";
-import { integer, checkOptions, mistake, wrongType } from "./error.js";
+import { integer, checkOptions, misuse, wrongType } from "./error.js";
 
 /**
  * A fixed window policy: at most `limit` permits per window. Windows are aligned to the clock, so a minute starts at
@@ -146,7 +146,7 @@ function windowed<A extends "fixed_window" | "sliding_window">(
 ) {
   if (typeof options === "number") {
     const name = algorithm === "fixed_window" ? "fixedWindow" : "slidingWindow";
-    mistake("options", `write ${name}({ limit: ${options}, perSeconds: 60 })`);
+    misuse("options", `write ${name}({ limit: ${options}, perSeconds: 60 })`);
   }
   checkOptions(options, "limit", "perSeconds", "windowMs", "algorithm");
   const { limit, perSeconds, windowMs } = options;
@@ -196,11 +196,11 @@ export function numbersOf(given: Policies): Float64Array {
 function wrongPolicy(policy: unknown, all: readonly unknown[]): never {
   if (typeof policy === "string") {
     const text = JSON.stringify(all.join("; "));
-    mistake("policies", `in a list each item must be a policy. Write one text: ${text}`);
+    misuse("policies", `in a list each item must be a policy. Write one text: ${text}`);
   }
   const { limit, windowMs } = (policy ?? {}) as Partial<FixedWindow>;
   if (limit !== undefined && windowMs !== undefined) {
-    mistake("policies", `write new Limiter(fixedWindow({ limit: ${limit}, windowMs: ${windowMs} }))`);
+    misuse("policies", `write new Limiter(fixedWindow({ limit: ${limit}, windowMs: ${windowMs} }))`);
   }
   wrongType("policies", policy, "text, a policy or a list of policies");
 }

@@ -2,18 +2,18 @@
 //
 // Each call therefore has its own timer, and is polled only within its own request. If a call misses its heartbeat, the
 // other calls remove it from its queue. If it was merely late, it rejoins.
-import { Call, type Start, calls, hooks } from "./calls.js";
+import { PendingCall, type Start, calls, hooks } from "./calls.js";
 
 /** How often a call signals that its request is still alive. */
-const BEAT_MS = 100;
+const HEARTBEAT_MS = 100;
 /** The heartbeat timeout of a call that waits for permits. */
-const WAITER_GONE_MS = 400;
+const WAITER_TIMEOUT_MS = 400;
 /** The heartbeat timeout of other calls. It is long, because they block nobody and must not be sent twice. */
-const GONE_MS = 600_000;
+const CALL_TIMEOUT_MS = 600_000;
 
 let searchAtMs = 0;
 
-class RequestCall extends Call {
+class RequestCall extends PendingCall {
   readonly #beganMs = performance.now();
   #seenMs = this.#beganMs;
   #resume: (() => void) | undefined;
@@ -29,7 +29,7 @@ class RequestCall extends Call {
   override schedule(): void {
     this.isDue = true;
     // The runtime resumes a promise in the request that created it.
-    if (this.subject.manualClock === undefined) this.#resume?.();
+    if (this.target.manualClock === undefined) this.#resume?.();
     else void Promise.resolve().then(() => this.advance());
   }
 
@@ -40,11 +40,11 @@ class RequestCall extends Call {
   }
 
   protected override sleep(waitMs: number): void {
-    if (this.subject.manualClock === undefined) void this.#beat(performance.now() + waitMs);
+    if (this.target.manualClock === undefined) void this.#heartbeat(performance.now() + waitMs);
     else super.sleep(waitMs);
   }
 
-  async #beat(untilMs: number): Promise<void> {
+  async #heartbeat(untilMs: number): Promise<void> {
     do {
       const nowMs = (this.#seenMs = performance.now());
       let timer;
@@ -52,17 +52,17 @@ class RequestCall extends Call {
         // Other requests resolve a separate promise. If they resolved this one, the timer could no longer resume it,
         // and the runtime may cancel a request that has nothing else to wait for.
         void new Promise<void>((resume) => (this.#resume = resume)).then(resolve);
-        timer = setTimeout(resolve, Math.min(BEAT_MS, Math.ceil(untilMs - nowMs)));
-        RequestCall.#dropSilent(nowMs);
+        timer = setTimeout(resolve, Math.min(HEARTBEAT_MS, Math.ceil(untilMs - nowMs)));
+        RequestCall.#dropExpired(nowMs);
       });
       clearTimeout(timer);
     } while (this.number !== 0 && !this.isDue && performance.now() < untilMs);
-    if (this.#isDropped) return this.#beginAgain();
+    if (this.#isDropped) return this.#restart();
     if (!this.isDue && this.number !== 0) this.wake();
     if (this.isDue) this.advance();
   }
 
-  #beginAgain(): void {
+  #restart(): void {
     this.#isDropped = this.isDue = false;
     try {
       this.#start(performance.now() - this.#beganMs);
@@ -72,12 +72,12 @@ class RequestCall extends Call {
     }
   }
 
-  static #dropSilent(nowMs: number): void {
+  static #dropExpired(nowMs: number): void {
     if (nowMs < searchAtMs) return;
-    searchAtMs = nowMs + BEAT_MS;
+    searchAtMs = nowMs + HEARTBEAT_MS;
     for (const call of calls.filter(Boolean) as RequestCall[]) {
-      const isGone = nowMs > call.#seenMs + (call.#waits ? WAITER_GONE_MS : GONE_MS);
-      if (!isGone || call.subject.manualClock !== undefined) continue;
+      const isExpired = nowMs > call.#seenMs + (call.#waits ? WAITER_TIMEOUT_MS : CALL_TIMEOUT_MS);
+      if (!isExpired || call.target.manualClock !== undefined) continue;
       call.#isDropped = true;
       call.cancel();
     }
@@ -86,5 +86,5 @@ class RequestCall extends Call {
 
 /** Makes all later calls use per-request timers. */
 export function useRequestCalls(): void {
-  hooks.Call = RequestCall;
+  hooks.Pending = RequestCall;
 }

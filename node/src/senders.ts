@@ -1,9 +1,9 @@
 // Runs the JavaScript callbacks of stores on behalf of the engine.
-import { hooks, readNews } from "./calls.js";
+import { hooks, drainEvents } from "./calls.js";
 import { engine } from "./engine.js";
 
 /** Sends a request, given as its arguments, and returns the reply. */
-export type Sender = (words: string[]) => Promise<string>;
+export type Sender = (args: string[]) => Promise<string>;
 
 /** Weak, because a callback may reference its own limiter. */
 const senders = new Map<number, WeakRef<Sender>>();
@@ -19,22 +19,22 @@ export function register(sender: Sender): number {
 }
 
 function sendRequest(): void {
-  const [request, sender, ...words] = engine.nextRequest();
-  if (request !== undefined) void send(Number(request), senders.get(Number(sender))?.deref(), words);
+  const [request, sender, ...args] = engine.nextRequest();
+  if (request !== undefined) void send(Number(request), senders.get(Number(sender))?.deref(), args);
 }
 
 /** Keeps a callback alive while its request is in flight, because a late grant has to be rolled back. */
-const busy = new WeakMap<Promise<string>, Sender>();
+const inFlight = new WeakMap<Promise<string>, Sender>();
 
-async function send(request: number, sender: Sender | undefined, words: string[]): Promise<void> {
+async function send(request: number, sender: Sender | undefined, args: string[]): Promise<void> {
   try {
     if (sender === undefined) throw new Error("its limiter has ended");
-    const answer = sender(words);
-    busy.set(answer, sender);
-    engine.answer(request, await answer, false);
+    const reply = sender(args);
+    inFlight.set(reply, sender);
+    engine.reply(request, await reply, false);
   } catch (error) {
     // Not `instanceof Error`: the error may come from another realm, as in Jest.
-    engine.answer(request, String((error as Error | undefined)?.message || error), true);
+    engine.reply(request, String((error as Error | undefined)?.message || error), true);
   }
-  readNews();
+  drainEvents();
 }

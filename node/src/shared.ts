@@ -227,7 +227,7 @@ function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
   if (typeof store === "string") {
     // With the addon, other threads can use memory:// too, so their events are needed.
     if (platform.native !== undefined || !/^\s*memory:/i.test(store)) network();
-    return [(...common) => withStores().atAddress(...common, store)];
+    return [(...common) => withStores().atUrl(...common, store)];
   }
   const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), Durable Objects, a Cluster or a function';
   const membership = memberships.get(store) ?? wrongType("store", store, wanted);

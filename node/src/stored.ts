@@ -1,4 +1,4 @@
-import { later, poll } from "./calls.js";
+import { callAsync, poll } from "./calls.js";
 import type { Counts } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { engine, hot } from "./engine.js";
@@ -25,11 +25,11 @@ export class StoredLimiter implements SharedLimiter {
   }
 
   check(key: KeyLike, cost = 1): Promise<Decision> {
-    return later(this.#counts, () => hot.check(this.#counts.begin(key, NaN, cost)));
+    return callAsync(this.#counts, () => hot.check(this.#counts.begin(key, NaN, cost)));
   }
 
   checkAt(key: KeyLike, nowMs: number, cost = 1): Promise<Decision> {
-    return later(this.#counts, () => hot.check(this.#counts.begin(key, integer("now_ms", nowMs), cost)));
+    return callAsync(this.#counts, () => hot.check(this.#counts.begin(key, integer("now_ms", nowMs), cost)));
   }
 
   consume(key: KeyLike, options: ConsumeOptions): Promise<Decision> {
@@ -41,40 +41,40 @@ export class StoredLimiter implements SharedLimiter {
   }
 
   peek(key: KeyLike, cost = 1): Promise<Decision> {
-    return later(this.#counts, () => hot.peek(this.#counts.begin(key, NaN, cost)));
+    return callAsync(this.#counts, () => hot.peek(this.#counts.begin(key, NaN, cost)));
   }
 
   remaining(key: KeyLike): Promise<number> {
-    return later(this.#counts, () => hot.remaining(this.#counts.begin(key, NaN, 1)));
+    return callAsync(this.#counts, () => hot.remaining(this.#counts.begin(key, NaN, 1)));
   }
 
   refund(key: KeyLike, decision: Decision): Promise<number> {
-    return later(this.#counts, () => this.#counts.refund(key, decision, NaN));
+    return callAsync(this.#counts, () => this.#counts.refund(key, decision, NaN));
   }
 
   charge(key: KeyLike, cost: number): Promise<Decision> {
-    return later(this.#counts, () => this.#counts.charge(key, NaN, cost));
+    return callAsync(this.#counts, () => this.#counts.charge(key, NaN, cost));
   }
 
   settle(key: KeyLike, decision: Decision, cost: number): Promise<number> {
-    return later(this.#counts, () => this.#counts.settle(key, decision, NaN, cost));
+    return callAsync(this.#counts, () => this.#counts.settle(key, decision, NaN, cost));
   }
 
   block(key: KeyLike, options: BlockOptions): Promise<Decision> {
-    return later(this.#counts, () => this.#counts.block(key, NaN, options));
+    return callAsync(this.#counts, () => this.#counts.block(key, NaN, options));
   }
 
   async reset(key: KeyLike): Promise<boolean> {
-    return (await later<number>(this.#counts, () => this.#counts.reset(key))) > 0;
+    return (await callAsync<number>(this.#counts, () => this.#counts.reset(key))) > 0;
   }
 
   async clear(): Promise<void> {
-    await later(this.#counts, () => poll(engine.clear(this.#counts.number)));
+    await callAsync(this.#counts, () => poll(engine.clear(this.#counts.number)));
   }
 
   async ready(timeoutMs: number): Promise<void> {
     checkWait(timeoutMs, undefined);
-    await later(this.#counts, () => poll(engine.ready(this.#counts.number, timeoutMs)));
+    await callAsync(this.#counts, () => poll(engine.ready(this.#counts.number, timeoutMs)));
   }
 
   stats(): Stats {

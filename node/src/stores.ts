@@ -72,10 +72,10 @@ export function counterStore(increment: Increment): ClientStore {
 export function redisThrough(send: (args: [command: string, ...args: string[]]) => unknown): ClientStore {
   if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
   return storeOf(send, withRedis().inRedis, async (args) => {
-    const answer = await send(args as [string]);
-    if (typeof answer === "string") return answer;
-    if (isBytes(answer)) return new TextDecoder().decode(answer as Uint8Array);
-    throw new Error(`the function returned ${show(answer)}, must return the client's answer`);
+    const reply = await send(args as [string]);
+    if (typeof reply === "string") return reply;
+    if (isBytes(reply)) return new TextDecoder().decode(reply as Uint8Array);
+    throw new Error(`the function returned ${show(reply)}, must return the client's answer`);
   });
 }
 

@@ -40,7 +40,7 @@ export function warn(warning: Warning): void {
 }
 
 /** Reports the warnings that were held back. */
-export function tellWarnings(): void {
+export function flushWarnings(): void {
   if (waiting.length === 0) return;
   const all = waiting;
   waiting = [];

@@ -1,5 +1,5 @@
 // Runs the package on the WebAssembly module.
-import { SLOTS } from "./border.js";
+import { SLOTS } from "./ffi.js";
 import { type Hot, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
 import { Engine, connect, initSync } from "./generated/bindings.js";
@@ -25,7 +25,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
   let isBusy = false;
 
   /** Recreates the views of the module's memory. Growing the memory detaches the old ones. */
-  function look(): void {
+  function refreshViews(): void {
     const { buffer } = memory;
     bytes = new Uint8Array(buffer, start, room);
     Object.assign(hot, { slots: new Float64Array(buffer, at, SLOTS), integers: new Int32Array(buffer, at, 2 * SLOTS) });
@@ -40,7 +40,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
 
   function leave(): void {
     isBusy = false;
-    if (bytes.length === 0) look();
+    if (bytes.length === 0) refreshViews();
   }
 
   /** Sets a random seed for the hash, so that an attacker cannot choose keys that collide. */
@@ -74,7 +74,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
       throw Object.assign(new RangeError(message), { code: "unsupported", number: 0, field: "key", offset: null });
     }
     [start, room] = [at, length];
-    look();
+    refreshViews();
   }
 
   /** Writes a key to the buffer and returns its length. */
@@ -125,7 +125,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
     consume: withKey(exports.consume),
     checkMany: (keys) => checkMany(pack(keys)),
     poll: guard(exports.poll),
-    news: guard(exports.news),
+    events: guard(exports.events),
   } satisfies Partial<Hot>);
 }
 

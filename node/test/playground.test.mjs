@@ -43,7 +43,7 @@ async function says(tab, expected) {
 }
 
 const result = (...limits) =>
-  limits.map(([allowed, refused], at) => `Limit ${at + 1}: ${allowed} allowed, ${refused} refused.`).join(" ");
+  limits.map(([allowed, denied], at) => `Limit ${at + 1}: ${allowed} allowed, ${denied} denied.`).join(" ");
 const EXAMPLE = result([60, 60], [69, 51]);
 
 async function drop(tab, name, text) {
@@ -140,7 +140,7 @@ else {
     } catch (thrown) {
       error = thrown;
     }
-    await says(tab, `Limit 1: 60 allowed, 60 refused. Limit 2: ${error.message}`);
+    await says(tab, `Limit 1: 60 allowed, 60 denied. Limit 2: ${error.message}`);
     const meaning = tab.locator("#meaning-2");
     assert.equal(await meaning.locator("code").textContent(), text);
     assert.equal(await meaning.locator("mark").textContent(), "\u{1f431}");
@@ -171,8 +171,8 @@ else {
     assert.deepEqual(await chart.locator(".scale p").allTextContents(), ["10", "0", "10", "20"]);
     const [ten, zero] = await chart.locator(".scale p").evaluateAll((all) => all.map((mark) => mark.getBoundingClientRect().y));
     const requestsAt = (y) => Math.round((10 * (zero - y)) / (zero - ten));
-    const [allowed, refused] = [await chart.locator(".allowed").boundingBox(), await chart.locator(".refused").boundingBox()];
-    assert.deepEqual([allowed.y, refused.y + refused.height].map(requestsAt), [5, -15]);
+    const [allowed, denied] = [await chart.locator(".allowed").boundingBox(), await chart.locator(".denied").boundingBox()];
+    assert.deepEqual([allowed.y, denied.y + denied.height].map(requestsAt), [5, -15]);
   });
 
   test("the code for the chosen limit is copied, and runs", async (context) => {
@@ -187,7 +187,7 @@ else {
     await copy.click();
     await tab.getByText("Copied.").waitFor();
     const options = { input: await tab.evaluate(() => navigator.clipboard.readText()), cwd: import.meta.dirname };
-    assert.equal(String(execFileSync(process.execPath, ["--input-type=module"], options)), "refused\n");
+    assert.equal(String(execFileSync(process.execPath, ["--input-type=module"], options)), "denied\n");
   });
 
   test("JSON lines are read, also packed, and what is in a log stays text", async (context) => {

@@ -2,8 +2,8 @@
 
 use crate::engine::State;
 use crate::failure::{Failure, Result};
-use crate::number::shown;
-use crate::slots::{BATCH, CALL, CONTINUED, COUNTED, LENGTH, LISTED, NUMBER, PART_REFUSED, SLEEP, SLEEPS, Slots};
+use crate::number::to_f64;
+use crate::slots::{BATCH, CALL, CONTINUED, COUNTED, LENGTH, LISTED, NUMBER, PART_DENIED, SLEEP, SLEEPS, Slots};
 use crate::{clock, decision};
 use core::task::Waker;
 use ratelimit_any::{CallError, Handle};
@@ -11,14 +11,14 @@ use ratelimit_core::driver::{Call, Reply, Step};
 use ratelimit_core::queue::{self, Waiting};
 use ratelimit_core::{Decision, Decisions};
 
-type Answer<T> = core::result::Result<T, CallError>;
+type CallResult<T> = core::result::Result<T, CallError>;
 
 /// A pending call, by the type of its result.
 pub(crate) enum Work {
-    Reply(Call<Answer<Reply>>),
-    Decision(Call<Answer<Decision>>),
-    Change(Call<Answer<i64>>),
-    Parts(Call<Answer<Decisions>>),
+    Reply(Call<CallResult<Reply>>),
+    Decision(Call<CallResult<Decision>>),
+    Change(Call<CallResult<i64>>),
+    Parts(Call<CallResult<Decisions>>),
     /// A wait on an in-memory limiter. Each poll brings its own time, because each thread may have its own clock.
     Wait(Handle, Waiting),
 }
@@ -65,16 +65,20 @@ impl Work {
     }
 }
 
-fn write_step<T>(step: Step<Answer<T>>, slots: &mut Slots, write: impl FnOnce(T, &mut Slots) -> f64) -> Result<f64> {
+fn write_step<T>(
+    step: Step<CallResult<T>>,
+    slots: &mut Slots,
+    write: impl FnOnce(T, &mut Slots) -> f64,
+) -> Result<f64> {
     match step {
-        Step::Done(answer) => Ok(write(answer?, slots)),
+        Step::Done(result) => Ok(write(result?, slots)),
         Step::Sleep(wait_ms) => Ok(write_sleep(wait_ms, slots)),
         Step::Count(..) => Err(Failure::bug("a call asks for a function")),
     }
 }
 
 fn write_sleep(wait_ms: Option<u64>, slots: &mut Slots) -> f64 {
-    slots[SLEEP] = wait_ms.filter(|wait_ms| *wait_ms < 1 << 53).map_or(f64::INFINITY, shown);
+    slots[SLEEP] = wait_ms.filter(|wait_ms| *wait_ms < 1 << 53).map_or(f64::INFINITY, to_f64);
     SLEEPS
 }
 
@@ -92,14 +96,14 @@ fn write_number(number: i64, slots: &mut Slots) -> f64 {
 }
 
 /// Writes the denial, or as many decisions as fit. The rest become the call's next result.
-fn write_parts(mut parts: Decisions, call: &mut Call<Answer<Decisions>>, slots: &mut Slots) -> f64 {
+fn write_parts(mut parts: Decisions, call: &mut Call<CallResult<Decisions>>, slots: &mut Slots) -> f64 {
     if let (Some(refusal), Some(index)) = (&parts.refusal, parts.index) {
         decision::write(refusal, 0, slots);
-        slots[NUMBER] = shown(index as u64);
-        return PART_REFUSED;
+        slots[NUMBER] = to_f64(index as u64);
+        return PART_DENIED;
     }
     let length = parts.decisions.len().min(BATCH);
-    slots[LENGTH] = shown(length as u64);
+    slots[LENGTH] = to_f64(length as u64);
     for (index, made) in parts.decisions.drain(..length).enumerate() {
         decision::write(&made, index, slots);
     }

@@ -2,7 +2,7 @@
 //! field.
 
 use crate::failure::{Failure, Result};
-use crate::number::{checked, decimal, index, shown, whole};
+use crate::number::{checked, decimal, index, to_f64, whole};
 use crate::slots::{DECISION_LENGTH, LIST, Slots};
 use ratelimit_core::{DecidedBy, Decision, Error, Field, Kind};
 
@@ -49,9 +49,9 @@ pub(crate) fn write_inline(decision: &Decision, place: usize, slots: &mut Slots)
     to[1] = pair(limit, remaining);
     to[2] = pair(cost, flags);
     to[3] = pair(reset_after_ms as u32, is_plain.into());
-    to[4] = shown(reset_after_ms);
-    to[5] = decision.retry_after_ms.map_or(NEVER, shown);
-    to[6] = shown(decision.at_ms);
+    to[4] = to_f64(reset_after_ms);
+    to[5] = decision.retry_after_ms.map_or(NEVER, to_f64);
+    to[6] = to_f64(decision.at_ms);
     kind.into()
 }
 

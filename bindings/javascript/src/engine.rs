@@ -3,7 +3,7 @@
 use crate::calls::Work;
 use crate::failure::{Failure, Result};
 use crate::mailbox::Mailbox;
-use crate::number::{self, shown, time, whole};
+use crate::number::{self, time, to_f64, whole};
 use crate::registry::Registry;
 use crate::stores::Stores;
 use crate::{clock, policy};
@@ -71,14 +71,14 @@ impl Engine {
 
     /// Throws the core's error for a value that is not an integer, or is out of range.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn refuse(&self, field: String, shown: String, is_integer: bool) -> Result<()> {
-        Err(number::refusal(&field, &shown, is_integer))
+    pub fn invalid(&self, field: String, value: String, is_integer: bool) -> Result<()> {
+        Err(number::invalid_value(&field, &value, is_integer))
     }
 
     /// Reads the system clock.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn now(&self) -> f64 {
-        shown(clock::system().now_ms())
+        to_f64(clock::system().now_ms())
     }
 
     /// Parses a policy string.
@@ -140,7 +140,7 @@ impl Engine {
     /// Returns the key cap of an in-memory limiter or a file store, and infinity for other stores.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn max_identities(&self, limiter: u32) -> Result<f64> {
-        Ok(self.handle(limiter)?.capabilities().max_identities().map_or(f64::INFINITY, shown))
+        Ok(self.handle(limiter)?.capabilities().max_identities().map_or(f64::INFINITY, to_f64))
     }
 
     /// Returns the number of decisions of each kind, followed by those made while the store was busy and had failed.
@@ -148,7 +148,7 @@ impl Engine {
     pub fn stats(&self, limiter: u32) -> Result<Vec<f64>> {
         let stats = self.handle(limiter)?.stats();
         let counts = [stats.allowed, stats.denied, stats.saturated, stats.exceeds_limit, stats.busy, stats.failed];
-        Ok(counts.map(shown).into())
+        Ok(counts.map(to_f64).into())
     }
 
     /// Fails the calls that wait for a limiter's permits.
@@ -169,7 +169,7 @@ impl Engine {
         let handle = self.handle(limiter)?;
         let now_ms = time(now_ms)?.unwrap_or_else(|| clock::system().now_ms());
         let restored = savable(&handle)?.restore_at(bytes, now_ms)?;
-        Ok([shown(restored.keys), shown(restored.changed_policies as u64)].into())
+        Ok([to_f64(restored.keys), to_f64(restored.changed_policies as u64)].into())
     }
 }
 

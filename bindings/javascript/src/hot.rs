@@ -6,7 +6,7 @@
 use crate::calls::{Work, write_reply};
 use crate::engine::State;
 use crate::failure::{Failure, Result};
-use crate::number::{checked, index, shown, time, timeout};
+use crate::number::{checked, index, time, timeout, to_f64};
 use crate::slots::{
     CALL, CONTINUED, COST, FAILED, IS_LIST, LENGTH, LIMITER, LIST, LISTED, NOW, NUMBER, OUTCOME, Slots, TIMEOUT,
 };
@@ -99,9 +99,9 @@ pub fn poll(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
 }
 
 /// Lists the calls that were woken. The `NUMBER` slot is 1 if stores have warnings or requests to dispatch.
-pub fn news(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
+pub fn events(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
     let (count, has_warnings) = state.mailbox.take_woken(&mut slots[LIST..]);
-    slots[LENGTH] = shown(count as u64);
+    slots[LENGTH] = to_f64(count as u64);
     slots[NUMBER] = u8::from(has_warnings || state.stores.as_ref().is_some_and(|stores| stores.has_work())).into();
     Ok(if LIST + count == slots.len() { CONTINUED } else { LISTED })
 }

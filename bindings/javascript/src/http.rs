@@ -20,7 +20,7 @@ use ratelimit_core::http::{
 use wasm_bindgen::prelude::wasm_bindgen;
 
 /// Replaces a decision's kind if the limit was not checked.
-const NOT_ASKED: f64 = -1.0;
+const NOT_CHECKED: f64 = -1.0;
 /// Separates the parts of a response.
 const PART: &str = "\0";
 
@@ -77,7 +77,7 @@ impl Engine {
     pub fn respond(&self, limits: &[f64], accept: &[u8]) -> Result<String> {
         let (state, mut read) = (self.state(), Vec::new());
         for limit in limits.chunks_exact(1 + DECISION_LENGTH) {
-            let decision = if limit[1] == NOT_ASKED { None } else { Some(decision::read(&limit[1..])?) };
+            let decision = if limit[1] == NOT_CHECKED { None } else { Some(decision::read(&limit[1..])?) };
             read.push((state.terms.get(index(limit[0]))?, decision));
         }
         let attached: Vec<AttachedLimit<'_>> = read

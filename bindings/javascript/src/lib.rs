@@ -19,12 +19,12 @@ static ALLOCATOR: talc::wasm::WasmDynamicTalc = talc::wasm::new_wasm_dynamic_all
 // napi has to see a class before its methods.
 mod engine;
 
-#[cfg(test)]
-mod border;
 mod calls;
 mod clock;
 mod decision;
 mod failure;
+#[cfg(test)]
+mod ffi;
 pub mod hot;
 mod http;
 mod mailbox;

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::task::Waker;
 use core::{fmt, mem};
 
-type Bell = Box<dyn Fn() -> bool + Send>;
+type Notifier = Box<dyn Fn() -> bool + Send>;
 
 /// A thread-safe queue of events for JavaScript: woken calls and warnings.
 #[derive(Default)]
@@ -20,15 +20,15 @@ pub struct Mailbox(Mutex<Contents>);
 struct Contents {
     woken: VecDeque<u32>,
     warnings: Vec<String>,
-    bell: Option<Bell>,
-    has_rung: bool,
+    notifier: Option<Notifier>,
+    is_notified: bool,
 }
 
 impl Mailbox {
     /// Sets the callback for new events. It must return whether it scheduled JavaScript to drain the mailbox; if so, it
     /// is not called again until that has happened.
-    pub fn listen(&self, bell: impl Fn() -> bool + Send + 'static) {
-        self.0.lock().bell = Some(Box::new(bell));
+    pub fn listen(&self, notifier: impl Fn() -> bool + Send + 'static) {
+        self.0.lock().notifier = Some(Box::new(notifier));
     }
 
     /// Adds a warning.
@@ -45,7 +45,7 @@ impl Mailbox {
     /// Moves the IDs of woken calls into `list`. Returns their count, and whether there are warnings.
     pub(crate) fn take_woken(&self, list: &mut [f64]) -> (usize, bool) {
         let mut contents = self.0.lock();
-        contents.has_rung = false;
+        contents.is_notified = false;
         let count = list.iter_mut().map_while(|to| contents.woken.pop_front().map(|call| *to = call.into())).count();
         (count, !contents.warnings.is_empty())
     }
@@ -57,7 +57,7 @@ impl Mailbox {
     fn add(&self, change: impl FnOnce(&mut Contents)) {
         let mut contents = self.0.lock();
         change(&mut contents);
-        contents.has_rung = contents.has_rung || contents.bell.as_ref().is_some_and(|ring| ring());
+        contents.is_notified = contents.is_notified || contents.notifier.as_ref().is_some_and(|notify| notify());
     }
 }
 

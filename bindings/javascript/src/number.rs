@@ -15,12 +15,12 @@ pub(crate) fn checked(field: Field, value: f64) -> Result<u64> {
     let whole = value as i64;
     match u64::try_from(whole) {
         Ok(number) if whole as f64 == value && number >= field.min() && number <= field.max() => Ok(number),
-        _ => refuse(field, value),
+        _ => out_of_range(field, value),
     }
 }
 
 #[cold]
-fn refuse(field: Field, value: f64) -> Result<u64> {
+fn out_of_range(field: Field, value: f64) -> Result<u64> {
     Err(Error::out_of_range(field, decimal(whole(field, value)?)).into())
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn whole(field: Field, value: f64) -> Result<u64> {
 /// Converts an integer to a number. Every number of a result is below 2^53.
 #[allow(clippy::cast_precision_loss, reason = "nothing is lost below 2^53")]
 #[inline(always)]
-pub(crate) fn shown(value: u64) -> f64 {
+pub(crate) fn to_f64(value: u64) -> f64 {
     // Signed, because that conversion is one instruction.
     value.cast_signed() as f64
 }
@@ -111,7 +111,7 @@ pub(crate) fn timeout(ms: f64) -> Option<Duration> {
 }
 
 /// Returns the error for an invalid value of the named field.
-pub(crate) fn refusal(name: &str, shown: &str, is_integer: bool) -> Failure {
+pub(crate) fn invalid_value(name: &str, shown: &str, is_integer: bool) -> Failure {
     use Field::{Capacity, Cost, Limit, MaxIdentities, Ms, NowMs, Refill, RefillPeriodMs, WindowMs};
     let fields = [Limit, Capacity, WindowMs, Refill, RefillPeriodMs, Cost, NowMs, MaxIdentities];
     let field = fields.into_iter().find(|field| field.name() == name).unwrap_or(Ms);

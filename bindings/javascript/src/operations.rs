@@ -19,23 +19,31 @@ use wasm_bindgen::prelude::wasm_bindgen;
 impl Engine {
     /// Refunds the permits of a decision.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn refund(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
-        let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
+    pub fn refund(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, decision: &[f64]) -> Result<u32> {
+        let (key, decision) = (pack::key(key, is_list)?, decision::read(decision)?);
         self.apply(limiter, Operation::Refund { key: key.as_key(), decision }, now_ms)
     }
 
     /// Rolls a decision back as completely as the store can.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn undo(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64]) -> Result<u32> {
-        let (key, decision) = (pack::key(key, is_list)?, decision::read(made)?);
+    pub fn undo(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, decision: &[f64]) -> Result<u32> {
+        let (key, decision) = (pack::key(key, is_list)?, decision::read(decision)?);
         let call = self.handle(limiter)?.start_undo(key.as_key(), &decision, time(now_ms)?);
         self.begin(Work::Change(call.map(|permits| permits.map(i64::from))))
     }
 
     /// Replaces the estimated cost of a decision with the actual cost.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn settle(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, made: &[f64], cost: f64) -> Result<u32> {
-        let (key, at_ms, decision) = (pack::key(key, is_list)?, time(now_ms)?, decision::read(made)?);
+    pub fn settle(
+        &self,
+        limiter: u32,
+        key: &[u8],
+        is_list: bool,
+        now_ms: f64,
+        decision: &[f64],
+        cost: f64,
+    ) -> Result<u32> {
+        let (key, at_ms, decision) = (pack::key(key, is_list)?, time(now_ms)?, decision::read(decision)?);
         self.begin(Work::Change(self.handle(limiter)?.start_settle(key.as_key(), &decision, unsigned(cost), at_ms)))
     }
 
@@ -109,7 +117,7 @@ impl Engine {
 impl Engine {
     /// Starts a call that returns the result of a task as 1 or 0.
     pub fn wait_for(&self, task: Task<bool>) -> Result<u32> {
-        self.begin(Work::Reply(Call::of_task(task).map(|answer| Ok(Reply::Count(answer.into())))))
+        self.begin(Work::Reply(Call::of_task(task).map(|result| Ok(Reply::Count(result.into())))))
     }
 
     fn apply(&self, limiter: u32, operation: Operation<KeyRef<'_>>, now_ms: f64) -> Result<u32> {

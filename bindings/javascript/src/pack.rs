@@ -47,7 +47,7 @@ mod tests {
     use super::split;
 
     #[test]
-    fn a_list_is_cut_by_its_lengths_and_refused_where_they_do_not_fit() {
+    fn a_list_is_cut_by_its_lengths_and_rejected_where_they_do_not_fit() {
         let list = |count| [[count, 2, 0, 1].map(u32::to_ne_bytes).as_flattened(), b"abc"].concat();
         assert_eq!(split(&list(3)), Some(vec![&b"ab"[..], b"", b"c"]));
         assert_eq!(split(&[0; 4]), Some(Vec::new()));

@@ -1,7 +1,7 @@
 //! Policies as numbers.
 
 use crate::failure::{Failure, Result};
-use crate::number::{index, shown, whole};
+use crate::number::{index, to_f64, whole};
 use alloc::string::String;
 use alloc::vec::Vec;
 use ratelimit_core::{Error, Field, Policy};
@@ -43,7 +43,7 @@ pub(crate) fn numbers(policies: &[Policy]) -> Vec<f64> {
     let mut numbers = Vec::new();
     for data in policies.iter().map(Policy::data) {
         let (second, third) = data.refill.map_or((data.window_ms, 0), |refill| (refill, data.window_ms));
-        numbers.extend_from_slice(&[f64::from(data.number - 1), shown(data.limit), shown(second), shown(third)]);
+        numbers.extend_from_slice(&[f64::from(data.number - 1), to_f64(data.limit), to_f64(second), to_f64(third)]);
     }
     numbers
 }

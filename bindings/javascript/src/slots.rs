@@ -55,7 +55,7 @@ constants! {
     /// Outcome: the list is partial, and continues at the next call.
     pub(crate) const CONTINUED: f64 = 6.0;
     /// Outcome: one of several parts was denied. `NUMBER` has its index, and the list has its decision.
-    pub(crate) const PART_REFUSED: f64 = 7.0;
+    pub(crate) const PART_DENIED: f64 = 7.0;
     /// Outcome: the call is pending.
     pub(crate) const SLEEPS: f64 = 8.0;
 }

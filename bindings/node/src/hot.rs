@@ -55,7 +55,7 @@ const CALLBACKS: [(&CStr, Callback); 8] = [
     (c"remaining", callback!(hot::remaining)),
     (c"consume", callback!(hot::consume)),
     (c"poll", callback!(hot::poll)),
-    (c"news", callback!(hot::news)),
+    (c"events", callback!(hot::events)),
     (c"checkMany", check_many),
     (c"weigh", weigh),
 ];

@@ -31,17 +31,18 @@ pub fn command(arguments: Vec<String>) -> u8 {
 
 /// Opens a limiter in a file store.
 #[napi(catch_unwind)]
-pub fn in_folder(engine: &Engine, policies: &[f64], options: &[u8], path: String) -> Result<u32> {
-    engine.open_folder(policies, options, &path)
+pub fn in_file(engine: &Engine, policies: &[f64], options: &[u8], path: String) -> Result<u32> {
+    engine.open_file_store(policies, options, &path)
 }
 
 /// Sets the callback for events that other threads post to an engine. It does not keep the process alive.
 #[napi(catch_unwind)]
-pub fn listen(engine: &Engine, look: Function<'_, (), ()>) -> napi::Result<()> {
-    let (look, own) = (look.build_threadsafe_function::<()>().weak::<true>().build()?, thread::current().id());
+pub fn listen(engine: &Engine, on_events: Function<'_, (), ()>) -> napi::Result<()> {
+    let (on_events, own) =
+        (on_events.build_threadsafe_function::<()>().weak::<true>().build()?, thread::current().id());
     let mailbox = engine.mailbox();
     // The JavaScript thread needs no notification: it drains the events after each of its own calls.
-    mailbox.listen(move || thread::current().id() != own && look.call((), NonBlocking) == napi::Status::Ok);
+    mailbox.listen(move || thread::current().id() != own && on_events.call((), NonBlocking) == napi::Status::Ok);
     cluster::forward_warnings(&mailbox);
     Ok(())
 }

@@ -106,6 +106,6 @@ pub fn poll() {
 }
 
 #[wasm_bindgen]
-pub fn news() {
-    run(0, hot::news);
+pub fn events() {
+    run(0, hot::events);
 }

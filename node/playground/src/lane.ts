@@ -72,13 +72,13 @@ export class Lane {
 
   draw(result: Result, scale: Scale): void {
     this.#result = result;
-    const { clients, refusedClients, mostRefused } = result;
+    const { clients, deniedClients, mostDenied } = result;
     for (const [name, path] of Object.entries(bars(result, scale))) this.#part(`.bars .${name}`).setAttribute("d", path);
     this.#part(".bars .scale").replaceChildren(...marks(scale).map(label));
     this.#part(".remaining .scale").replaceChildren(...[Math.max(1, result.full), 0].map(label));
     this.#part(".remaining path").setAttribute("d", steps(result));
-    const most = mostRefused && `most often ${mostRefused.name} (${count(mostRefused.refused)})`;
-    const who = `for ${count(refusedClients)} of ${plural(clients, "client")}, ${most}`;
+    const most = mostDenied && `most often ${mostDenied.name} (${count(mostDenied.denied)})`;
+    const who = `for ${count(deniedClients)} of ${plural(clients, "client")}, ${most}`;
     this.#part(".who").textContent = clients === 1 || most === undefined ? "" : who;
   }
 
@@ -90,10 +90,10 @@ export class Lane {
     const part = point / POINTS;
     for (const cover of this.#root.querySelectorAll<HTMLElement>(".cover")) cover.style.left = `${part * 100}%`;
     const sum = (bars: Uint32Array) => bars.subarray(0, part * BARS).reduce((sum, count) => sum + count, 0);
-    const [allowed, refused] = [sum(result.allowedBars), sum(result.refusedBars)];
+    const [allowed, denied] = [sum(result.allowedBars), sum(result.deniedBars)];
     this.#part(".total-allowed").textContent = `${count(allowed)} allowed`;
-    this.#part(".total-refused").textContent = `${count(refused)} refused`;
-    this.#part(".of").textContent = `of ${plural(allowed + refused, "request")}`;
+    this.#part(".total-denied").textContent = `${count(denied)} denied`;
+    this.#part(".of").textContent = `of ${plural(allowed + denied, "request")}`;
     const left = point === 0 ? result.full : (result.remaining[point - 1] as number);
     const waitMs = point === 0 ? 0 : (result.waitMs[point - 1] as number);
     const next = Number.isNaN(waitMs) ? "No request is ever allowed" : `The next is allowed in ${wait(waitMs)}`;
@@ -109,7 +109,7 @@ export class Lane {
     const result = this.#result;
     const name = this.#part("label").textContent;
     if (this.#root.classList.contains("stale")) return `${name}: ${this.#part(".meaning p:last-child").textContent}`;
-    return result && `${name}: ${count(result.allowed)} allowed, ${count(result.refused)} refused.`;
+    return result && `${name}: ${count(result.allowed)} allowed, ${count(result.denied)} denied.`;
   }
 }
 

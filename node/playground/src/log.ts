@@ -62,8 +62,8 @@ async function* pieces(file: File, progress: (part: number) => void): AsyncGener
   });
   const bytes = file.stream().pipeThrough(counted);
   const [first, second] = new Uint8Array(await file.slice(0, 2).arrayBuffer());
-  const isPacked = first === 0x1f && second === 0x8b;
-  const plain = isPacked ? bytes.pipeThrough(new DecompressionStream("gzip")) : bytes;
+  const isGzipped = first === 0x1f && second === 0x8b;
+  const plain = isGzipped ? bytes.pipeThrough(new DecompressionStream("gzip")) : bytes;
   const reader = plain.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   try {

@@ -10,13 +10,13 @@ export const POINTS = 240;
 export interface Result {
   readonly requests: number;
   readonly allowed: number;
-  readonly refused: number;
+  readonly denied: number;
   readonly clients: number;
-  readonly refusedClients: number;
-  /** The client with the most refused requests, and their number. */
-  readonly mostRefused: { readonly name: string; readonly refused: number } | undefined;
+  readonly deniedClients: number;
+  /** The client with the most denied requests, and their number. */
+  readonly mostDenied: { readonly name: string; readonly denied: number } | undefined;
   readonly allowedBars: Uint32Array;
-  readonly refusedBars: Uint32Array;
+  readonly deniedBars: Uint32Array;
   /** The requests that a new client can make at once. */
   readonly full: number;
   /** For each point: the requests that the shown client could still make at once. */
@@ -35,14 +35,14 @@ export async function simulate(
   const { timesMs, clients, names, startMs, endMs } = traffic;
   const spanMs = endMs - startMs;
   const allowedBars = new Uint32Array(BARS);
-  const refusedBars = new Uint32Array(BARS);
+  const deniedBars = new Uint32Array(BARS);
   const remaining = new Float64Array(POINTS);
   const waitMs = new Float64Array(POINTS);
-  const refusals = new Uint32Array(names.length);
+  const denials = new Uint32Array(names.length);
   const name = names[shown] as string;
   const full = limiter.remainingAt(name, startMs);
   const pause = makePauses();
-  let refused = 0;
+  let denied = 0;
   let point = 0;
   let pointMs = startMs + spanMs / POINTS;
 
@@ -67,17 +67,17 @@ export async function simulate(
     const bar = Math.floor(((atMs - startMs) / spanMs) * BARS);
     if (limiter.checkAt(names[client] as string, atMs).allowed) allowedBars[bar]!++;
     else {
-      refusedBars[bar]!++;
-      refusals[client]!++;
-      refused++;
+      deniedBars[bar]!++;
+      denials[client]!++;
+      denied++;
     }
   }
   record(endMs);
-  const most = refusals.reduce((most, count, client) => (count > (refusals[most] as number) ? client : most), 0);
+  const most = denials.reduce((most, count, client) => (count > (denials[most] as number) ? client : most), 0);
   return {
-    requests: timesMs.length, allowed: timesMs.length - refused, refused,
-    clients: names.length, refusedClients: refusals.reduce((sum, count) => sum + Math.min(count, 1), 0),
-    mostRefused: refused === 0 ? undefined : { name: names[most] as string, refused: refusals[most] as number },
-    allowedBars, refusedBars, full, remaining, waitMs,
+    requests: timesMs.length, allowed: timesMs.length - denied, denied,
+    clients: names.length, deniedClients: denials.reduce((sum, count) => sum + Math.min(count, 1), 0),
+    mostDenied: denied === 0 ? undefined : { name: names[most] as string, denied: denials[most] as number },
+    allowedBars, deniedBars, full, remaining, waitMs,
   };
 }

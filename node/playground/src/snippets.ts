@@ -6,7 +6,7 @@ export const SNIPPETS: Readonly<Record<string, (limit: string) => string>> = {
 limiter = Limiter(${limit})
 
 decision = limiter.check("203.0.113.7")
-print("allowed" if decision.allowed else "refused")
+print("allowed" if decision.allowed else "denied")
 `,
 
   JavaScript: (limit) => `import { Limiter } from "ratelimit-rs";
@@ -14,7 +14,7 @@ print("allowed" if decision.allowed else "refused")
 const limiter = new Limiter(${limit});
 
 const decision = limiter.check("203.0.113.7");
-console.log(decision.allowed ? "allowed" : "refused");
+console.log(decision.allowed ? "allowed" : "denied");
 `,
 
   Rust: (limit) => `use ratelimit_core::Limiter;
@@ -23,7 +23,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let limiter: Limiter = ${limit}.parse()?;
 
     let decision = limiter.check("203.0.113.7");
-    println!("{}", if decision.is_allowed() { "allowed" } else { "refused" });
+    println!("{}", if decision.is_allowed() { "allowed" } else { "denied" });
     Ok(())
 }
 `,
@@ -45,7 +45,7 @@ func main() {
 \tif limiter.Check("203.0.113.7").Allowed() {
 \t\tfmt.Println("allowed")
 \t} else {
-\t\tfmt.Println("refused")
+\t\tfmt.Println("denied")
 \t}
 }
 `,
@@ -58,7 +58,7 @@ public class Main {
         Limiter limiter = new Limiter(${limit});
 
         Decision decision = limiter.check("203.0.113.7");
-        System.out.println(decision.isAllowed() ? "allowed" : "refused");
+        System.out.println(decision.isAllowed() ? "allowed" : "denied");
     }
 }
 `,
@@ -78,7 +78,7 @@ int main(void) {
     fprintf(stderr, "%s\\n", ratelimit_last_error_message());
     return 1;
   }
-  puts(decision.kind == RATELIMIT_ALLOWED ? "allowed" : "refused");
+  puts(decision.kind == RATELIMIT_ALLOWED ? "allowed" : "denied");
   ratelimit_free(limiter);
   return 0;
 }

@@ -55,7 +55,7 @@ export class Source {
 
   #use(log: Log | undefined): void {
     this.log = log;
-    find("made-up").hidden = log !== undefined;
+    find("synthetic").hidden = log !== undefined;
     find("close-log").hidden = log === undefined;
     this.#changed();
   }

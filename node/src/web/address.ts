@@ -1,6 +1,6 @@
 // Derives a key from the client's IP address.
 import type { ClientOptions } from "../http.js";
-import { checkOptions, client, makeClient, mistake } from "../internal.js";
+import { checkOptions, client, makeClient, misuse } from "../internal.js";
 import type { Platform } from "./platform.js";
 import type { Warn } from "./warnings.js";
 
@@ -30,7 +30,7 @@ export class Addresses {
   reader<R, C>(platform: Platform<R, C>, warn: Warn): (request: R, context: C) => string {
     if (!platform.hasAddress && !this.#hasProxies) {
       const why = "here a request does not have its client's address";
-      mistake("key", `key is missing: ${why}. Write key: byIp({ trustedProxies: 1 }) behind a proxy, or byHeader(…)`);
+      misuse("key", `key is missing: ${why}. Write key: byIp({ trustedProxies: 1 }) behind a proxy, or byHeader(…)`);
     }
     const address = this.#hasProxies ? platform.peer : platform.address;
     let isTrustChecked = this.#hasProxies;
@@ -47,7 +47,7 @@ export class Addresses {
 
   /** Throws, because the resulting string would be the same key for all clients. */
   toString(): never {
-    mistake("key", 'byIp() cannot be part of a text. Return a list: ["guest", byIp()]');
+    misuse("key", 'byIp() cannot be part of a text. Return a list: ["guest", byIp()]');
   }
 
   /** Returns the key of an address. */

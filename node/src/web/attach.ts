@@ -87,7 +87,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
-  ask(request: R, context: C): MaybePromise<Denial<O> | null> {
+  evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
     if (!countPreflight && this.#isPreflight(request)) return this.#pass(request);
@@ -116,9 +116,9 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   }
 
   #decide(request: R, context: C): MaybePromise<Denial<O> | null> {
-    if (this.#fixed !== null) return this.#fixed.ask(request, context);
+    if (this.#fixed !== null) return this.#fixed.evaluate(request, context);
     return then((this.source as Choose<R, C>)(request, context), (plan) => {
-      if (plan) return this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan).ask(request, context);
+      if (plan) return this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan).evaluate(request, context);
       if (plan === null) return null;
       const instead = 'Write plans[name] ?? "10/minute", or return null for no limit';
       this.warn("missing_limit", `the function for the limit returned ${show(plan)}, so the request is not limited. ${instead}`);

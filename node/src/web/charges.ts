@@ -1,6 +1,6 @@
 // Tracks the permits that a request took, across nested middleware.
 import type { Decision } from "../decision.js";
-import type { Field } from "../http.js";
+import type { Header } from "../http.js";
 import type { Key } from "../key.js";
 import { refunds, undo } from "../internal.js";
 import type { RefundIf, RequestLimiter } from "./options.js";
@@ -40,7 +40,7 @@ const refund = (limiter: RequestLimiter, key: Key, decision: Decision) => limite
 export class Charges {
   readonly all: Charge[] = [];
   /** The response headers, as computed by the last limit that was checked. */
-  fields: readonly Field[] = [];
+  fields: readonly Header[] = [];
   /** The names of headers that an outer limit set, and that must now be removed. */
   stale: readonly string[] = [];
   /** Whether the response status can trigger a refund. If so, `settle` must be called. */
@@ -57,7 +57,7 @@ export class Charges {
   }
 
   /** Replaces the headers with those computed by an inner limit, which cover all limits so far. */
-  show(fields: readonly Field[]): void {
+  show(fields: readonly Header[]): void {
     if (this.fields.length > 0) {
       const isGone = (name: string) => !fields.some(([other]) => other === name);
       this.stale = this.fields.map(([name]) => name).filter(isGone);
@@ -87,15 +87,15 @@ export class Charges {
   /**
    * Refunds the permits if `shouldRefund` agrees. An error becomes a warning, because the response is already decided.
    */
-  #refundIf({ limiter, warn }: Charged, taken: Taken, ask: () => unknown, giveBack = refund): void {
+  #refundIf({ limiter, warn }: Charged, taken: Taken, shouldRefund: () => unknown, release = refund): void {
     taken.isOpen = false;
     const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
     try {
-      const done = then(ask(), (isRefunded) => {
+      const done = then(shouldRefund(), (isRefunded) => {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && giveBack(limiter, taken.key, taken.decision);
+        return isRefunded && release(limiter, taken.key, taken.decision);
       });
       if (isPromise(done)) this.pending = Promise.all([this.pending, Promise.resolve(done).catch(fail)]);
     } catch (error) {

@@ -1,7 +1,7 @@
 // Compatibility with express-rate-limit. Options with the same meaning are accepted; the others throw an error that
 // names the replacement.
 import type { FixedWindow } from "../policy.js";
-import { Limiter, asWritten, mistake, show, wrongType } from "../internal.js";
+import { Limiter, asWritten, misuse, show, wrongType } from "../internal.js";
 import { type Addresses, addressesOf } from "./address.js";
 import type { ReadKey } from "./key.js";
 import type { LimitOptions, RefundIf } from "./options.js";
@@ -94,11 +94,11 @@ export function translated<R, C>(given: LimitOptions<R, C> & CompatibleOptions<R
   } = given;
   for (const [name, value] of Object.entries(rest)) {
     const instead = INSTEAD[name];
-    if (value !== undefined && instead !== undefined) mistake(name, `${name} is not an option here: ${instead}`);
+    if (value !== undefined && instead !== undefined) misuse(name, `${name} is not an option here: ${instead}`);
   }
   // Their older styles use other header names, and their X-RateLimit-Reset is a Unix time.
-  if (![undefined, false, "draft-8"].includes(standardHeaders)) wrongFields("standardHeaders", standardHeaders);
-  if (![undefined, false].includes(legacyHeaders)) wrongFields("legacyHeaders", legacyHeaders);
+  if (![undefined, false, "draft-8"].includes(standardHeaders)) wrongHeaders("standardHeaders", standardHeaders);
+  if (![undefined, false].includes(legacyHeaders)) wrongHeaders("legacyHeaders", legacyHeaders);
 
   const options: Record<string, unknown> = rest;
   function set(theirs: string, ours: string, value: unknown): void {
@@ -137,9 +137,9 @@ export function bySubnet(subnet: number | false): Addresses {
   return asWritten({ ipv6_prefix: ["ipv6Subnet", subnet] }, () => addressesOf({ ipv6Prefix }));
 }
 
-function wrongFields(name: string, value: unknown): never {
+function wrongHeaders(name: string, value: unknown): never {
   const is = `${name} is ${JSON.stringify(value)}, which has another format than here`;
-  mistake(name, `${is}. Leave it out for the current format, or ${FIELDS}`);
+  misuse(name, `${is}. Leave it out for the current format, or ${FIELDS}`);
 }
 
 /** An options object that includes the limit. */
@@ -159,7 +159,7 @@ export function isCompatible(limit: unknown): limit is Joined {
 export function separated(given: Joined): { readonly limit: unknown } {
   const { windowMs, limit, max: count = limit, ...options } = given;
   if (windowMs === undefined && typeof count !== "number" && count !== undefined) return { ...options, limit: count };
-  if (windowMs === undefined || count === undefined) mistake("limit", `the limit is missing: ${LIMIT}`);
+  if (windowMs === undefined || count === undefined) misuse("limit", `the limit is missing: ${LIMIT}`);
   const policyOf = (limit: unknown) => ({ algorithm: "fixed_window", limit, windowMs }) as FixedWindow;
   if (typeof count !== "function") return { ...options, limit: policyOf(count) };
   new Limiter(policyOf(1)); // Throws if the window is wrong.

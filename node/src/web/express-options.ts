@@ -106,17 +106,17 @@ export function translate(given: ExpressOptions, warn: Warn): [common: ExpressOp
   }
   if (identifier !== undefined && rest.name !== undefined) ignored(warn, "identifier", "name replaces it. Leave one out");
   if (identifier !== undefined) rest.name ??= identifier;
-  if ((handler ?? message ?? statusCode) !== undefined) rest.onDenied ??= answering(given);
-  const hasOurFields = standardHeaders === undefined || standardHeaders === "draft-8";
+  if ((handler ?? message ?? statusCode) !== undefined) rest.onDenied ??= onDeniedOf(given);
+  const hasOurHeaders = standardHeaders === undefined || standardHeaders === "draft-8";
   const own = { standardHeaders: rest.fields === undefined ? standardHeaders : undefined, legacyHeaders, requestPropertyName };
-  return [hasOurFields ? rest : { ...rest, standardHeaders: false }, own];
+  return [hasOurHeaders ? rest : { ...rest, standardHeaders: false }, own];
 }
 
 /** The window of the policy that denied, for `handler`. */
 const windows = new WeakMap<Decision, number>();
 
 /** Builds `onDenied` from `handler`, `message` and `statusCode`. */
-function answering(options: ExpressOptions): ExpressOptions["onDenied"] {
+function onDeniedOf(options: ExpressOptions): ExpressOptions["onDenied"] {
   const { handler, message = MESSAGE } = options;
   return (request, response, decision, next) => {
     const { limit } = decision;

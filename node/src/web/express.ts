@@ -11,7 +11,7 @@ import { type CompatibleLimit, bySubnet, isCompatible } from "./compatible.js";
 import { type ExpressOptions, decided, translate } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, sendRefusal, setFields, settleLater, trustsAll, unlessAnswered } from "./node.js";
+import { errorOf, node, sendDenial, setHeaders, settleLater, trustsAll, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import { noResponse } from "./warnings.js";
@@ -70,34 +70,35 @@ export function rateLimit(
 ): RateLimitRequestHandler {
   const limit = attach<Request, Response, ExpressOptions>(express, [withDefaults(given[0]), given[1]]);
 
-  function goOn(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
+  function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
     if (response.headersSent) return; // Something else responded while the limit was being checked.
     const charges = chargesOf(request);
-    setFields(charges, response);
-    if (denial !== null) return refuse(denial, request, response, next);
+    setHeaders(charges, response);
+    if (denial !== null) return deny(denial, request, response, next);
     settleLater(charges, response);
     return next();
   }
 
-  function refuse(denial: Denial<ExpressOptions>, request: Request, response: Response, next: NextFunction): unknown {
+  function deny(denial: Denial<ExpressOptions>, request: Request, response: Response, next: NextFunction): unknown {
     const { refusal, decision, onDenied } = denial;
-    if (decision === null || onDenied === undefined) return sendRefusal(response, refusal);
+    if (decision === null || onDenied === undefined) return sendDenial(response, refusal);
     const before = response.statusCode;
     let isPassedOn = false;
     response.statusCode = refusal.status;
-    const answered = onDenied(request, response, decision, (error?: unknown) => {
+    const handled = onDenied(request, response, decision, (error?: unknown) => {
       isPassedOn = true;
       if (!error) response.status(before).removeHeader("retry-after");
       next(error);
     });
-    return then(answered, () => {
+    return then(handled, () => {
       // Only warn: if we responded and `onDenied` did so afterwards, the process would crash.
-      unlessAnswered(response, () => isPassedOn || noResponse(limit.warn, '(request, response) => response.json("slow down")'));
+      const example = '(request, response) => response.json("slow down")';
+      unlessResponded(response, () => isPassedOn || noResponse(limit.warn, example));
     });
   }
 
   function rateLimit(request: Request, response: Response, next: NextFunction): void {
-    const done = then(limit.ask(request, response), (denial) => goOn(denial, request, response, next));
+    const done = then(limit.evaluate(request, response), (denial) => proceed(denial, request, response, next));
     if (isPromise(done)) done.then(undefined, (error) => next(errorOf(error)));
   }
 

@@ -1,11 +1,11 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import type { Decision } from "../decision.js";
-import { mistake, wrongType } from "../internal.js";
+import { misuse, wrongType } from "../internal.js";
 import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, routeName, settleLater, trustsAll, unlessAnswered } from "./node.js";
+import { errorOf, node, routeName, settleLater, trustsAll, unlessResponded } from "./node.js";
 import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import { type Warn, noResponse, warnOnce } from "./warnings.js";
@@ -96,32 +96,32 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
     if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
-    const asked = then(limit.ask(request, reply), (denial) => {
+    const evaluated = then(limit.evaluate(request, reply), (denial) => {
       if (reply.sent) return; // Something else responded while the limit was being checked.
       const charges = chargesOf(request.raw);
       for (const name of charges.stale) reply.removeHeader(name);
       for (const [name, value] of charges.fields) reply.header(name, value);
-      if (denial !== null) return refuse(request, reply, denial, limit.warn);
+      if (denial !== null) return deny(request, reply, denial, limit.warn);
       settleLater(charges, reply.raw);
       return done();
     });
-    if (isPromise(asked)) asked.then(undefined, (error) => done(errorOf(error)));
+    if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));
   }
   return { name, run: rateLimit };
 }
 
-function refuse(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
+function deny(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
   const { refusal, decision, onDenied } = denial;
   // Sent as bytes, because Fastify adds a charset to a string's content type.
   const send = () => void reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
   reply.code(refusal.status);
   if (onDenied === undefined || decision === null) return send();
-  const answer = onDenied(request, reply, decision);
+  const result = onDenied(request, reply, decision);
   // A reply is a thenable that settles only once it is sent, so it must not be awaited here.
-  return then(answer === reply ? undefined : answer, (body) => {
+  return then(result === reply ? undefined : result, (body) => {
     const isBody = typeof body === "string" || body instanceof Error || body?.constructor === Object;
     if (isBody && !reply.sent) return void reply.send(body);
-    unlessAnswered(reply.raw, () => {
+    unlessResponded(reply.raw, () => {
       noResponse(warn, '(request, reply) => reply.send("slow down")');
       send();
     });
@@ -238,7 +238,7 @@ function register(app: Scope, options: Partial<FastifyLimit>): void {
  */
 function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void {
   if (typeof app?.addHook !== "function") {
-    mistake("limit", 'here rateLimit is a plugin. Write await app.register(rateLimit, { limit: "100/minute" })');
+    misuse("limit", 'here rateLimit is a plugin. Write await app.register(rateLimit, { limit: "100/minute" })');
   }
   try {
     register(app, withOptions(options));

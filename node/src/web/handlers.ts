@@ -6,7 +6,7 @@ import { chargesOf } from "./charges.js";
 import type { Denial } from "./limit.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
-import { goesOn, headersOf, ownRefusal, withFields } from "./response.js";
+import { continuesToRoute, headersOf, customDenial, withHeaders } from "./response.js";
 import { noResponse } from "./warnings.js";
 
 /**
@@ -58,9 +58,9 @@ export function limitHandlers<R extends Request, C>(
 ) {
   const limit = attach<R, C, FetchOptions<R, C>>(platform, given);
 
-  async function refuse(request: R, { refusal, decision, onDenied }: Denial<FetchOptions<R, C>>): Promise<Response> {
+  async function deny(request: R, { refusal, decision, onDenied }: Denial<FetchOptions<R, C>>): Promise<Response> {
     if (onDenied !== undefined && decision !== null) {
-      const own = ownRefusal(await onDenied(request, decision), refusal);
+      const own = customDenial(await onDenied(request, decision), refusal);
       if (own !== undefined) return own;
       noResponse(limit.warn, '() => new Response("slow down")');
     }
@@ -73,13 +73,13 @@ export function limitHandlers<R extends Request, C>(
     return async (request: R, ...others: A): Promise<Response> => {
       const charges = chargesOf(request);
       const isOutermost = charges.enter();
-      const denial = await limit.ask(request, others[0] as C);
-      const response = (await (denial === null ? handler(request, ...others) : refuse(request, denial))) ?? otherwise?.();
+      const denial = await limit.evaluate(request, others[0] as C);
+      const response = (await (denial === null ? handler(request, ...others) : deny(request, denial))) ?? otherwise?.();
       // In Bun a handler that opens a websocket returns nothing.
       if (!isOutermost || response === undefined) return response;
-      if (charges.hasRefunds) charges.settle(goesOn(response) ? undefined : response.status);
+      if (charges.hasRefunds) charges.settle(continuesToRoute(response) ? undefined : response.status);
       if (charges.pending !== undefined) await charges.pending;
-      return withFields(response, charges.fields);
+      return withHeaders(response, charges.fields);
     };
   });
 }

@@ -8,7 +8,7 @@ import type { Denial } from "./limit.js";
 import { linesOf } from "./lines.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
-import { headersOf, joined, ownRefusal } from "./response.js";
+import { headersOf, joined, customDenial } from "./response.js";
 import { addressOf, runtime } from "./runtime.js";
 import { noResponse } from "./warnings.js";
 
@@ -72,10 +72,10 @@ const hono: Platform<Context, undefined> = {
 export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler {
   const limit = attach<Context, undefined, HonoOptions>(hono, given);
 
-  async function refuse(context: Context, { refusal, decision, onDenied }: Denial<HonoOptions>): Promise<Response> {
+  async function deny(context: Context, { refusal, decision, onDenied }: Denial<HonoOptions>): Promise<Response> {
     context.status(refusal.status as 429);
     if (onDenied !== undefined && decision !== null) {
-      const own = ownRefusal(await onDenied(context, decision), refusal);
+      const own = customDenial(await onDenied(context, decision), refusal);
       if (own !== undefined) return own;
       noResponse(limit.warn, '(context) => context.json("slow down")');
     }
@@ -85,9 +85,9 @@ export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>):
   return limit.mark<MiddlewareHandler>(async function rateLimit(context, next) {
     const charges = chargesOf(context.req.raw);
     const isOutermost = charges.enter();
-    const denial = await limit.ask(context, undefined);
+    const denial = await limit.evaluate(context, undefined);
     if (denial === null) await next();
-    else context.res = await refuse(context, denial);
+    else context.res = await deny(context, denial);
     if (!isOutermost) return;
     if (charges.hasRefunds) charges.settle(context.res.status);
     if (charges.pending !== undefined) await charges.pending;

@@ -2,7 +2,7 @@ import type { Context, Middleware } from "koa";
 import type { Decision } from "../decision.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, setFields, settleLater } from "./node.js";
+import { node, setHeaders, settleLater } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
 import { noResponse } from "./warnings.js";
@@ -46,9 +46,9 @@ const koa: Platform<Context, undefined> = {
 export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): Middleware {
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
   return limit.mark<Middleware>(async function rateLimit(context, next) {
-    const denial = await limit.ask(context, undefined);
+    const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
-    setFields(charges, context.res);
+    setHeaders(charges, context.res);
     if (denial === null) {
       settleLater(charges, context.res);
       return next().catch((error: unknown) => {

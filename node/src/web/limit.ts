@@ -63,9 +63,9 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** Computes the key and the cost of a request, and checks it. Returns `null` if it may proceed. */
-  ask(request: R, context: C): MaybePromise<Denial<O> | null> {
+  evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
     return then(this.#key(request, context), (key) => {
-      if (key === null) return this.#answerMissing(request);
+      if (key === null) return this.#onMissingKey(request);
       const { cost = 1 } = this.#options;
       if (typeof cost === "number") return this.#check(request, context, key, cost);
       return then(cost(request, context), (cost) => {
@@ -91,10 +91,10 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   #check(request: R, context: C, key: Key, cost: number): MaybePromise<Denial<O> | null> {
     this.#usage.note();
     const decided = this.limiter.check(key, this.#onlyCounts ? 1 : cost);
-    return then(decided, (decision) => this.#answer(request, context, key, decision));
+    return then(decided, (decision) => this.#onDecision(request, context, key, decision));
   }
 
-  #answer(request: R, context: C, key: Key, decision: Decision): Denial<O> | null {
+  #onDecision(request: R, context: C, key: Key, decision: Decision): Denial<O> | null {
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
     const taken = { request, context, key, decision, isOpen: decision.allowed };
@@ -125,7 +125,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     return made;
   }
 
-  #answerMissing(request: R): Denial<O> | null {
+  #onMissingKey(request: R): Denial<O> | null {
     this.pass(request);
     const { key, onMissingKey, dryRun } = this.#options;
     if (onMissingKey === undefined) this.warn("missing_key", withoutKey(headerOf(key), this.#platform.runLater));

@@ -1,6 +1,6 @@
 // Creates the limiters of middleware, and detects setups that cannot limit anything.
 import type { Policy } from "../policy.js";
-import { Limiter, countsOnly, isShared, mistake, originalOf, shared, wrongType } from "../internal.js";
+import { Limiter, countsOnly, isShared, misuse, originalOf, shared, wrongType } from "../internal.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { register } from "./testing.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
@@ -21,8 +21,8 @@ export function makeLimiter(policies: Policies, options: Options): RequestLimite
   }
   const { store, name, lockoutMs, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
   if (store === undefined || options.enabled === false) return new Limiter(policies, { lockoutMs, maxIdentities, clock });
-  if (name === undefined) mistake("name", 'name is missing: it separates limits in a store. Write name: "api"');
-  if (clock !== undefined) mistake("clock", "clock cannot be given with store: processes that share a limit use one clock");
+  if (name === undefined) misuse("name", 'name is missing: it separates limits in a store. Write name: "api"');
+  if (clock !== undefined) misuse("clock", "clock cannot be given with store: processes that share a limit use one clock");
   return shared(policies, { name, store, lockoutMs, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
 }
 

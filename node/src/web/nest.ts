@@ -9,10 +9,10 @@ import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, ApplicationConfig, Reflector } 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Decision } from "../decision.js";
 import type { Refusal } from "../http.js";
-import { checkOptions, mistake, wrongType } from "../internal.js";
+import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, routeName, sendRefusal, setFields, settleLater, trustsAll } from "./node.js";
+import { node, routeName, sendDenial, setHeaders, settleLater, trustsAll } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
 import { noResponse } from "./warnings.js";
@@ -130,7 +130,7 @@ export class RateLimitException extends HttpException {
  */
 export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): CanActivate {
   const limit: NestLimit = attach(nest, given);
-  if (limit.options.afterGuards) mistake("afterGuards", "a guard cannot run after the guards. Write @RateLimit(…)");
+  if (limit.options.afterGuards) misuse("afterGuards", "a guard cannot run after the guards. Write @RateLimit(…)");
   return limit.mark<CanActivate>({ canActivate: (context) => enforce(limit, context) });
 }
 
@@ -142,9 +142,9 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   }
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
-  const denial = await limit.ask(request, response);
+  const denial = await limit.evaluate(request, response);
   const charges = chargesOf(raw<IncomingMessage>(request));
-  setFields(charges, raw(response));
+  setHeaders(charges, raw(response));
   if (denial === null) {
     settleLater(charges, raw(response));
     return true;
@@ -177,11 +177,11 @@ class Limits implements CanActivate, NestInterceptor {
 
   canActivate(context: ExecutionContext): true | Promise<true> {
     const rules = rulesOf(context);
-    if (rules !== undefined) return this.#askRules(rules, context);
+    if (rules !== undefined) return this.#checkRules(rules, context);
     return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
   }
 
-  async #askRules(rules: readonly Rule[], context: ExecutionContext): Promise<true> {
+  async #checkRules(rules: readonly Rule[], context: ExecutionContext): Promise<true> {
     const request = carrierOf(context);
     // The module and each decorator add a guard. The first to run checks all limits.
     if (request[WAITING] !== undefined) return true;
@@ -266,7 +266,7 @@ class RateLimitFilter implements ExceptionFilter<RateLimitException> {
     const { refusal } = exception;
     const response = host.switchToHttp().getResponse();
     if (response.raw === undefined) {
-      sendRefusal(response, refusal);
+      sendDenial(response, refusal);
     } else {
       // Sent as bytes, because Fastify adds a charset to a string's content type.
       response.code(refusal.status).header("content-type", refusal.contentType).send(Buffer.from(refusal.body));

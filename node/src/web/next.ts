@@ -24,7 +24,7 @@ type Limited = <A extends readonly unknown[]>(
 ) => (request: NextRequest, ...others: A) => Promise<Response>;
 
 /** Lets Next continue with the page or the route. */
-function goOn(): Response {
+function proceed(): Response {
   return new Response(null, { headers: { "x-middleware-next": "1" } });
 }
 
@@ -46,5 +46,5 @@ function goOn(): Response {
  * @throws If the limit or an option is invalid.
  */
 export function rateLimit<C = unknown>(...given: Arguments<NextRequest, C, FetchOptions<NextRequest, C>>) {
-  return limitHandlers(next as Platform<NextRequest, C>, given, goOn) as Limited;
+  return limitHandlers(next as Platform<NextRequest, C>, given, proceed) as Limited;
 }

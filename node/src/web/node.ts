@@ -9,15 +9,15 @@ import type { Platform } from "./platform.js";
 /**
  * Documentation addresses (RFC 5737) that no real proxy has: an untrusted peer, and the client address that it claims.
  */
-const [STRANGER, CLAIMED] = ["192.0.2.1", "192.0.2.2"];
+const [UNTRUSTED, CLAIMED] = ["192.0.2.1", "192.0.2.2"];
 
 /**
  * Returns whether Express or Fastify trusts every proxy. Fastify does not expose its setting, so this reads `ip` from a
  * fake request that passed through ten untrusted proxies.
  */
 export function trustsAll(request: object): boolean {
-  const headers = { "x-forwarded-for": [CLAIMED, ...Array(10).fill(STRANGER)].join() };
-  const socket = { remoteAddress: STRANGER };
+  const headers = { "x-forwarded-for": [CLAIMED, ...Array(10).fill(UNTRUSTED)].join() };
+  const socket = { remoteAddress: UNTRUSTED };
   const parts = Object.getOwnPropertyDescriptors({ headers, socket, raw: { headers, socket } });
   const { ip } = request as { readonly ip?: string };
   return ip !== CLAIMED && Object.create(request, parts).ip === CLAIMED;
@@ -40,13 +40,13 @@ export const node = {
 } satisfies Omit<Platform<IncomingMessage, unknown>, "address">;
 
 /** Sets the rate limit headers. Call it before any of the response is sent. */
-export function setFields({ fields, stale }: Charges, response: ServerResponse): void {
+export function setHeaders({ fields, stale }: Charges, response: ServerResponse): void {
   for (const name of stale) response.removeHeader(name);
   for (const [name, value] of fields) response.setHeader(name, value);
 }
 
 /** Sends the default response to a denied request. */
-export function sendRefusal(response: ServerResponse, { status, contentType, body }: Refusal): void {
+export function sendDenial(response: ServerResponse, { status, contentType, body }: Refusal): void {
   // The body is ASCII, so its length is the byte count. The header is set explicitly so that HEAD gets it too.
   response.writeHead(status, { "content-type": contentType, "content-length": body.length }).end(body);
 }
@@ -61,11 +61,11 @@ export function settleLater(charges: Charges, response: ServerResponse): void {
 }
 
 /** How long `onDenied` may take to start its response after returning, as with `response.render`. */
-const ANSWER_MS = 1000;
+const RESPONSE_GRACE_MS = 1000;
 
 /** Calls `action` unless the response starts within the grace period. */
-export function unlessAnswered(response: ServerResponse, action: () => void): void {
-  if (!response.headersSent) setTimeout(() => response.headersSent || action(), ANSWER_MS).unref();
+export function unlessResponded(response: ServerResponse, action: () => void): void {
+  if (!response.headersSent) setTimeout(() => response.headersSent || action(), RESPONSE_GRACE_MS).unref();
 }
 
 /** Returns a truthy error for an Express or Fastify callback. A falsy one would let the request through. */

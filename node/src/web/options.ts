@@ -4,7 +4,7 @@ import type { TermsOptions } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
 import type { SharedOptions } from "../shared.js";
-import { checkOptions, isStore, mistake, refunds, wrongType } from "../internal.js";
+import { checkOptions, isStore, misuse, refunds, wrongType } from "../internal.js";
 import type { KeySource } from "./key.js";
 import type { Policies } from "./limiters.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -198,7 +198,7 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
   for (const option of "store" in options ? [] : OF_A_STORE) {
     const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://"';
-    if (options[option] !== undefined) mistake(option, `${option} needs store. ${advice}`);
+    if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }
 }
 

@@ -14,14 +14,14 @@ use core::task::{Context, Poll, Waker};
 use ratelimit_core::driver::Task;
 use ratelimit_redis_script::Client;
 
-type Answer = Result<String, String>;
+type SendResult = Result<String, String>;
 type Woken = Mutex<VecDeque<u64>>;
 
 /// The requests of all callback stores, and the background tasks that await replies without a caller.
 #[derive(Default)]
 pub(super) struct Exchange {
     unsent: Mutex<VecDeque<Vec<String>>>,
-    open: Mutex<Recent<(Option<Answer>, Option<Waker>)>>,
+    open: Mutex<Recent<(Option<SendResult>, Option<Waker>)>>,
     /// Each task with its expiry time. A task is taken out while it is polled.
     tasks: Mutex<Recent<(u64, Option<Task<()>>)>>,
     woken: Arc<Woken>,
@@ -41,9 +41,9 @@ impl Exchange {
         self.unsent.lock().pop_front().unwrap_or_default()
     }
 
-    pub(super) fn answer(&self, request: u64, answer: Answer) {
+    pub(super) fn reply(&self, request: u64, reply: SendResult) {
         if let Some((to, waker)) = self.open.lock().get(request) {
-            *to = Some(answer);
+            *to = Some(reply);
             waker.take().into_iter().for_each(Waker::wake);
         }
     }
@@ -73,13 +73,13 @@ impl Channel {
 }
 
 impl Client for Channel {
-    fn send(&self, mut words: Vec<String>) -> Task<Answer> {
+    fn send(&self, mut args: Vec<String>) -> Task<SendResult> {
         let number = self.exchange.upgrade().map_or(0, |exchange| {
             let number = exchange.open.lock().add((None, None));
             for first in [self.sender, number] {
-                words.insert(0, decimal(first));
+                args.insert(0, decimal(first));
             }
-            exchange.unsent.lock().push_back(words);
+            exchange.unsent.lock().push_back(args);
             number
         });
         Box::pin(Request(number, self.exchange.clone()))
@@ -99,14 +99,14 @@ impl Client for Channel {
 struct Request(u64, Weak<Exchange>);
 
 impl Future for Request {
-    type Output = Answer;
+    type Output = SendResult;
 
-    fn poll(self: Pin<&mut Request>, context: &mut Context<'_>) -> Poll<Answer> {
+    fn poll(self: Pin<&mut Request>, context: &mut Context<'_>) -> Poll<SendResult> {
         let take = |exchange: Arc<Exchange>| {
             let mut open = exchange.open.lock();
-            let (answer, waker) = open.get(self.0)?;
+            let (reply, waker) = open.get(self.0)?;
             *waker = Some(context.waker().clone());
-            answer.take()
+            reply.take()
         };
         self.1.upgrade().and_then(take).map_or(Poll::Pending, Poll::Ready)
     }

@@ -33,10 +33,10 @@ impl Backend for Counter {
         let Operation::Decide { key, .. } = operation else { return Sent::Done(Ok(Reply::Done)) };
         let now_ms = times.at_ms.unwrap_or_else(|| clock::system().now_ms());
         let (hit, increments) = (self.increments.hit(key, now_ms), Arc::clone(&self.increments));
-        let answer = self.channel.send([hit.key, decimal(hit.window), decimal(hit.expires_at_ms)].into());
+        let reply = self.channel.send([hit.key, decimal(hit.window), decimal(hit.expires_at_ms)].into());
         Sent::Later(Box::pin(async move {
             // JavaScript has checked that it is a count. A bigint can be too large.
-            let count = answer.await.map_err(Failure::Error)?.parse().unwrap_or(u64::MAX);
+            let count = reply.await.map_err(Failure::Error)?.parse().unwrap_or(u64::MAX);
             Ok(Reply::Decision(increments.decide(count, now_ms)))
         }))
     }

@@ -49,8 +49,8 @@ type Opened = core::result::Result<Arc<dyn Backend>, OpenError>;
 impl Engine {
     /// Opens a limiter in the store at a URL.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn at_address(&self, policies: &[f64], options: &[u8], address: String) -> Result<u32> {
-        self.open(policies, &self.options(options)?.address(&address))
+    pub fn at_url(&self, policies: &[f64], options: &[u8], url: String) -> Result<u32> {
+        self.open(policies, &self.options(options)?.address(&url))
     }
 
     /// Opens a limiter whose callback increments a counter.
@@ -90,8 +90,8 @@ impl Engine {
 
     /// Delivers the reply to a request, or its error message.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn answer(&self, request: f64, text: String, is_error: bool) {
-        self.stores().exchange.answer(saturated(request), if is_error { Err(text) } else { Ok(text) });
+    pub fn reply(&self, request: f64, text: String, is_error: bool) {
+        self.stores().exchange.reply(saturated(request), if is_error { Err(text) } else { Ok(text) });
     }
 
     /// Returns the warnings since the last call.
@@ -115,7 +115,7 @@ impl Engine {
 
     /// Opens a limiter in a file store for `new Limiter` with `path`, so that errors name that option.
     #[cfg(not(target_os = "unknown"))]
-    pub fn open_folder(&self, policies: &[f64], options: &[u8], path: &str) -> Result<u32> {
+    pub fn open_file_store(&self, policies: &[f64], options: &[u8], path: &str) -> Result<u32> {
         let opened = self.options(options)?.folder(path).open(&policy::read(policies)?);
         Ok(self.add(opened.map_err(|error| crate::Failure::of_opening(error, ["folder", "path"]))?))
     }

@@ -24,7 +24,7 @@ use ratelimit_redis_script::Client;
 const SHARDS: usize = 16;
 
 #[derive(Clone)]
-struct Elsewhere {
+struct RemoteRecords {
     channel: Channel,
     description: String,
     /// The name and the policy string. It is part of the storage key, so its format must never change.
@@ -36,10 +36,10 @@ struct Elsewhere {
 pub(super) fn open(channel: Channel, description: &str, name: &str, policies: &[Policy]) -> Arc<dyn Backend> {
     let policies = policy::text(policies);
     let limit = String::from(name) + ":" + &*policies;
-    Arc::new(Elsewhere { channel, description: description.into(), limit, view: policies.clone(), policies })
+    Arc::new(RemoteRecords { channel, description: description.into(), limit, view: policies.clone(), policies })
 }
 
-impl Backend for Elsewhere {
+impl Backend for RemoteRecords {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Remote
     }
@@ -73,23 +73,23 @@ impl Backend for Elsewhere {
         let key = operation.key().map(|key| name_of(*key));
         // Without a key, the request is for this many shards.
         let shard = decimal(key.as_deref().map_or(SHARDS, shard_of) as u64);
-        let answer = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
+        let response = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
         Sent::Later(Box::pin(async move {
-            let answer = answer.await.map_err(driver::Failure::Error)?;
-            if let Some(cause) = answer.strip_prefix("busy: ") {
+            let response = response.await.map_err(driver::Failure::Error)?;
+            if let Some(cause) = response.strip_prefix("busy: ") {
                 return Err(driver::Failure::Busy(cause.into()));
             }
             let reply = match name {
-                "check" | "peek" | "charge" | "block" => read_decision(&answer).map(Reply::Decision),
+                "check" | "peek" | "charge" | "block" => read_decision(&response).map(Reply::Decision),
                 "clear" => Some(Reply::Done),
-                _ => answer.parse().ok().map(Reply::Count),
+                _ => response.parse().ok().map(Reply::Count),
             };
             reply.ok_or_else(|| driver::Failure::Error("its answer is not one of ratelimit".into()))
         }))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(Elsewhere { view: policy::text(policies), ..self.clone() }))
+        Some(Arc::new(RemoteRecords { view: policy::text(policies), ..self.clone() }))
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

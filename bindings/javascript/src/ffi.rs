@@ -2,7 +2,7 @@
 
 use std::{env, fs, io};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node/src/border.ts");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node/src/ffi.ts");
 
 #[test]
 fn typescript_has_the_same_numbers_and_names() -> io::Result<()> {
@@ -11,6 +11,6 @@ fn typescript_has_the_same_numbers_and_names() -> io::Result<()> {
     if env::var_os("RATELIMIT_WRITE").is_some() {
         fs::write(FILE, &text)?;
     }
-    assert_eq!(fs::read_to_string(FILE)?, text, "node/src/border.ts is not current: run `make fix-node`");
+    assert_eq!(fs::read_to_string(FILE)?, text, "node/src/ffi.ts is not current: run `make fix-node`");
     Ok(())
 }

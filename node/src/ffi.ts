@@ -6,7 +6,7 @@ export const SLOTS = 522;
 export const BATCH = 64;
 /** How many slots a decision takes. */
 export const DECISION_LENGTH = 8;
-/** The slot of the limiter's number. */
+/** The slot of the limiter's ID. */
 export const LIMITER = 0;
 /** The slot of the cost. */
 export const COST = 1;
@@ -16,27 +16,27 @@ export const NOW = 2;
 export const IS_LIST = 3;
 /** The slot of the timeout. */
 export const TIMEOUT = 4;
-/** The slot of the number of a call that has no answer yet. */
+/** The slot of a pending call's ID. */
 export const CALL = 5;
-/** The slot of how long that call sleeps. */
+/** The slot of how long that call should sleep, in milliseconds. */
 export const SLEEP = 6;
-/** The slot of what the result is: the kind of its decision, or one of the outcomes. */
+/** The slot of the outcome: the kind of a decision, or one of the outcome constants. */
 export const OUTCOME = 7;
-/** The slot of a result that is a number. */
+/** The slot of a numeric result. */
 export const NUMBER = 8;
-/** The slot of how many items the list has. */
+/** The slot of the list's length. */
 export const LENGTH = 9;
-/** The first slot of the list: decisions, or numbers of calls. */
+/** The first slot of the list, which holds decisions or call IDs. */
 export const LIST = 10;
-/** The outcome of a call that failed. The engine has the failure. */
+/** Outcome: the call failed, and the engine holds the error. */
 export const FAILED = -1;
-/** The outcome whose result is the number. */
+/** Outcome: the result is in `NUMBER`. */
 export const COUNTED = 4;
-/** The outcome whose result is the list. */
+/** Outcome: the result is the list. */
 export const LISTED = 5;
-/** The outcome of a list that goes on at the next call. */
+/** Outcome: the list is partial, and continues at the next call. */
 export const CONTINUED = 6;
-/** The outcome of parts of which one refused. The number is its index, and the list has its decision. */
-export const PART_REFUSED = 7;
-/** The outcome of a call that has no answer yet. */
+/** Outcome: one of several parts was denied. `NUMBER` has its index, and the list has its decision. */
+export const PART_DENIED = 7;
+/** Outcome: the call is pending. */
 export const SLEEPS = 8;
