@@ -85,7 +85,7 @@ def undescribed(item: Any, path: str) -> Iterator[str]:
 def main() -> None:
     source = Path(__file__).resolve().parents[1] / "python"
     package = griffe.load("ratelimit", search_paths=[source], extensions=griffe.load_extensions(PublicApi()))
-    lines = []
+    lines: list[str] = []
     for path, names in MODULES.items():
         module = package.modules_collection[path]
         for name in names or module.exports or []:

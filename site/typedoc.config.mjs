@@ -46,7 +46,7 @@ export default {
   readme: "none",
   validation: { notExported: false },
   logLevel: "Warn",
-  groupOrder: ["Classes", "Functions", "*"],
+  groupOrder: ["Classes", "Functions", "Constructors", "Methods", "*"],
   router: "module",
   hidePageHeader: true,
   hideBreadcrumbs: true,
