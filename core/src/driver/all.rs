@@ -18,18 +18,18 @@ use core::fmt;
 use core::task::Waker;
 use core::time::Duration;
 
-type Answer = Result<Decisions, CallError>;
+type AllResult = Result<Decisions, CallError>;
 type PartCall = Call<Result<Reply, CallError>>;
 
-/// The answer to a call over several limiters, such as [`check_all`](crate::check_all).
+/// The result of a call over several limiters, such as [`check_all`](crate::check_all).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Decisions {
-    /// The decision of each part, in their order. It is empty after a refusal.
+    /// The decision of each part, in the order of the parts. It is empty after a denial.
     pub decisions: Vec<Decision>,
-    /// Of the parts that refuse, the decision with the longest wait.
+    /// Of the parts that were denied, the decision with the longest wait.
     pub refusal: Option<Decision>,
-    /// The part that the refusal belongs to.
+    /// The index of the part that `refusal` belongs to.
     pub index: Option<usize>,
 }
 
@@ -49,40 +49,40 @@ struct Part<M> {
     grant: Option<Decision>,
 }
 
-/// What was asked of a part.
+/// The request that is in flight for a part.
 #[derive(Clone, Copy)]
-enum Asked {
+enum Stage {
     Take,
-    Undo,
+    RollBack,
     Peek,
 }
 
-/// A call over several limiters that is under way.
+/// A `check_all` or `consume_all` in progress.
 pub struct All<M: Member> {
     parts: Vec<Part<M>>,
     at_ms: Option<u64>,
     /// For a call that waits: its timeout, and its end by the clock of the first part.
     timeout: Option<(u64, u64)>,
-    /// The part in which it waits before it asks the others.
+    /// The part whose queue it joins before it tries the others.
     waits_in: Option<usize>,
     refusal: Option<(usize, Decision)>,
-    /// The next part to peek at after a refusal.
+    /// The next part to peek at after a denial.
     unseen: usize,
-    call: Option<(usize, Asked, PartCall)>,
+    call: Option<(usize, Stage, PartCall)>,
 }
 
 #[allow(private_bounds, reason = "it is Send where there are threads")]
 impl<M: Member + Movable + 'static> All<M> {
-    /// Returns a call that checks each part. It begins when it is polled.
-    pub fn start_check<'a>(parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>, at_ms: Option<u64>) -> Call<Answer> {
+    /// Returns a call that checks each part. It starts when it is first polled.
+    pub fn start_check<'a>(parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>, at_ms: Option<u64>) -> Call<AllResult> {
         Call::or_error(|| All::check(parts, at_ms).map(Call::running))
     }
 
-    /// Returns a call that waits in the part that refused, asks the others, and begins again if one of them refuses.
+    /// Returns a call that waits in the part that was denied, tries the others, and starts over if one of them is denied.
     pub fn start_consume<'a>(
         parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>,
         timeout: Option<Duration>,
-    ) -> Call<Answer> {
+    ) -> Call<AllResult> {
         Call::or_error(|| {
             let (mut all, timeout_ms) = (All::check(parts, None)?, timeout_ms(timeout));
             if all.parts.iter().skip(1).any(|part| part.member.only_counts()) {
@@ -127,12 +127,12 @@ impl<M: Member> All<M> {
         Ok(All { unseen: parts.len(), parts, at_ms, timeout: None, waits_in: None, refusal, call: None })
     }
 
-    pub(crate) fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+    pub(crate) fn advance(&mut self, waker: &Waker) -> Result<AllResult, Step<AllResult>> {
         loop {
-            if let Some((index, asked, call)) = &mut self.call {
-                let (index, asked) = (*index, *asked);
+            if let Some((index, stage, call)) = &mut self.call {
+                let (index, stage) = (*index, *stage);
                 match call.poll(waker).answer()? {
-                    Ok(reply) => self.receive(index, asked, reply),
+                    Ok(reply) => self.receive(index, stage, reply),
                     Err(error) => return Ok(Err(error)),
                 }
             }
@@ -145,21 +145,21 @@ impl<M: Member> All<M> {
         }
     }
 
-    fn receive(&mut self, index: usize, asked: Asked, reply: Reply) {
+    fn receive(&mut self, index: usize, stage: Stage, reply: Reply) {
         let Reply::Decision(decision) = reply else { return };
-        match (asked, self.refusal) {
-            (Asked::Take, _) if decision.is_allowed() => self.parts[index].grant = Some(decision),
-            (Asked::Take, _) => self.refuse(index, decision),
+        match (stage, self.refusal) {
+            (Stage::Take, _) if decision.is_allowed() => self.parts[index].grant = Some(decision),
+            (Stage::Take, _) => self.deny(index, decision),
             // While the store is busy, a call that waits is only told to pause.
-            (Asked::Peek, _) if self.waits() && decision.decided_by == DecidedBy::Nobody => {}
-            (Asked::Peek, Some((_, known))) if decision.retry_after_ms > known.retry_after_ms => {
+            (Stage::Peek, _) if self.waits() && decision.decided_by == DecidedBy::Nobody => {}
+            (Stage::Peek, Some((_, known))) if decision.retry_after_ms > known.retry_after_ms => {
                 self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
             }
-            (Asked::Peek | Asked::Undo, _) => {}
+            (Stage::Peek | Stage::RollBack, _) => {}
         }
     }
 
-    fn refuse(&mut self, index: usize, mut decision: Decision) {
+    fn deny(&mut self, index: usize, mut decision: Decision) {
         if self.waits() {
             if !decision.timed_out && self.left_ms() > 0 {
                 self.waits_in = Some(index);
@@ -170,23 +170,23 @@ impl<M: Member> All<M> {
         (self.refusal, self.unseen) = (Some((index, decision)), index + 1);
     }
 
-    fn next_call(&mut self) -> Option<(usize, Asked, PartCall)> {
+    fn next_call(&mut self) -> Option<(usize, Stage, PartCall)> {
         if (self.refusal.is_some() || self.waits_in.is_some())
-            && let Some(undo) = self.undo_last()
+            && let Some(roll_back) = self.roll_back_last()
         {
-            return Some((0, Asked::Undo, undo));
+            return Some((0, Stage::RollBack, roll_back));
         }
-        let (index, asked, joins_queue) = if self.refusal.is_some() {
+        let (index, stage, joins_queue) = if self.refusal.is_some() {
             self.parts.get(self.unseen).filter(|part| !part.member.only_counts())?;
             self.unseen += 1;
-            (self.unseen - 1, Asked::Peek, false)
+            (self.unseen - 1, Stage::Peek, false)
         } else if let Some(index) = self.waits_in.take() {
-            (index, Asked::Take, true)
+            (index, Stage::Take, true)
         } else {
-            (self.parts.iter().position(|part| part.grant.is_none())?, Asked::Take, false)
+            (self.parts.iter().position(|part| part.grant.is_none())?, Stage::Take, false)
         };
         let Part { member, key, cost, .. } = &self.parts[index];
-        let (key, cost, take, left_ms) = (key.as_key(), *cost, matches!(asked, Asked::Take), self.left_ms());
+        let (key, cost, take, left_ms) = (key.as_key(), *cost, matches!(stage, Stage::Take), self.left_ms());
         let wait =
             |ms| member.wait(key, cost.into(), Some(Duration::from_millis(ms))).map(|it| it.map(Reply::Decision));
         let call = match self.timeout {
@@ -197,15 +197,15 @@ impl<M: Member> All<M> {
             Some(_) if joins_queue && left_ms > 0 => wait(left_ms.unsigned_abs()),
             Some(_) => member.try_once(Operation::Decide { key, cost, take }, left_ms),
         };
-        Some((index, asked, call))
+        Some((index, stage, call))
     }
 
-    fn undo_last(&mut self) -> Option<PartCall> {
+    fn roll_back_last(&mut self) -> Option<PartCall> {
         let left_ms = self.left_ms();
-        let undo = |part: &mut Part<M>| {
+        let roll_back = |part: &mut Part<M>| {
             Some(part.member.roll_back(part.key.as_key(), part.grant.take()?, self.at_ms, left_ms))
         };
-        self.parts.iter_mut().rev().find_map(undo)
+        self.parts.iter_mut().rev().find_map(roll_back)
     }
 
     fn waits(&self) -> bool {
@@ -219,8 +219,8 @@ impl<M: Member> All<M> {
     }
 }
 
-impl<M: Member + Movable> Work<Answer> for All<M> {
-    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+impl<M: Member + Movable> Work<AllResult> for All<M> {
+    fn poll(&mut self, waker: &Waker) -> Result<AllResult, Step<AllResult>> {
         self.advance(waker)
     }
 
@@ -231,10 +231,10 @@ impl<M: Member + Movable> Work<Answer> for All<M> {
     }
 }
 
-/// After an error or a cancellation the permits go back. A store goes on with an operation that nobody waits for.
+/// An error or a cancellation rolls the permits back. Those requests continue without a caller.
 impl<M: Member> Drop for All<M> {
     fn drop(&mut self) {
-        while self.undo_last().is_some() {}
+        while self.roll_back_last().is_some() {}
     }
 }
 

@@ -17,7 +17,7 @@ use alloc::sync::Arc;
 use core::fmt;
 use core::pin::Pin;
 
-/// Work that ends later.
+/// A boxed future. It is `Send` where there are threads.
 #[cfg(feature = "std")]
 pub type Task<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 #[cfg(not(feature = "std"))]
@@ -26,11 +26,11 @@ pub type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 /// What a store can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Capabilities {
-    /// It is on this machine: it answers at once, and has all operations.
+    /// It is on this machine, replies synchronously, and supports every operation.
     Direct { max_identities: u64 },
-    /// It answers later, and does not count its keys.
+    /// It replies asynchronously, and does not know its number of keys.
     Remote,
-    /// It answers later, and only takes single permits.
+    /// It replies asynchronously, and can only take single permits.
     OnlyCounts,
 }
 
@@ -110,10 +110,10 @@ pub trait Backend: Shared {
     /// Returns what warnings call the store. It contains no password.
     fn describe(&self) -> String;
 
-    /// Begins an operation.
+    /// Starts an operation.
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent;
 
-    /// Returns the same counts under the valid policies of a view, if the store can judge them so. It must be cheap.
+    /// Returns the same counters under the validated policies of a view, if the store supports views. It must be cheap.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         None
     }
@@ -153,7 +153,7 @@ pub trait Backend: Shared {
         Box::pin(core::future::pending())
     }
 
-    /// Runs a task in the background, at most for so long. Only a store that returns [`Sent::Later`] needs it.
+    /// Runs a task in the background and drops it after `at_most_ms`. Only a store that returns [`Sent::Later`] needs it.
     fn spawn(&self, _task: Task<()>, _at_most_ms: u64) {}
 }
 

@@ -1,4 +1,4 @@
-//! A call that may have no answer yet. Any thread, task or event loop can move it on.
+//! A call whose result may still be pending. Any thread, task or event loop can poll it.
 
 use super::backend::Task;
 use crate::increments::Hit;
@@ -16,7 +16,7 @@ use core::{fmt, mem};
 /// What a caller has to do.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step<T> {
-    /// Nothing more: this is the answer.
+    /// The call is complete, and this is its result.
     Done(T),
     /// Poll again when the waker is called, or after so many milliseconds.
     Sleep(Option<u64>),
@@ -26,7 +26,7 @@ pub enum Step<T> {
 }
 
 impl<T> Step<T> {
-    /// Returns the answer, or else the same step for a call with another kind of answer.
+    /// Returns the result, or else the same step for a call with another result type.
     pub fn answer<U>(self) -> Result<T, Step<U>> {
         match self {
             Step::Done(answer) => Ok(answer),
@@ -36,14 +36,14 @@ impl<T> Step<T> {
     }
 }
 
-/// A call under way. `poll` returns the answer, or else what to do; it is not called again after the answer.
+/// A call in progress. `poll` returns the result, or else what to do. It is not called again after the result.
 pub(super) trait Work<T>: Movable {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
 
     fn counted(&mut self, _count: Result<u64, String>) {}
 }
 
-/// A call. Poll it at once. If it is dropped while it waits, permits that it gets are given back.
+/// A call that its owner must poll at once. Dropping it cancels it, and rolls back any permits that it gets.
 #[must_use = "a call that is dropped has no answer"]
 pub struct Call<T>(State<T>);
 
@@ -54,7 +54,7 @@ enum State<T> {
 }
 
 impl<T: 'static> Call<T> {
-    /// Returns a call that has its answer.
+    /// Returns a call that is already complete.
     #[inline]
     pub fn done(answer: T) -> Call<T> {
         Call(State::Done(answer))
@@ -69,7 +69,7 @@ impl<T: 'static> Call<T> {
         Call(State::Running(Box::new(work)))
     }
 
-    /// Moves the call on. It returns its answer once; after that it sleeps for ever.
+    /// Advances the call. It returns its result once, and sleeps forever after that.
     #[inline]
     pub fn poll(&mut self, waker: &Waker) -> Step<T> {
         match mem::replace(&mut self.0, State::Over) {
@@ -82,7 +82,7 @@ impl<T: 'static> Call<T> {
         }
     }
 
-    /// Returns the answer if the call had it from the start, and otherwise the call.
+    /// Returns the result if the call was complete from the start, and otherwise the call.
     #[inline]
     pub(super) fn into_done(self) -> Result<T, Call<T>> {
         if let State::Done(answer) = self.0 { Ok(answer) } else { Err(self) }
@@ -95,7 +95,7 @@ impl<T: 'static> Call<T> {
         }
     }
 
-    /// Converts the answer.
+    /// Converts the result.
     #[inline]
     pub fn map<U: 'static>(self, convert: fn(T) -> U) -> Call<U> {
         match self.0 {
@@ -105,7 +105,7 @@ impl<T: 'static> Call<T> {
         }
     }
 
-    /// Blocks the thread until there is an answer. `count` is the store's function.
+    /// Blocks the thread until the call is complete. `count` runs the store's function.
     #[cfg(feature = "std")]
     #[inline]
     pub fn block(mut self, mut count: impl FnMut(&Hit) -> Result<u64, String>) -> T {
@@ -122,14 +122,14 @@ impl<T: 'static> Call<T> {
         }
     }
 
-    /// Does the same as [`block`](Call::block), for a store that is no function.
+    /// Blocks the thread until the call is complete. A function store fails, because nothing runs its function.
     #[cfg(feature = "std")]
     #[inline]
     pub fn wait(self) -> T {
         self.block(|_| Err(NO_FUNCTION.into()))
     }
 
-    /// Waits for the answer. `sleep` returns a future that ends after some time.
+    /// Awaits the result. `sleep` returns a future that completes after the given time.
     pub async fn finish<S: Future>(mut self, sleep: impl Fn(Duration) -> S) -> T {
         let mut timer = pin!(None);
         poll_fn(|context| self.poll_with(context, timer.as_mut(), &sleep)).await
@@ -158,7 +158,7 @@ impl<T: 'static> Call<T> {
 }
 
 impl<T: 'static, E: 'static> Call<Result<T, E>> {
-    /// Returns the call that `begin` makes, or one whose answer is its error.
+    /// Returns the call that `begin` creates, or a completed call with its error.
     #[inline]
     pub fn or_error(begin: impl FnOnce() -> Result<Call<Result<T, E>>, E>) -> Call<Result<T, E>> {
         begin().unwrap_or_else(|error| Call::done(Err(error)))

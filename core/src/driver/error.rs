@@ -1,21 +1,21 @@
-//! Why a call has no answer.
+//! Why a call fails.
 
 use crate::error::Error;
 use crate::queue::error::WaitError;
 use alloc::string::String;
 use core::fmt;
 
-/// Why a call to a shared limiter has no answer.
+/// Why a call to a shared limiter returns no decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CallError {
     /// An argument is out of range.
     Argument(Error),
-    /// The store cannot do this, such as to give permits back. The text says what it can do.
+    /// The store does not support this operation, such as a refund in a function store. The message says what it supports.
     Unsupported(&'static str),
     /// The call cannot wait: the limiter is closed, or too many calls wait.
     Wait(WaitError),
-    /// The store did not work before the timeout of `ready`. The text names the limit, the store and the cause.
+    /// The store did not work before the timeout of `ready`. The message names the limit, the store and the cause.
     NotReady(String),
 }
 

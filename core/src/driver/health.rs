@@ -25,7 +25,7 @@ const LATE_MS: u64 = 100;
 #[derive(Default)]
 pub struct Health {
     state: Lock<State>,
-    /// 1 if something has failed since the last answer. It is read without the lock.
+    /// 1 if something has failed since the last reply. It is read without the lock.
     is_troubled: AtomicU64,
 }
 
@@ -34,7 +34,7 @@ struct State {
     answered_ms: u64,
     /// The oldest write or connect after which nothing was answered.
     silent_since_ms: Option<u64>,
-    /// The longest deadline that has passed in this silence. The time alone does not show a failure, because this
+    /// The longest deadline that has expired since then. The time alone does not show a failure, because this
     /// process may have been stopped.
     missed_ms: Option<u64>,
     /// Consecutive failures.
@@ -53,12 +53,12 @@ struct State {
 }
 
 impl Health {
-    /// Reports that a write or a connect begins.
+    /// Reports that a write or a connect starts.
     pub fn asked(&self, now_ms: u64) {
         self.state.lock().silent_since_ms.get_or_insert(now_ms);
     }
 
-    /// Reports an answer, also a late one. `expects_more` says whether other writes are still unanswered.
+    /// Reports a reply, even a late one. `expects_more` says whether other requests are still in flight.
     pub fn answered(&self, now_ms: u64, expects_more: bool) {
         let mut state = self.state.lock();
         (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
@@ -85,7 +85,7 @@ impl Health {
         self.state.lock().is_busy = is_busy;
     }
 
-    /// Reports that the store was silent for a whole deadline.
+    /// Reports a timeout: nothing was answered for a whole deadline.
     pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
         let mut state = self.state.lock();
         if state.missed_ms.is_none() {
@@ -95,16 +95,16 @@ impl Health {
         self.is_troubled.store(1, Ordering::Relaxed);
     }
 
-    /// Returns whether something has failed since the last answer. It takes no lock.
+    /// Returns whether something has failed since the last reply. It takes no lock.
     #[inline]
     pub fn is_troubled(&self) -> bool {
         self.is_troubled.load(Ordering::Relaxed) != 0
     }
 
-    /// Returns why a call that began at `began_ms` has no answer after its deadline.
+    /// Returns why a call that started at `began_ms` has no reply at its deadline. Unless the server is busy, that is a timeout.
     pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
         let state = self.state.lock();
-        // A call is written a moment after it begins.
+        // A request is written a moment after its call starts.
         let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
         let busy = if state.is_busy {
             "the store prepares its counts"

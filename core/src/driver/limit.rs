@@ -89,7 +89,7 @@ impl Limit {
     }
 }
 
-/// What a limit, or one view of it, judges the counts by.
+/// The policies that a limit, or one view of it, applies to the counters.
 pub(super) struct ViewRules {
     pub(super) records: Records,
     pub(super) limits: Limits,

@@ -16,22 +16,22 @@ use alloc::vec::Vec;
 use core::mem;
 use core::task::Waker;
 
-type Answer = Result<Vec<Decision>, CallError>;
+type ManyResult = Result<Vec<Decision>, CallError>;
 
 struct Many {
     supervisor: Arc<Supervisor>,
     keys: Vec<OwnedKey>,
     cost: u32,
     at_ms: Option<u64>,
-    /// How many checks can be under way: all if the store keeps their order and no block can come between them, else one.
+    /// How many checks can be in flight: all if the store is FIFO and no lockout can come between them, else one.
     at_once: usize,
     calls: VecDeque<Call<Outcome>>,
     decisions: Vec<Decision>,
 }
 
 impl Supervisor {
-    /// Begins to check each key in order. A key that is repeated is checked again.
-    pub fn start_many<K: AsKey>(self: &Arc<Self>, keys: &[K], cost: u64, at_ms: Option<u64>) -> Call<Answer> {
+    /// Starts checking each key in turn. A repeated key is checked again.
+    pub fn start_many<K: AsKey>(self: &Arc<Self>, keys: &[K], cost: u64, at_ms: Option<u64>) -> Call<ManyResult> {
         Call::or_error(|| {
             let cost = validate_time(at_ms).and_then(|()| validate_cost(cost))?;
             self.validate(&Operation::Decide { key: (), cost, take: true }, at_ms)?;
@@ -65,8 +65,8 @@ impl Many {
     }
 }
 
-impl Work<Answer> for Many {
-    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+impl Work<ManyResult> for Many {
+    fn poll(&mut self, waker: &Waker) -> Result<ManyResult, Step<ManyResult>> {
         while let Some(call) = self.calls.front_mut() {
             self.decisions.push(call.poll(waker).answer()?.reply.decision());
             self.calls.pop_front();

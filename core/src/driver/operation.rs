@@ -1,4 +1,4 @@
-//! What a limiter asks of its store, and what it gets.
+//! The operations that a limiter sends to its store, and their replies.
 
 use crate::decimal::Decimal;
 use crate::decision::{DecidedBy, Decision};
@@ -10,29 +10,29 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use core::fmt;
 
-/// One atomic step on the counts of a limiter. `K` is the key: a [`KeyRef`] or an [`OwnedKey`].
+/// One atomic step on the counters of a limiter. `K` is the key: a [`KeyRef`] or an [`OwnedKey`].
 #[derive(Clone, Copy, Debug)]
 pub enum Operation<K> {
     /// Decides a call. With `take` the permits are taken if it is allowed.
     Decide { key: K, cost: u32, take: bool },
-    /// Counts the largest cost that would be allowed.
+    /// Returns the largest cost that would be allowed.
     Remaining(K),
-    /// Gives back what an allowed decision took, and counts the permits.
+    /// Refunds what an allowed decision took, and returns the number of permits.
     Refund { key: K, decision: Decision },
-    /// Gives back `decision.cost` permits that were taken at `decision.at_ms`, and counts them. A bucket also gets those
+    /// Releases `decision.cost` permits taken at `decision.at_ms`, and returns their number. A bucket also gets those
     /// that it has refilled since.
     Release { key: K, decision: Decision },
     /// Takes permits, also above the limit.
     Charge { key: K, cost: u32 },
-    /// Lets nothing pass for a time, and peeks.
+    /// Denies every check of a key for a time, and peeks.
     Block { key: K, for_ms: u64 },
-    /// Forgets a key. Counts 1 if it was stored.
+    /// Forgets a key. Returns 1 if it was stored.
     Reset(K),
     /// Forgets every key.
     Clear,
-    /// Removes the keys that have their full limit again, and counts them.
+    /// Removes the keys that have their full limit again, and returns their number.
     Sweep,
-    /// Counts the keys.
+    /// Returns the number of keys.
     Len,
 }
 
@@ -156,7 +156,7 @@ impl Reply {
         }
     }
 
-    /// Returns the permits that `Charge` has added, or as a negative number those that `Release` has given back.
+    /// Returns the permits that `Charge` has added, or as a negative number those that `Release` has freed.
     #[must_use]
     pub fn change(self) -> i64 {
         match self {
@@ -172,14 +172,14 @@ impl Reply {
     }
 }
 
-/// Why an operation has no reply. The text is the cause, for a warning.
+/// Why an operation has no reply. The string is the cause, for a warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// The store works, but it had no time or no room for this call.
     Busy(String),
-    /// The store answered an error, or it cannot be reached.
+    /// The store returned an error, or is unreachable.
     Error(String),
-    /// The store answered nothing at all until the deadline.
+    /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
     Silence(String),
 }
 
@@ -190,7 +190,7 @@ impl Failure {
         matches!(self, Failure::Busy(_))
     }
 
-    /// Returns the text.
+    /// Returns the cause, for a warning.
     #[must_use]
     pub fn cause(&self) -> &str {
         let (Failure::Busy(cause) | Failure::Error(cause) | Failure::Silence(cause)) = self;

@@ -17,7 +17,7 @@ use alloc::sync::Arc;
 use core::task::Waker;
 use core::time::Duration;
 
-type Answer = Result<(), CallError>;
+type ReadyResult = Result<(), CallError>;
 
 struct Ready {
     supervisor: Arc<Supervisor>,
@@ -39,10 +39,10 @@ impl Supervisor {
         })
     }
 
-    /// Begins to wait until a write has worked. With a timeout of 0 it tries once, for the deadline.
-    pub fn start_ready(self: &Arc<Self>, timeout: Option<Duration>) -> Call<Answer> {
+    /// Starts waiting until a write has succeeded. With a timeout of 0 it tries once, until the deadline.
+    pub fn start_ready(self: &Arc<Self>, timeout: Option<Duration>) -> Call<ReadyResult> {
         let now_ms = self.limit.clock.now_ms();
-        // A refusal writes nothing, so each test has its own key. But a function counts all calls, and forgets no key.
+        // A denial writes nothing, so each test has its own key. But a function counts all calls, and forgets no key.
         let number =
             if self.capabilities() == Capabilities::OnlyCounts { 0 } else { Seed::default().hash(&[now_ms, 0]) };
         Call::running(Ready {
@@ -57,8 +57,8 @@ impl Supervisor {
     }
 }
 
-impl Work<Answer> for Ready {
-    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+impl Work<ReadyResult> for Ready {
+    fn poll(&mut self, waker: &Waker) -> Result<ReadyResult, Step<ReadyResult>> {
         let (supervisor, key) = (&self.supervisor, self.key.as_key());
         loop {
             let now_ms = supervisor.limit.clock.now_ms();
@@ -81,7 +81,7 @@ impl Work<Answer> for Ready {
                 None if self.has_taken || supervisor.capabilities() == Capabilities::OnlyCounts => return Ok(Ok(())),
                 None => (self.has_taken, self.failure) = (true, None),
                 Some(failure) => {
-                    // The timeout can end the last try. Then an earlier cause tells more.
+                    // The timeout can cut the last try short. An earlier cause is then more informative.
                     self.failure = self.failure.take().filter(|_| now_ms >= self.ends_ms).or(Some(failure));
                     self.try_at_ms = now_ms + PAUSE_MS;
                 }

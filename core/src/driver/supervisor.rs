@@ -39,7 +39,7 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Makes a handle of a limit that can have others.
+    /// Creates one of the handles of a limit.
     pub fn new(limit: Arc<Limit>, backend: Arc<dyn Backend>, mut settings: Settings) -> Supervisor {
         settings.deadline_ms = settings.deadline_ms.min(LONGEST_MS);
         let (capabilities, transport) = (backend.capabilities(), backend.transport());
@@ -56,7 +56,7 @@ impl Supervisor {
         }
     }
 
-    /// Makes the only handle of a limit.
+    /// Creates a limit with a single handle.
     ///
     /// # Errors
     /// If a policy is out of range.
@@ -71,7 +71,7 @@ impl Supervisor {
         Ok(Supervisor::new(limit, backend, settings))
     }
 
-    /// Returns a view: the same counts, judged by other limits.
+    /// Returns a view: the same counters under other limits.
     ///
     /// # Errors
     /// If more than the limits of windows differs, or the store has no views.
@@ -86,7 +86,7 @@ impl Supervisor {
         Ok(view)
     }
 
-    /// Returns whether both are known to have the same counts.
+    /// Returns whether both handles are known to share their counters.
     pub fn shares_counts_with(&self, other: &Supervisor) -> bool {
         let (own, its) = (self.original(), other.original());
         let is_same_limit = own.name() == its.name() && own.policies() == its.policies();
@@ -105,7 +105,7 @@ impl Supervisor {
         self.view.as_ref().map_or(&self.limit.rules, |(_, rules)| rules)
     }
 
-    /// Begins an operation. `at_ms` replaces the store's clock.
+    /// Validates and starts an operation. `at_ms` replaces the store's clock.
     #[inline]
     pub fn start(
         self: &Arc<Self>,
@@ -118,7 +118,7 @@ impl Supervisor {
         }
     }
 
-    /// Begins an operation that the store has, and whose numbers are in range.
+    /// Starts an operation that the store supports, and whose numbers are known to be in range.
     #[inline]
     pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
         self.call(operation, at_ms, Mode::Immediate).map(|outcome| outcome.reply)
@@ -141,7 +141,7 @@ impl Supervisor {
         }
     }
 
-    /// Ends the waiting calls of this handle, and lets later ones fail at once.
+    /// Cancels the waiting calls of this handle, and makes later ones fail at once.
     pub fn close(&self) {
         self.original().closed.store(1, Ordering::SeqCst);
         self.limit.queue.wake_everyone();
@@ -157,7 +157,7 @@ impl Supervisor {
         Stats { allowed, denied, saturated, exceeds_limit, busy, failed }
     }
 
-    /// Counts a decision. `was_busy` is set for one without the store.
+    /// Adds a decision to the stats. `was_busy` is set for a degraded one.
     #[inline]
     pub(super) fn count(&self, decision: &Decision, was_busy: Option<bool>) {
         self.original().counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);

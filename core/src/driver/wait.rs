@@ -1,4 +1,4 @@
-//! A call that waits for permits. The queue says when to try, and this file makes the tries.
+//! A call that waits for permits. The queue says when to try, and this file sends the requests.
 
 use super::call::{Call, Step, Work};
 use super::error::CallError;
@@ -16,23 +16,23 @@ use alloc::sync::Arc;
 use core::task::Waker;
 use core::time::Duration;
 
-type Answer = Result<Decision, CallError>;
+type WaitResult = Result<Decision, CallError>;
 
 struct Wait {
     supervisor: Arc<Supervisor>,
     caller: Caller,
-    /// The try or look that is under way.
+    /// The try or peek that is in flight.
     call: Option<Call<Outcome>>,
     is_trying: bool,
     /// Set if the store did not answer the last try.
     was_busy: Option<bool>,
     /// What was found before the first poll, unless it was to sleep.
-    first: Option<Step<Answer>>,
+    first: Option<Step<WaitResult>>,
 }
 
 impl Supervisor {
-    /// Begins to wait until `cost` permits are taken. The call has its place in the queue when this returns.
-    pub fn wait(self: &Arc<Self>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Answer> {
+    /// Starts waiting until `cost` permits are taken. The call has its place in the queue when this returns.
+    pub fn wait(self: &Arc<Self>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<WaitResult> {
         Call::or_error(|| {
             let cost = validate_cost(cost)?;
             self.validate(&Operation::Decide { key, cost, take: true }, None)?;
@@ -60,14 +60,14 @@ impl Supervisor {
         self.call(operation, None, Mode::Waiting { left_ms }).map(|outcome| Ok(outcome.reply))
     }
 
-    /// Makes one try or look for [`Waiting`], in a store that answers at once.
+    /// Runs one try or peek for [`Waiting`], in a synchronous store.
     #[cfg(feature = "std")]
     pub fn attempt(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, now_ms: u64, left_ms: Option<u64>) -> Decision {
         self.request_directly(operation, Some(now_ms), Mode::of_try(left_ms)).reply.decision()
     }
 
     /// Peeks without a request, or each caller of a long queue would load the store.
-    fn look(&self, key: KeyRef<'_>, cost: u32, now_ms: u64) -> Outcome {
+    fn peek_cached(&self, key: KeyRef<'_>, cost: u32, now_ms: u64) -> Outcome {
         if let Some(denial) = self.limit.deny_cache.last_denial(key, self.rules().limits, cost, now_ms) {
             return Reply::Decision(denial).into();
         }
@@ -85,11 +85,11 @@ impl Supervisor {
 }
 
 impl Wait {
-    fn advance(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+    fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
         let (supervisor, cost) = (&self.supervisor, self.caller.cost);
         let (limit, max_waiters) = (&supervisor.limit, supervisor.settings.max_waiters);
         let rules = supervisor.rules();
-        // A cost above the limit is refused at once.
+        // A cost above the limit is rejected without a request.
         let is_remote = supervisor.is_remote() && cost <= rules.max_cost;
         let terms = (rules.limits, supervisor.settings.on_failure == OnFailure::Deny);
         loop {
@@ -106,7 +106,7 @@ impl Wait {
             let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, terms };
             let take = match self.caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
-                Next::Look => false,
+                Next::Peek => false,
                 // `close` may have come too early to find the waker.
                 Next::Sleep(_) if supervisor.is_closed() => continue,
                 Next::Sleep(wait_ms) => return Err(Step::Sleep(wait_ms)),
@@ -124,7 +124,7 @@ impl Wait {
                     Mode::of_try(self.caller.left_ms(now_ms)),
                 )
             } else {
-                Call::done(supervisor.look(key, cost, now_ms))
+                Call::done(supervisor.peek_cached(key, cost, now_ms))
             });
         }
     }
@@ -137,8 +137,8 @@ impl Wait {
     }
 }
 
-impl Work<Answer> for Wait {
-    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+impl Work<WaitResult> for Wait {
+    fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
         let answer = match self.first.take() {
             Some(first) => first.answer()?,
             None => self.advance(waker)?,
@@ -167,8 +167,13 @@ impl Drop for Wait {
     }
 }
 
-/// Does the same as [`Supervisor::wait`] for a limiter in memory, which needs no supervisor.
-pub fn wait_in_memory(limiter: &Arc<Limiter>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Answer> {
+/// Starts waiting for permits of a limiter in memory, which needs no supervisor.
+pub fn wait_in_memory(
+    limiter: &Arc<Limiter>,
+    key: KeyRef<'_>,
+    cost: u64,
+    timeout: Option<Duration>,
+) -> Call<WaitResult> {
     Call::or_error(|| {
         let mut waiting = Waiting::new(key, cost, timeout)?;
         waiting.poll(&**limiter, Waker::noop())?;
@@ -178,12 +183,12 @@ pub fn wait_in_memory(limiter: &Arc<Limiter>, key: KeyRef<'_>, cost: u64, timeou
 
 struct MemoryWait {
     limiter: Arc<Limiter>,
-    /// Nothing after the caller has got its answer.
+    /// `None` once the caller has received its result.
     waiting: Option<Waiting>,
 }
 
-impl Work<Answer> for MemoryWait {
-    fn poll(&mut self, waker: &Waker) -> Result<Answer, Step<Answer>> {
+impl Work<WaitResult> for MemoryWait {
+    fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
         let answer = match self.waiting.as_mut().ok_or(Step::Sleep(None))?.poll(&*self.limiter, waker) {
             Ok(queue::Step::Sleep { wait_ms }) => return Err(Step::Sleep(wait_ms)),
             Ok(queue::Step::Done(decision)) => Ok(decision),

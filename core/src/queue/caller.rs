@@ -1,4 +1,4 @@
-//! The rules for one caller that waits, for every kind of limiter. It says when to try, and makes no try itself.
+//! The state machine of one waiting caller, for every kind of limiter. It says when to try, but never tries itself.
 
 use super::error::WaitError;
 use super::line::{Place, Queue, Turn};
@@ -19,19 +19,19 @@ pub(crate) struct Caller {
     stage: Stage,
 }
 
-/// What the next decision answers.
+/// Which request the next decision belongs to.
 #[derive(Clone, Copy)]
 enum Stage {
     New,
     /// The only try of a caller with a timeout of 0.
     Checks,
-    /// A try, or a look from behind others, that shows whether waiting can help.
+    /// A try, or a peek from behind others, that shows whether waiting can help.
     Joins {
         is_alone: bool,
     },
     /// A try in the queue.
     Waits,
-    /// The last look, after the timeout.
+    /// The last peek, after the timeout.
     Leaves,
 }
 
@@ -40,10 +40,10 @@ pub(crate) enum Next {
     /// Try to take the permits, and pass on the decision.
     Try,
     /// Pass on the decision of a peek.
-    Look,
-    /// Ask again when the waker is called, or after so many milliseconds.
+    Peek,
+    /// Poll again when the waker is called, or after this many milliseconds.
     Sleep(Option<u64>),
-    /// Leave with this answer.
+    /// Leave the queue with this result.
     Done(Result<Decision, WaitError>),
 }
 
@@ -62,12 +62,12 @@ impl Caller {
         Caller { key, cost, timeout_ms, deadline_ms: 0, place: None, stage: Stage::New }
     }
 
-    /// Returns how much of the timeout is left. Nothing if it is 0: then the call is a plain check.
+    /// Returns how much of the timeout is left, or `None` for a timeout of 0: then the call is a plain check.
     pub(crate) fn left_ms(&self, now_ms: u64) -> Option<u64> {
         (self.timeout_ms > 0).then(|| self.deadline_ms.saturating_sub(now_ms))
     }
 
-    /// Moves the caller on. After [`Next::Try`] and [`Next::Look`] it needs their decision.
+    /// Moves the caller on. After [`Next::Try`] and [`Next::Peek`] it needs their decision.
     // Inlined, so that a program with only limiters in memory has no code for remote ones.
     #[inline(always)]
     pub(crate) fn next(&mut self, line: &Line<'_>, decided: Option<Decision>, now_ms: u64, waker: &Waker) -> Next {
@@ -110,16 +110,16 @@ impl Caller {
             let (place, may_try) = line.queue.join_remote(&self.key, self.cost, line.terms, self.deadline_ms);
             self.place = Some(place);
             self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
-            return (!may_try).then_some(Next::Look);
+            return (!may_try).then_some(Next::Peek);
         }
         let is_alone = !line.queue.has_waiters(&self.key);
         self.stage = Stage::Joins { is_alone };
-        Some(if is_alone { Next::Try } else { Next::Look })
+        Some(if is_alone { Next::Try } else { Next::Peek })
     }
 
-    /// Begins to wait, unless the answer is known at once.
+    /// Starts waiting, unless the result is known at once.
     #[inline(always)]
-    fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<Answer> {
+    fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
         match retry_at(&decision, now_ms) {
             Some(retry_at_ms) if retry_at_ms > self.deadline_ms => return Some(Ok(timed_out(decision))),
             None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
@@ -135,9 +135,9 @@ impl Caller {
         joined.err().map(Err)
     }
 
-    /// Returns the answer, if the waiting ends with this try.
+    /// Returns the result, if this try ends the wait.
     #[inline(always)]
-    fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<Answer> {
+    fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<WaitResult> {
         let place = self.place.as_ref()?;
         let Some(retry_at_ms) = retry_at(&decision, now_ms) else {
             if line.is_remote && decision.is_allowed() {
@@ -148,7 +148,7 @@ impl Caller {
         };
         let is_in_time = match line.is_remote && !place.end_try() {
             true => retry_at_ms <= self.deadline_ms,
-            false => place.refuse(retry_at_ms, decision.kind == Kind::Saturated),
+            false => place.record_denial(retry_at_ms, decision.kind == Kind::Saturated),
         };
         if !is_in_time || (line.is_remote && now_ms > self.deadline_ms) {
             return Some(Ok(timed_out(decision)));
@@ -171,11 +171,11 @@ impl Caller {
             Turn::Sleep { until_ms } => Next::Sleep(until_ms.map(|until_ms| until_ms - now_ms)),
             Turn::TimedOut => {
                 self.stage = Stage::Leaves;
-                Next::Look
+                Next::Peek
             }
             Turn::Closed => Next::Done(Err(WaitError::Closed)),
         }
     }
 }
 
-type Answer = Result<Decision, WaitError>;
+type WaitResult = Result<Decision, WaitError>;

@@ -13,7 +13,7 @@ impl Limiter {
     ///
     /// The calls that wait for a key get their permits in the order in which they came. While some wait, `check` can
     /// still take permits before them. A call whose wait is known to be longer than the timeout fails at once. It returns
-    /// its last refusal with [`timed_out`](Decision::timed_out) set. With a timeout of 0 this is
+    /// its last denial with [`timed_out`](Decision::timed_out) set. With a timeout of 0 this is
     /// [`check_cost`](Limiter::check_cost).
     ///
     /// If the future is dropped, nothing is taken.
@@ -41,7 +41,7 @@ impl Limiter {
         self.consume_with(key, cost, timeout, tokio::time::sleep).await
     }
 
-    /// Does the same as `consume`, with any timer: `sleep` returns a future that ends after the given time.
+    /// Waits FIFO until `cost` permits are taken or `timeout` expires, on any async runtime. `sleep` is that runtime's timer.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`, the limiter is [closed](Limiter::close), or as many calls wait as
@@ -56,7 +56,7 @@ impl Limiter {
         Waiting::new(key, cost, timeout)?.wait(self, sleep).await
     }
 
-    /// Does the same as `consume`, and blocks the thread while it waits.
+    /// Blocks the thread until `cost` permits are taken or `timeout` expires. Waiters of a key are served FIFO.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -82,7 +82,7 @@ impl Limiter {
         Waiting::new(key, cost, timeout)?.wait_blocking(self)
     }
 
-    /// Ends all calls that wait, and lets later ones fail at once, with [`WaitError::Closed`]. All other calls go on.
+    /// Cancels all waiting calls and makes later ones fail at once, with [`WaitError::Closed`]. Other calls keep working.
     pub fn close(&self) {
         self.queue().close();
     }

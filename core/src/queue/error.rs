@@ -41,7 +41,7 @@ impl WaitError {
         }
     }
 
-    /// Writes the error's text. This takes less code than formatting.
+    /// Writes the error's message. This compiles to less code than formatting.
     ///
     /// # Errors
     /// If the writer fails. A `String` does not.

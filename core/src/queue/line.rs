@@ -12,7 +12,7 @@ use core::{fmt, mem};
 /// The callers that wait for a limiter, first in, first out for each key.
 ///
 /// Only the first waiter of a key tries: when it has become the first one, when its time has come, and after
-/// [`wake`](Queue::wake). The others sleep. The queue makes no try, reads no clock and sets no timer: a waiter asks
+/// [`wake`](Queue::wake). The others sleep. The queue never tries, reads a clock or sets a timer: a waiter asks
 /// [`Place::turn`] what to do.
 pub struct Queue {
     pub(super) max_waiters: u32,
@@ -29,7 +29,7 @@ pub struct Queue {
 /// What a waiter has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Turn {
-    /// Try to take the permits. Afterwards drop the [`Place`], or call [`Place::refused`] and ask again.
+    /// Try to take the permits. Afterwards drop the [`Place`], or call [`Place::refused`] and get the next turn.
     Try,
     /// Sleep until the waker is called or this time has come. Without a time only the waker ends it.
     Sleep {
@@ -209,19 +209,19 @@ impl Place {
         turn
     }
 
-    /// Notes that a try was refused, and when the next one can succeed. Returns false if that is after the deadline:
+    /// Records that a try was denied, and when the next one can succeed. Returns false if that is after the deadline:
     /// then give up.
     ///
     /// If the waiter was woken since [`Turn::Try`], the next try is at once.
     #[must_use = "after the deadline there is no further try"]
     pub fn refused(&self, try_at_ms: u64) -> bool {
-        self.refuse(try_at_ms, false)
+        self.record_denial(try_at_ms, false)
     }
 
-    /// Does the same as [`refused`](Place::refused). If the try found the table full, the waiter is also woken when there
+    /// Records a denial, as [`refused`](Place::refused) does. If the table was full, the waiter is also woken when there
     /// is room.
-    pub(super) fn refuse(&self, try_at_ms: u64, is_saturated: bool) -> bool {
-        let (is_in_time, wakers) = self.queue.update(|state| state.refuse(self.at, try_at_ms, is_saturated));
+    pub(super) fn record_denial(&self, try_at_ms: u64, is_saturated: bool) -> bool {
+        let (is_in_time, wakers) = self.queue.update(|state| state.record_denial(self.at, try_at_ms, is_saturated));
         wakers.into_iter().for_each(Waker::wake);
         if is_saturated {
             // The next try sees all room that was made before the table could know of this waiter.

@@ -1,8 +1,8 @@
 //! Callers that wait for permits. This module is for stores and bindings; programs call
 //! [`consume`](crate::Limiter::consume_with) and [`consume_blocking`](crate::Limiter::consume_blocking).
 //!
-//! Who may try next and when is decided by [`Queue`]. It makes no try itself, so it also serves limiters whose answers
-//! come over a network. [`Waiting`] is one caller of a limiter that answers at once. Both start no thread and no timer.
+//! [`Queue`] decides who may try next, and when. It never tries itself, so it also serves limiters behind a network.
+//! [`Waiting`] is one caller of a synchronous limiter. Neither starts a thread or a timer.
 
 mod caller;
 mod consume;

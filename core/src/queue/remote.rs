@@ -1,8 +1,8 @@
 //! Waiters whose tries take a round trip.
 //!
 //! One try after the other would pass only a few calls a second. So waiters of equal cost and limits try together
-//! until their key is refused. After a refusal one tries alone, and its grant shows how many can follow. A grant is kept in
-//! the queue until its waiter is the first one, or the first one takes it after a refusal.
+//! until their key is denied. After a denial one tries alone, and its grant shows how many can follow. A grant is kept in
+//! the queue until its waiter is the first one, or the first one takes it after a denial.
 
 use super::error::WaitError;
 use super::line::{Place, Queue, Turn, wake};
@@ -24,9 +24,9 @@ pub(crate) type Terms = (Limits, bool);
 pub(super) struct Remote {
     cost: u32,
     terms: Terms,
-    /// How many waiters can try after this one without its answer. Only the last one that tried has them.
+    /// How many waiters can try after this one without waiting for its reply. Only the last one that tried has any.
     followers: u32,
-    /// Whether its try is under way, or was granted.
+    /// Whether its try is in flight, or was granted.
     has_tried: bool,
     /// Whether it has not had to wait for permits so far. Then it does not count for `max_waiters`.
     pub(super) is_passing: bool,
@@ -34,7 +34,7 @@ pub(super) struct Remote {
 }
 
 impl Remote {
-    fn asks_the_same(&self, other: &Remote) -> bool {
+    fn has_same_terms(&self, other: &Remote) -> bool {
         (self.cost, self.terms) == (other.cost, other.terms)
     }
 }
@@ -57,7 +57,7 @@ impl Queue {
                 remote.followers = if is_first { u32::MAX } else { 0 };
                 state.passing += 1;
             }
-            (Place { queue: Arc::clone(self), at, deadline_ms }, is_first || state.leader(at).is_some())
+            (Place { queue: Arc::clone(self), at, deadline_ms }, is_first || state.predecessor(at).is_some())
         })
     }
 }
@@ -70,13 +70,13 @@ impl Place {
             if let Some(grant) = state.receive(at, now_ms >= self.deadline_ms) {
                 return (Ok(grant), None, None);
             }
-            let leader = state.leader(at);
-            let (turn, last) = match leader {
+            let predecessor = state.predecessor(at);
+            let (turn, last) = match predecessor {
                 _ if is_late => (Turn::TimedOut, None),
                 Some(_) => (Turn::Try, None),
                 None => state.turn(at, self.deadline_ms, now_ms, waker),
             };
-            (Err(turn), if turn == Turn::Try { state.begin_try(at, leader) } else { None }, last)
+            (Err(turn), if turn == Turn::Try { state.begin_try(at, predecessor) } else { None }, last)
         });
         wake([follower, None]);
         turn
@@ -93,7 +93,7 @@ impl Place {
         wake([first, None]);
     }
 
-    /// Notes that the caller's try was refused; returns whether it is the first one of its key.
+    /// Records that the caller's try was denied. Returns whether it is the first waiter of its key.
     pub(super) fn end_try(&self) -> bool {
         self.queue.update(|state| {
             state.end_try(self.at);
@@ -129,23 +129,24 @@ impl State {
         self.waiters.range((at.0, at.1 + 1)..).next().map(|(next, _)| *next).filter(|next| next.0 == at.0)
     }
 
-    /// Returns the waiter in front, if this one can try without waiting for its answer.
-    fn leader(&self, at: At) -> Option<At> {
-        let (before, leader) = self.waiters.range(..at).next_back().filter(|(before, _)| before.0 == at.0)?;
-        let (leader, own) = (&leader.remote, &self.waiters.get(&at)?.remote);
-        let is_refused = !self.waiters.get(&self.first(at.0)?)?.remote.has_tried;
-        let follows = leader.has_tried && leader.followers > 0 && leader.asks_the_same(own);
-        (follows && !own.has_tried && !is_refused).then_some(*before)
+    /// Returns the waiter in front, if this one can try without waiting for its reply.
+    fn predecessor(&self, at: At) -> Option<At> {
+        let (before, predecessor) = self.waiters.range(..at).next_back().filter(|(before, _)| before.0 == at.0)?;
+        let (predecessor, own) = (&predecessor.remote, &self.waiters.get(&at)?.remote);
+        let is_denied = !self.waiters.get(&self.first(at.0)?)?.remote.has_tried;
+        let follows = predecessor.has_tried && predecessor.followers > 0 && predecessor.has_same_terms(own);
+        (follows && !own.has_tried && !is_denied).then_some(*before)
     }
 
     /// Returns the waker of the next waiter, if that one can follow.
-    fn begin_try(&mut self, at: At, leader: Option<At>) -> Option<Waker> {
-        let followers =
-            leader.and_then(|leader| self.remote(leader)).map(|leader| mem::take(&mut leader.followers) - 1);
+    fn begin_try(&mut self, at: At, predecessor: Option<At>) -> Option<Waker> {
+        let followers = predecessor
+            .and_then(|predecessor| self.remote(predecessor))
+            .map(|predecessor| mem::take(&mut predecessor.followers) - 1);
         let waiter = self.waiters.get_mut(&at)?;
         (waiter.try_at_ms, waiter.remote.has_tried) = (NEVER, true);
         waiter.remote.followers = followers.unwrap_or(waiter.remote.followers);
-        let next = self.behind(at).filter(|next| self.leader(*next).is_some())?;
+        let next = self.behind(at).filter(|next| self.predecessor(*next).is_some())?;
         self.waiters.get_mut(&next)?.waker.take()
     }
 
@@ -172,7 +173,7 @@ impl State {
         let owner = {
             let own = &self.waiters.get(&at)?.remote;
             let mut equal =
-                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.asks_the_same(own));
+                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.has_same_terms(own));
             *equal.find(|(_, waiter)| waiter.remote.grant.is_some())?.0
         };
         let grant = self.take_grant(owner)?;

@@ -41,7 +41,7 @@ pub(super) struct State {
     pub(super) passing: usize,
     pub(super) grants: usize,
     pub(super) is_closed: bool,
-    /// The latest time at which a waiter outlived its deadline, until the one in front was refused.
+    /// The latest time at which a waiter outlived its deadline, until the one in front was denied.
     late_ms: Option<u64>,
 }
 
@@ -157,8 +157,8 @@ impl State {
         deadline_ms.saturating_add(GRACE_MS)
     }
 
-    /// Notes that the first waiter of a key was refused, and when it tries again. Returns whether that is in time.
-    pub(super) fn refuse(&mut self, at: At, try_at_ms: u64, is_saturated: bool) -> (bool, Vec<Waker>) {
+    /// Records that the first waiter of a key was denied, and when it tries again. Returns whether that is in time.
+    pub(super) fn record_denial(&mut self, at: At, try_at_ms: u64, is_saturated: bool) -> (bool, Vec<Waker>) {
         let mut wakers = Vec::new();
         let mut is_new = false;
         if !is_saturated {

@@ -1,4 +1,4 @@
-//! One caller that waits for a limiter that answers at once.
+//! One caller that waits for a synchronous limiter.
 
 use super::caller::{Caller, Line, Next};
 use super::error::WaitError;
@@ -18,7 +18,7 @@ use core::pin::pin;
 use core::task::{Poll, Waker};
 use core::time::Duration;
 
-/// A limiter that answers at once, so that [`Waiting`] can wait for it.
+/// A synchronous limiter that [`Waiting`] can wait for. It must wake its queue whenever permits are returned early.
 pub trait Permits {
     /// Returns the queue of the callers that wait for this limiter.
     fn queue(&self) -> &Arc<Queue>;
@@ -34,14 +34,14 @@ pub trait Permits {
     /// Decides like `check_at` or, without `take`, like `peek_at`. Counts nothing in `stats`.
     fn attempt(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool) -> Decision;
 
-    /// Does the same for a call that has `left_ms` of its timeout left. A store that cannot be used answers it
+    /// Decides a try of a call that has `left_ms` of its timeout left. A store that has failed treats it
     /// differently from a check.
     #[doc(hidden)]
     fn attempt_waiting(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool, _left_ms: Option<u64>) -> Decision {
         self.attempt(key, now_ms, cost, take)
     }
 
-    /// Counts the answer of a call that waited.
+    /// Adds the final decision of a waiting call to the stats.
     fn count(&self, decision: &Decision);
 
     /// Rolls back a grant that its caller never received, like `settle` to a cost of 0. Returns the permits.
@@ -51,7 +51,7 @@ pub trait Permits {
 /// What a caller that waits has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing more: this is the answer.
+    /// The wait is over, and this is its decision.
     Done(Decision),
     /// Poll again when the waker is called, or after this time.
     Sleep {
@@ -60,7 +60,7 @@ pub enum Step {
     },
 }
 
-/// A caller that waits for permits. Poll it to move it on. Dropping it ends the wait, and takes nothing.
+/// A caller that waits for permits. Poll it to advance it. Dropping it cancels the wait, and takes nothing.
 ///
 /// It keeps no reference to the limiter, so that other languages can store it. Pass the same limiter to each call.
 pub struct Waiting {
@@ -71,7 +71,7 @@ pub struct Waiting {
 impl Waiting {
     /// Creates a caller that waits for `cost` permits. It joins the queue when it is polled for the first time.
     ///
-    /// The timeout begins at that time too. Without one the caller waits for ever. With a timeout of 0 it does not wait.
+    /// The timeout starts at that time too. Without one the caller waits forever. With a timeout of 0 it does not wait.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -80,9 +80,9 @@ impl Waiting {
         Ok(Waiting { caller: Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), answer: None })
     }
 
-    /// Tries to take the permits if it is this caller's turn. Returns the answer, or how long to sleep.
+    /// Tries to take the permits if it is this caller's turn. Returns the decision, or how long to sleep.
     ///
-    /// After the answer it returns the same one again.
+    /// Once it has returned a decision, it keeps returning that one.
     ///
     /// # Errors
     /// If the limiter is closed, or as many callers wait as it allows.
@@ -101,7 +101,7 @@ impl Waiting {
         }
     }
 
-    /// Does the same as [`poll`](Waiting::poll), at `now_ms`.
+    /// Tries to take the permits if it is this caller's turn at `now_ms`. Returns the decision, or how long to sleep.
     ///
     /// # Errors
     /// As for [`poll`](Waiting::poll).
@@ -115,7 +115,7 @@ impl Waiting {
         let answer = loop {
             let take = match caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
-                Next::Look => false,
+                Next::Peek => false,
                 Next::Sleep(wait_ms) => return Ok(Step::Sleep { wait_ms }),
                 Next::Done(answer) => break answer,
             };
@@ -129,7 +129,7 @@ impl Waiting {
         self.answer.insert(answer).clone().map(Step::Done)
     }
 
-    /// Gives back the permits, if the answer was a grant that the caller can no longer receive; returns how many.
+    /// Rolls back a grant that the caller can no longer receive. Returns the number of permits.
     pub fn refund(self, limiter: &impl Permits) -> u32 {
         match &self.answer {
             Some(Ok(decision)) => limiter.give_back(self.caller.key.as_key(), decision),
@@ -137,7 +137,7 @@ impl Waiting {
         }
     }
 
-    /// Waits for the answer. `sleep` returns a future that ends after some time, as `tokio::time::sleep` does.
+    /// Awaits the decision. `sleep` returns a future that completes after the given time, as `tokio::time::sleep` does.
     ///
     /// # Errors
     /// As for [`poll`](Waiting::poll).
@@ -161,7 +161,7 @@ impl Waiting {
         .await
     }
 
-    /// Blocks the thread until there is an answer, but at most so long. Returns nothing if there is none yet.
+    /// Blocks the thread until there is a decision, for `at_most`. Returns `None` if there is none by then.
     ///
     /// # Errors
     /// As for [`poll`](Waiting::poll).
@@ -180,7 +180,7 @@ impl Waiting {
         Ok(if let Step::Done(decision) = step { Some(decision) } else { None })
     }
 
-    /// Blocks the thread until there is an answer.
+    /// Blocks the thread until there is a decision.
     ///
     /// # Errors
     /// As for [`poll`](Waiting::poll).
@@ -204,14 +204,14 @@ pub fn timeout_ms(timeout: Option<Duration>) -> u64 {
     })
 }
 
-/// Returns when the same call can succeed, if waiting helps. For limiters that answer later than at once.
+/// Returns when the same call can succeed, or `None` if it was allowed or waiting cannot help.
 #[must_use]
 pub fn retry_at(decision: &Decision, now_ms: u64) -> Option<u64> {
-    let is_refused = matches!(decision.kind, Kind::Denied | Kind::Saturated);
-    decision.retry_after_ms.filter(|_| is_refused).map(|wait_ms| now_ms + wait_ms)
+    let is_denied = matches!(decision.kind, Kind::Denied | Kind::Saturated);
+    decision.retry_after_ms.filter(|_| is_denied).map(|wait_ms| now_ms + wait_ms)
 }
 
-/// Returns the answer for a caller that gives up. If its last look found enough permits, they are for those in front.
+/// Returns the decision for a caller whose timeout has expired. Permits that its last peek found are for those in front.
 #[must_use]
 pub fn timed_out(mut decision: Decision) -> Decision {
     if decision.is_allowed() {
