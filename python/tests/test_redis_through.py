@@ -151,6 +151,25 @@ def test_a_call_without_a_turn_is_never_sent(client: Client) -> None:
     assert (first.result().degraded, len(sent), limiter.check("bob").remaining) == (False, 1, 4)
 
 
+def test_a_silent_shard_that_fills_the_slots_does_not_make_other_keys_fail_open(client: Client) -> None:
+    async def send(*args: str) -> Any:
+        if "silent" in args[3]:
+            await asyncio.Event().wait()
+        return client.execute_command(*args)
+
+    async def run() -> None:
+        limiter = shared(LIMIT, name="shards", store=redis_through(send))
+        await limiter.acheck("ada")
+        hanging = [asyncio.ensure_future(limiter.acheck(f"silent-{number}")) for number in range(16)]
+        await asyncio.sleep(0)
+        deciders = [(await limiter.acheck("ada")).decided_by for _ in range(5)]
+        await asyncio.gather(*hanging)
+        assert "nobody" not in deciders
+        assert "store" in deciders
+
+    asyncio.run(run())
+
+
 def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> None:
     with socket.socket() as reserved:
         reserved.bind(("127.0.0.1", 0))

@@ -6,6 +6,7 @@ use pyo3::prelude::*;
 use ratelimit_any::process_id;
 use ratelimit_core::driver::{Step, Task};
 use ratelimit_core::queue::timeout_ms;
+use ratelimit_redis_script::errors::NOT_SENT;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::mem;
@@ -100,9 +101,11 @@ impl ratelimit_redis_script::Client for Client {
         let (outbox, deadline) = (self.outbox.clone(), self.deadline);
         let slots = Arc::clone(&outbox.lock().slots);
         Box::pin(async move {
-            let slot = acquire_slot(slots, deadline).await.ok_or("the client has not answered earlier commands")?;
+            let slot = acquire_slot(Arc::clone(&slots), deadline).await.ok_or(NOT_SENT)?;
             let (sender, reply) = oneshot::channel();
-            let seconds = (deadline + GRACE_PERIOD).as_secs_f64();
+            // Late commands of a silent shard may hold only half of the slots, so that other shards stay reachable.
+            let has_room = 2 * (slots.available_permits() + 1) > usize::from(outbox.max_concurrency);
+            let seconds = (deadline + if has_room { GRACE_PERIOD } else { deadline / 2 }).as_secs_f64();
             outbox.post(Job::Send(Command { args, seconds, pending: Mutex::new(Some((sender, slot))) }));
             reply.await.unwrap_or_else(|_| Err("the command was not run".into()))
         })
@@ -114,12 +117,13 @@ impl ratelimit_redis_script::Client for Client {
     }
 }
 
-/// Waits for a free slot. A stale background command gives up, so that it does not delay newer ones.
+/// Waits for a free slot. It gives up just before the caller's deadline, so that the wait does not count as a timeout of
+/// the server. A stale background command gives up earlier, so that it does not delay newer ones.
 async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration) -> Option<OwnedSemaphorePermit> {
     let (mut slot, mut started) = (pin!(slots.acquire_owned()), None::<Instant>);
     poll_fn(|context| {
-        // Half, because the caller's deadline started earlier.
-        if IS_BACKGROUND.get() && started.is_some_and(|started| started.elapsed() >= deadline / 2) {
+        let timeout = if IS_BACKGROUND.get() { deadline / 2 } else { deadline - deadline / 10 };
+        if started.is_some_and(|started| started.elapsed() >= timeout) {
             return Poll::Ready(None);
         }
         started.get_or_insert_with(Instant::now);
