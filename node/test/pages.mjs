@@ -9,6 +9,16 @@ const git = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.
 /** Returns the blocks of JavaScript and TypeScript in a text. */
 export const blocksOf = (text) => [...text.matchAll(/^```[jt]s\n(.*?)^```$/gms)].map(([, block]) => block);
 
+/** Joins blocks into one program. A name that several blocks import is imported once. */
+export function programOf(blocks) {
+  const imports = new Set();
+  const body = blocks.join("\n").replace(/^import (?:\{ (.*) \}( from .*)|.*);\n/gm, (line, names, from) => {
+    for (const each of names?.split(", ").map((name) => `import { ${name} }${from};\n`) ?? [line]) imports.add(each);
+    return "";
+  });
+  return [...imports, body].join("");
+}
+
 function kindOf(code) {
   if (code.includes('"cloudflare:workers"')) return "worker";
   return /"ratelimit-rs\/(?!wasm)/.test(code) ? "web" : "plain";

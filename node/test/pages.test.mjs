@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { blocksOf, pagesOf } from "./pages.mjs";
+import { blocksOf, pagesOf, programOf } from "./pages.mjs";
 import { modules, project } from "./project.mjs";
 import { freePort, startRedis } from "./redis.mjs";
 
@@ -19,12 +19,7 @@ function withPorts(text) {
   return Object.entries(ports).reduce((text, [shown, used]) => text.replaceAll(shown, used), text);
 }
 
-/** Joins the blocks of a page to a program. Equal imports are joined to one. */
-function program(text) {
-  const imports = new Set();
-  const body = blocksOf(text).map((block) => block.replace(/^import .*;\n/gm, (line) => (imports.add(line), "")));
-  return [...imports, ...body].join("\n");
-}
+const program = (text) => programOf(blocksOf(text));
 
 /** Returns the examples in doc comments. Each is a program. */
 function documented(source) {

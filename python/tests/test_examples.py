@@ -86,6 +86,7 @@ def test_there_are_pages_with_python() -> None:
     assert set(PAGES) >= {
         "README.md",
         "docs/languages/python.md",
+        "docs/quickstart/python.md",
         "python/README.md",
         "python/ratelimit/usage-rules.md",
     }

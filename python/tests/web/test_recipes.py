@@ -1,9 +1,13 @@
-"""The web recipes of the manual refuse the requests that they should. The code is read from the pages."""
+"""The web recipes of the manual deny the requests that they should. The code is read from the pages."""
 
 import functools
+import json
 import re
+import subprocess
+import sys
 from collections import ChainMap
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -27,39 +31,36 @@ from ratelimit.web import RateLimit, _limiters
 
 ROOT = Path(__file__).parents[3]
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-PAGES = [
-    text for page in sorted(ROOT.glob("docs/**/*.md")) if "from ratelimit.web" in (text := page.read_text("utf-8"))
-]
-TEXT = "\n".join(PAGES)
+QUICK_START = "quickstart/python.md"
+WEB = "languages/python-web.md"
+LOGIN = "guides/login.md"
+PLANS = "guides/plans.md"
+MIGRATING = "guides/migrating.md"
 
 
 class Page(dict[str, Any]):
-    """The names that the pages define. A page runs when one of its names is first used."""
+    """Runs a page, or its first `blocks` code blocks, and holds the names that they define."""
 
-    def __init__(self, redis_url: str) -> None:
-        self.programs = ["\n".join(FENCE.findall(text)).replace("redis://localhost:6379", redis_url) for text in PAGES]
-
-    def __missing__(self, name: str) -> Any:
-        for program in self.programs:
-            if re.search(rf"^({name} =|(def|class) {name}\()", program, re.MULTILINE):
-                defined: dict[str, Any] = {"__name__": "page"}
-                exec(program, defined)
-                self.update(defined)
-                return self[name]
-        raise KeyError(name)
+    def __init__(self, name: str, redis_url: str, blocks: int | None = None) -> None:
+        super().__init__(__name__="page")
+        self.text = (ROOT / "docs" / name).read_text("utf-8")
+        exec("\n".join(FENCE.findall(self.text)[:blocks]).replace("redis://localhost:6379", redis_url), self)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
-        [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", TEXT))
+        [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", self.text))
         return eval(around.format(code.replace("…", '"/", view')), vars(ratelimit.web) | names, ChainMap(names, self))
 
     def with_option(self, start: str) -> Any:
         return self.inline(start, 'RateLimit("2/hour", {})')
 
 
+Load = Callable[..., Page]
+
+
 @pytest.fixture
-def page(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """Runs the pages with the stores of the test, and a time in memory that stands still."""
+def load(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Load:
+    """Returns a function that runs a page with the test's Redis. In-memory limits get a clock that stands still."""
     make = _limiters.Limiters.make
 
     def make_still(self: Any, policies: Any, suffix: str = "") -> Any:
@@ -68,26 +69,57 @@ def page(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Any:
         return ratelimit.Limiter(policies, **{"clock": ratelimit.ManualClock(), **self.options})
 
     monkeypatch.setattr(_limiters.Limiters, "make", make_still)
-    return Page(redis.url)
+    return functools.partial(Page, redis_url=redis.url)
 
 
-@pytest.mark.parametrize(("app", "method", "url", "allowed"), [
-    ("app", "GET", "/openapi.json", 100),
-    ("app", "POST", "/reports", 5),
-    ("web", "GET", "/search", 5),
-    ("web", "GET", "/quota", 100),
-    ("asgi_app", "GET", "/", 100),
-    ("wsgi_app", "GET", "/", 100),
-    ("api", "GET", "/items/1", 10),
-    ("api", "GET", "/feed", 60),
-    ("service", "GET", "/", 5),
-    ("shop", "GET", "/", 5),
+@pytest.mark.parametrize(("name", "app", "method", "url", "allowed"), [
+    (WEB, "app", "GET", "/openapi.json", 100),
+    (WEB, "app", "POST", "/reports", 5),
+    (WEB, "web", "GET", "/search", 5),
+    (WEB, "web", "GET", "/quota", 100),
+    (WEB, "asgi_app", "GET", "/", 100),
+    (WEB, "wsgi_app", "GET", "/", 100),
+    (WEB, "api", "GET", "/items/1", 10),
+    (WEB, "api", "GET", "/feed", 60),
+    (MIGRATING, "service", "GET", "/", 5),
+    (MIGRATING, "shop", "GET", "/", 5),
 ])  # fmt: skip
-def test_an_application_allows_its_limit(page: Page, app: str, method: str, url: str, allowed: int) -> None:
-    assert passed(page[app], url, method, allowed + 2) == allowed
+def test_an_application_allows_its_limit(load: Load, name: str, app: str, method: str, url: str, allowed: int) -> None:
+    assert passed(load(name)[app], url, method, allowed + 2) == allowed
 
 
-def test_defaults_count_as_in_other_limiters(page: Page) -> None:
+@contextmanager
+def outage(redis: Redis) -> Iterator[None]:
+    """Suspends Redis, and then waits until the circuit breaker has closed, for the sake of later tests."""
+    try:
+        with redis.stopped():
+            yield
+    finally:
+        ratelimit.shared("1/day", name="probe", store=redis.url).ready(60)
+
+
+def test_the_quick_start(load: Load, redis: Redis) -> None:
+    assert [passed(load(QUICK_START, blocks=1)["app"]) for _ in range(2)] == [5, 5]
+    apps = [load(QUICK_START)["app"] for _ in range(2)]
+    assert [passed(app, peer="192.0.2.50") for app in apps] == [5, 0]
+    with outage(redis):
+        assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
+
+
+def test_processes_share_a_limit(load: Load) -> None:
+    apps = [load(WEB)["distributed"].asgi(Response()) for _ in range(2)]
+    assert [passed(app, times=101, peer="192.0.2.52") for app in apps] == [100, 0]
+
+
+def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
+    blocks = FENCE.findall((ROOT / "docs/guides/tests.md").read_text("utf-8"))
+    (tmp_path / "test_page.py").write_text("\n".join(blocks))
+    run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (run.returncode, "3 passed" in run.stdout) == (0, True), run.stdout
+
+
+def test_defaults_count_as_in_other_limiters(load: Load) -> None:
+    page = load(MIGRATING)
     group = Blueprint("group", "group")
     page.inline('RateLimit("5/minute", per_route', blueprint=group)
     for url in ("/a", "/b"):
@@ -97,11 +129,11 @@ def test_defaults_count_as_in_other_limiters(page: Page) -> None:
     page["shop"].register_blueprint(group, url_prefix="/group")
     assert [passed(page[app], url, times=101) for app in ("service", "shop") for url in ("/a", "/b")] == [100] * 4
     assert [passed(page["shop"], url) for url in ("/group/a", "/group/b")] == [5, 5]
-    assert passed(page["api"], "/health", times=12) == 12
+    assert passed(load(WEB)["api"], "/health", times=12) == 12
 
 
-def test_a_route_of_starlette(page: Page) -> None:
-    route = page.inline("Route(", Route=Route, Middleware=Middleware, view=lambda _: Response())
+def test_a_route_of_starlette(load: Load) -> None:
+    route = load(WEB).inline("Route(", Route=Route, Middleware=Middleware, view=lambda _: Response())
     assert passed(Starlette(routes=[route])) == 5
 
 
@@ -122,20 +154,27 @@ def logged_in(limit: RateLimit, **state: Any) -> Any:
     ("by_user_or_address", None, [20, 0, 20]),
     ("by_plan", "ada", [10, 0, 0]),
 ])  # fmt: skip
-def test_keys(page: Page, name: str, user: str | None, allowed: list[int]) -> None:
+def test_keys(load: Load, name: str, user: str | None, allowed: list[int]) -> None:
+    page = load(PLANS if name == "by_plan" else WEB)
     app, peers = logged_in(page[name], user=user, plan="free"), ["2001:db8::1", "2001:db8::2", "192.0.2.1"]
     assert [passed(app, times=count + 1, peer=peer) for count, peer in zip(allowed, peers, strict=True)] == allowed
     assert call(logged_in(page[name], user="bob", plan="free")).status == 200
 
 
-def test_plans(page: Page) -> None:
+def test_an_api_key(load: Load) -> None:
+    app = load(WEB)["by_api_key"].asgi(Response())
+    assert (passed(app, times=1001, lines=[("x-api-key", b"a")]), call(app).status) == (1000, 403)
+
+
+def test_plans(load: Load) -> None:
+    page = load(PLANS)
     apps = [logged_in(page["by_plan"], user="ada", plan=plan) for plan in ("paid", "staff")]
     assert [passed(app, times=1001) for app in apps] == [1000, 1001]
 
 
 @pytest.mark.parametrize("name", ["behind_one_proxy", "behind_a_network"])
-def test_proxies(page: Page, name: str) -> None:
-    ask = functools.partial(passed, page[name].asgi(Response()), times=101, peer="10.0.0.1")
+def test_proxies(load: Load, name: str) -> None:
+    ask = functools.partial(passed, load(WEB)[name].asgi(Response()), times=101, peer="10.0.0.1")
     chains = [b"203.0.113.9", b"192.0.2.6, 203.0.113.9", b"203.0.113.8"]
     assert [ask(lines=[("x-forwarded-for", chain)]) for chain in chains] == [100, 0, 100]
 
@@ -150,12 +189,14 @@ def test_the_service_of_the_readme(redis: Redis, monkeypatch: pytest.MonkeyPatch
     assert other_worker.remaining("192.0.2.77") == (0 if is_shared else 100)
 
 
-def test_a_changed_plan_keeps_the_counts(page: Page) -> None:
+def test_a_changed_plan_keeps_the_counts(load: Load) -> None:
+    page = load(PLANS)
     apps = [logged_in(page["by_customer"], user="ada", limits=f"sliding {limit}/day") for limit in (3, 2, 5)]
     assert [passed(app) for app in apps] == [3, 0, 2]
 
 
-def test_own_answers(page: Page) -> None:
+def test_custom_responses(load: Load) -> None:
+    page = load(WEB)
     polite = page["polite"].asgi(Response())
     assert (passed(polite), call(polite).body) == (5, b'{"wait": 60.0}')
     assert (passed(page["web"], "/search"), call(page["web"], "/search").body) == (5, b"Come back in 1 s")
@@ -164,28 +205,66 @@ def test_own_answers(page: Page) -> None:
     assert passed(page["app"], "/guarded") == 2
 
 
-def test_a_reset_and_a_clock(page: Page) -> None:
-    tested = page["tested"].asgi(Response())
+def test_a_reset(load: Load) -> None:
+    page = load(WEB)
     for _ in range(2):
-        assert (passed(page["app"], "/reports", "POST", peer="203.0.113.9"), passed(tested)) == (5, 1)
+        assert passed(page["app"], "/reports", "POST", peer="203.0.113.9") == 5
         page.inline("reports.limiter.reset")
-        page["clock"].advance(60_000)
+
+
+def test_a_manual_clock(load: Load) -> None:
+    clock = ratelimit.ManualClock()
+    app = load("guides/tests.md").inline('RateLimit("1/minute"', clock=clock).asgi(Response())
+    for _ in range(2):
+        assert passed(app) == 1
+        clock.advance(60_000)
+
+
+def log_in(app: Any, url: str, forwarded_for: str, passwords: list[str], username: str = "ada") -> list[int]:
+    """Tries each password through a load balancer, and returns the statuses."""
+    lines = [("x-forwarded-for", forwarded_for.encode()), ("content-type", b"application/json")]
+    bodies = [json.dumps({"username": username, "password": password}).encode() for password in passwords]
+    return [call(app, url, "POST", peer="10.0.0.1", lines=lines, body=[body]).status for body in bodies]
+
+
+RIGHT, WRONG = ["correct horse"], ["guess"]
+
+
+def test_a_login_behind_a_load_balancer(load: Load, redis: Redis) -> None:
+    app, other_worker = (load(LOGIN, blocks=1)["app"] for _ in range(2))
+    expected = [200] * 6 + [401] * 5 + [429]
+    assert log_in(app, "/login", "203.0.113.1", RIGHT * 6 + WRONG * 6) == expected
+    assert log_in(other_worker, "/login", "192.0.2.1, 203.0.113.1", RIGHT) == [429]
+    assert log_in(app, "/login", "203.0.113.2", WRONG * 3) == [401] * 3
+    with outage(redis):
+        assert log_in(app, "/login", "203.0.113.2", RIGHT * 6 + WRONG * 6) == expected
+        assert log_in(app, "/login", "203.0.113.1", RIGHT) == [429]
+
+
+def test_a_lockout(load: Load) -> None:
+    page = load(LOGIN)
+    attempt = functools.partial(log_in, page["app"], "/signin")
+    assert attempt("203.0.113.3", RIGHT + WRONG * 5 + RIGHT, "Ada") == [200, *[401] * 5, 429]
+    assert page["per_account"].limiter.peek(("203.0.113.3", "ada")).retry_after > 14 * 60
+    assert attempt("203.0.113.4", RIGHT) == [200]
+    assert [attempt("203.0.113.3", WRONG, f"user{number}") for number in range(16)] == [[401]] * 15 + [[429]]
+    assert [call(page["app"], "/signin", "POST", body=[body]).status for body in (b"", b"[]", b"{}")] == [422] * 3
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
-@pytest.mark.parametrize(("option", "right", "wrong"), [
-    ("refund_if=lambda status: status <", 200, 401),
-    ("refund_if=lambda status: status ==", 200, 401),
-    ("refund_if=[", 302, 200),
+@pytest.mark.parametrize(("name", "option", "right", "wrong"), [
+    (LOGIN, "refund_if=lambda status: status <", 200, 401),
+    (MIGRATING, "refund_if=lambda status: status ==", 200, 401),
+    (LOGIN, "refund_if=[", 302, 200),
 ])  # fmt: skip
-def test_only_failed_logins_count(page: Page, interface: str, option: str, right: int, wrong: int) -> None:
-    limit, sent = page.with_option(option), [right] * 3 + [wrong] * 3
+def test_only_failed_logins_count(load: Load, interface: str, name: str, option: str, right: int, wrong: int) -> None:
+    limit, sent = load(name).with_option(option), [right] * 3 + [wrong] * 3
     assert [INTERFACES[interface]([limit], Sent(status=status)).status for status in sent] == [*sent[:5], 429]
 
 
-def test_a_login_that_always_redirects(page: Page) -> None:
-    client, passwords = page["site"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
-    assert [client.post("/login", data={"password": word}).status_code for word in passwords] == [302] * 11 + [429]
+def test_a_login_that_always_redirects(load: Load) -> None:
+    client, passwords = load(LOGIN)["site"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
+    assert [client.post("/session", data={"password": word}).status_code for word in passwords] == [302] * 11 + [429]
 
 
 @pytest.fixture(scope="module")
@@ -198,22 +277,13 @@ def ada() -> Iterator[Any]:
     user.delete()
 
 
-def test_the_login_view_of_django(page: Page, ada: Any) -> None:
+def test_the_login_view_of_django(load: Load, ada: Any) -> None:
     from django.contrib.auth.views import LoginView
 
-    with django_site("wsgi", [page.inline('path("login/', path=path, LoginView=LoginView)]) as app:
+    with django_site("wsgi", [load(LOGIN).inline('path("login/', path=path, LoginView=LoginView)]) as app:
         forms = [{"username": "ada", "password": word} for word in ["right"] * 6 + ["wrong"] * 6]
         assert [Client().post("/login/", form).status_code for form in forms] == [302] * 6 + [200] * 5 + [429]
         assert call(app, "/login/").status == 200
-
-
-def test_a_lockout(page: Page, ada: Any) -> None:
-    from django.contrib.auth.views import LoginView
-
-    with django_site("wsgi", [path("", page["locking"].django(LoginView.as_view()))]):
-        answers = [Client().post("/", {"username": "ada", "password": word}) for word in ["right", *"abcde", "right"]]
-    assert [answer.status_code for answer in answers] == [302, *[200] * 5, 429]
-    assert answers[-1].headers["retry-after"] == "900"
 
 
 def hello(_: Any) -> HttpResponse:
@@ -221,10 +291,11 @@ def hello(_: Any) -> HttpResponse:
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
-def test_the_views_of_django(page: Page, server: str) -> None:
+def test_the_views_of_django(load: Load, server: str) -> None:
+    page, migrating = load(WEB), load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes", "dict({})") | {"post": staticmethod(hello)})
-    views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), page["view"], hello]
-    views += [page.with_option(option).django(hello) for option in ("skip=lambda", "key=by_header")]
+    views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), migrating["view"], hello]
+    views += [migrating.with_option(option).django(hello) for option in ("skip=lambda", "key=by_header")]
     urls = [path(str(number), view) for number, view in enumerate(views)]
     with django_site(server, urls, MIDDLEWARE=page["MIDDLEWARE"], RATELIMIT=page["RATELIMIT"]) as app:
         for number, allowed in enumerate([3, 3, 3, 5, 100, 2, 2]):
@@ -236,7 +307,8 @@ def test_the_views_of_django(page: Page, server: str) -> None:
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
-def test_the_user_or_the_address_in_django(page: Page, server: str, ada: Any) -> None:
+def test_the_user_or_the_address_in_django(load: Load, server: str, ada: Any) -> None:
+    page = load(MIGRATING)
     with django_site(server, [path("", hello)], RATELIMIT=page.with_option("key=lambda request: str(")) as app:
         client = Client()
         client.force_login(ada)
@@ -244,8 +316,8 @@ def test_the_user_or_the_address_in_django(page: Page, server: str, ada: Any) ->
         assert [passed(app, lines=session), passed(app, lines=session, peer="192.0.2.2"), passed(app)] == [2, 0, 2]
 
 
-def test_a_view_sees_the_refusal_of_a_dry_run(page: Page) -> None:
-    app = FastAPI()
+def test_a_view_sees_the_denial_of_a_dry_run(load: Load) -> None:
+    page, app = load(MIGRATING), FastAPI()
 
     @app.get("/", dependencies=[page.with_option("dry_run=True").fastapi()])
     async def view(request: Request) -> Any:
