@@ -8,8 +8,9 @@ const MODEL = "small";
 const MAX_TOKENS = 4000; // An estimate: the actual cost is known only from the response.
 
 const store = process.env.REDIS_URL ?? "memory://";
-const requests = shared("bucket 600/minute", { name: "model-requests", store });
-const tokens = shared("bucket 60000/minute", { name: "model-tokens", store });
+// If Redis fails, each process keeps limiting by itself.
+const requests = shared("bucket 600/minute", { name: "model-requests", store, onStoreError: "local" });
+const tokens = shared("bucket 60000/minute", { name: "model-tokens", store, onStoreError: "local" });
 
 async function ask(prompt) {
   for (;;) {

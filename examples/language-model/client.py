@@ -12,8 +12,10 @@ import httpx
 import ratelimit
 
 MODEL, ESTIMATE = "small", 4000
-requests = ratelimit.shared("bucket 600/minute", name="model-requests", store=os.environ["REDIS_URL"])
-tokens = ratelimit.shared("bucket 60000/minute", name="model-tokens", store=os.environ["REDIS_URL"])
+# If Redis fails, each process keeps limiting by itself.
+URL = os.environ["REDIS_URL"]
+requests = ratelimit.shared("bucket 600/minute", name="model-requests", store=URL, on_store_error="local")
+tokens = ratelimit.shared("bucket 60000/minute", name="model-tokens", store=URL, on_store_error="local")
 api = httpx.Client(base_url=os.environ["API"], timeout=60)
 
 

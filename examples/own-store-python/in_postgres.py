@@ -45,7 +45,8 @@ async def main(address: str) -> None:
         async def increment(key: str, window: int, expires_at_ms: int) -> int:
             return int(await pool.fetchval(INCREMENT, key, window, expires_at_ms))
 
-        logins = ratelimit.shared("5/minute", name="login", store=increment)
+        # If the database fails, this process keeps limiting by itself.
+        logins = ratelimit.shared("5/minute", name="login", store=increment, on_store_error="local")
         decisions = await asyncio.gather(*(logins.acheck("ada") for _ in range(7)))
         print(sum(map(bool, decisions)), "of", len(decisions), "logins are allowed")
         # Run this periodically, for example once a minute.

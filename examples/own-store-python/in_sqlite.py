@@ -49,7 +49,8 @@ class Counts(threading.local):
 def main(path: str) -> None:
     """Makes several login attempts."""
     counts = Counts(path)
-    logins = ratelimit.shared("5/minute", name="login", store=counts.increment)
+    # If the database fails, this process keeps limiting by itself.
+    logins = ratelimit.shared("5/minute", name="login", store=counts.increment, on_store_error="local")
     for _ in range(7):
         decision = logins.check("ada")
         print(f"{decision.kind}, {decision.remaining} left")

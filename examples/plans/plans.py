@@ -15,7 +15,8 @@ import ratelimit
 from ratelimit.web import RateLimit, by_header
 
 # The policy string is part of the storage key: changing it resets the counters. All plans must use the same window.
-api = ratelimit.shared("sliding 100/day", name="api", store=os.environ["REDIS_URL"])
+# If the store fails, each process keeps limiting by itself. The default would allow every request.
+api = ratelimit.shared("sliding 100/day", name="api", store=os.environ["REDIS_URL"], on_store_error="local")
 
 
 def plan_of(request: Request) -> ratelimit.SharedLimiter:

@@ -20,7 +20,7 @@ from urllib.request import urlopen
 
 WORKERS = 3
 REQUESTS = 80
-PATIENCE_S = 60
+TIMEOUT_S = 60
 
 
 def free_port() -> int:
@@ -32,7 +32,7 @@ def free_port() -> int:
 
 def wait_for(port: int) -> None:
     """Waits until a server accepts connections."""
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while True:
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
             return
@@ -46,9 +46,9 @@ def ask(port: int) -> int:
     try:
         with urlopen(f"http://127.0.0.1:{port}/") as response:
             return int(response.status)
-    except HTTPError as refused:
-        refused.close()
-        return refused.code
+    except HTTPError as denied:
+        denied.close()
+        return denied.code
 
 
 def main() -> None:
@@ -76,7 +76,7 @@ def main() -> None:
             asked = workers * REQUESTS
             answers = Counter(zip(asked, threads.map(ask, asked), strict=True))
         for number, port in enumerate(workers, 1):
-            print(f"worker {number}: {answers[port, 200]} requests allowed, {answers[port, 429]} refused")
+            print(f"worker {number}: {answers[port, 200]} requests allowed, {answers[port, 429]} denied")
         print(f"together: {sum(answers[port, 200] for port in workers)} allowed. The limit is 100")
 
 
