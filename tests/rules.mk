@@ -20,6 +20,12 @@ mutants: ## List small changes of core that no test finds. An hour, or a part wi
 		$(addprefix --cargo-arg=--test=,vectors facts contract properties allocation serde faults) $(ARGS) \
 		|| [ $$? = 3 ]
 
+mutants-driver: ## The same for failure handling, judged by the simulation. Three hours, or a part with ARGS='--shard 0/9'
+	@$(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
+	@mkdir -p $(TARGET)
+	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 120 \
+		--sharding round-robin $(addprefix --cargo-arg=--test=,supervisor quotas waiting simulation) $(ARGS) || [ $$? = 3 ]
+
 fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
 	rustup toolchain install nightly --profile minimal --no-self-update
 	@$(CARGO) fuzz --version 2>/dev/null | grep -q ' $(FUZZ)$$' || $(CARGO) install --locked cargo-fuzz@$(FUZZ)
@@ -62,4 +68,4 @@ simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATI
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: soak mutants fuzz miri tsan msrv host-kills simulate simulate-cluster
+.PHONY: soak mutants mutants-driver fuzz miri tsan msrv host-kills simulate simulate-cluster
