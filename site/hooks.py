@@ -119,7 +119,7 @@ def api_files(config: MkDocsConfig) -> Iterator[File]:
     )
     content = f"# Rust API\n\n{intro}\n\n| crate | description |\n|---|---|\n{rows}"
     yield File.generated(config, "api/rust.md", content=content)
-    for file in PLAYGROUND.iterdir():
+    for file in PLAYGROUND.glob("*"):
         yield File.generated(config, f"playground/{file.name}", abs_src_path=str(file))
 
 
