@@ -1,4 +1,4 @@
-//! Where a limiter reads the time: the system, a manual clock or a function of the caller.
+//! Time sources: the system clock, a manual clock, or a caller-supplied function.
 
 #[cfg(all(feature = "std", target_os = "linux", target_arch = "x86_64", not(miri)))]
 mod recent;
@@ -14,11 +14,11 @@ use alloc::{sync::Weak, vec::Vec};
 use core::fmt;
 use core::sync::atomic::{AtomicU64, Ordering};
 
-/// Tells a limiter the time in milliseconds.
+/// A limiter's time source, in milliseconds.
 ///
-/// The system clock is Unix time, read once and then advanced by the machine's boot clock. So windows align to UTC,
-/// [`check`](crate::Limiter::check) and [`check_at`](crate::Limiter::check_at) with Unix time agree, setting the
-/// machine's clock changes nothing, and on Linux time counts while the machine sleeps.
+/// The system clock reads Unix time once and then advances with the machine's boot clock. Windows therefore align to
+/// UTC, and [`check`](crate::Limiter::check) agrees with [`check_at`](crate::Limiter::check_at) given Unix time.
+/// Changing the wall clock has no effect. On Linux, time keeps running while the machine is suspended.
 #[derive(Clone)]
 pub struct Clock(Source);
 
@@ -32,8 +32,8 @@ enum Source {
 
 /// The time of one call.
 ///
-/// The system clock has a cheap reading, which can be late by some milliseconds, and a precise one. A clock that the
-/// caller gave is read once, so both readings are the same.
+/// The system clock has a cheap coarse reading, which can lag by a few milliseconds, and a precise one. A
+/// caller-supplied clock is read once, so both readings are equal.
 #[derive(Clone, Copy)]
 pub(crate) enum Time {
     #[cfg(feature = "std")]
@@ -49,20 +49,20 @@ impl Clock {
         Clock(Source::System)
     }
 
-    /// Creates a clock from a function that returns milliseconds. A value above `2^52-1` counts as `2^52-1`.
+    /// Creates a clock from a function that returns milliseconds. Values above `2^52-1` are clamped.
     ///
-    /// The function is called once for each call of the limiter, with no lock held.
+    /// The function is called once per limiter call, with no lock held.
     pub fn from_fn(now_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Clock {
         Clock(Source::Host(Arc::new(now_ms)))
     }
 
-    /// Returns the time.
+    /// Returns the current time in milliseconds.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.time().precise_ms()
     }
 
-    /// Wakes callers when the time moves, if this is a manual clock. Other clocks need a timer for that.
+    /// Registers waiters to wake when a manual clock moves. With any other clock they need a timer.
     #[cfg(feature = "std")]
     pub(crate) fn add_sleepers<S: Sleepers + 'static>(&self, sleepers: &Arc<S>) {
         if let Source::Manual(manual) = &self.0 {
@@ -70,7 +70,7 @@ impl Clock {
         }
     }
 
-    /// Returns whether the clock wakes the callers that it knows.
+    /// Returns whether the clock itself wakes registered waiters.
     pub(crate) fn wakes_sleepers(&self) -> bool {
         cfg!(feature = "std") && matches!(self.0, Source::Manual(_))
     }
@@ -99,7 +99,7 @@ impl Source {
 }
 
 impl Time {
-    /// Returns the time, which can be late by up to [`MAX_LAG_MS`](crate::algorithm::MAX_LAG_MS).
+    /// Returns the coarse time, which can lag by up to [`MAX_LAG_MS`](crate::algorithm::MAX_LAG_MS).
     #[inline(always)]
     pub(crate) fn coarse_ms(self) -> u64 {
         match self {
@@ -119,7 +119,7 @@ impl Time {
         }
     }
 
-    /// Returns the exact time, and adds to the cheap reading the time that the machine has slept.
+    /// Returns the precise time, and corrects the coarse clock for any time spent suspended.
     pub(crate) fn synchronized_ms(self) -> u64 {
         #[cfg(feature = "std")]
         if let Time::System = self {
@@ -140,7 +140,7 @@ impl fmt::Debug for Clock {
     }
 }
 
-/// A clock for tests: it stands still until it is moved. Clones share one time.
+/// A clock for tests that moves only when you set or advance it. Clones share the same time.
 ///
 /// ```
 /// use ratelimit_core::{Config, Limiter, ManualClock, Policy};
@@ -161,17 +161,17 @@ pub struct ManualClock(Arc<Manual>);
 #[derive(Default)]
 struct Manual {
     now_ms: AtomicU64,
-    /// What to wake when the time moves.
+    /// Waiters to wake when the time changes.
     #[cfg(feature = "std")]
     sleepers: Lock<Vec<Weak<dyn Sleepers>>>,
 }
 
-/// No function of another crate runs while the list is locked, so a panic leaves it whole.
+/// No foreign code runs while the list is locked, so a panic cannot leave it inconsistent.
 #[cfg(feature = "std")]
 impl core::panic::RefUnwindSafe for Manual {}
 
 impl ManualClock {
-    /// Creates a clock that shows `now_ms`.
+    /// Creates a clock set to `now_ms`.
     ///
     /// # Errors
     /// If `now_ms` is above `2^52-1`.
@@ -181,13 +181,13 @@ impl ManualClock {
         Ok(clock)
     }
 
-    /// Returns the time.
+    /// Returns the current time in milliseconds.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.0.now_ms.load(Ordering::Relaxed)
     }
 
-    /// Sets the time, forwards or back.
+    /// Sets the time in milliseconds. It may move backwards.
     ///
     /// # Errors
     /// If `now_ms` is above `2^52-1`. The clock is then unchanged.
@@ -197,7 +197,7 @@ impl ManualClock {
         Ok(())
     }
 
-    /// Moves the time forwards.
+    /// Advances the time by `ms` milliseconds.
     ///
     /// # Errors
     /// If `ms` or the new time is above `2^52-1`. The clock is then unchanged.
@@ -224,7 +224,7 @@ impl ManualClock {
     #[cfg(not(feature = "std"))]
     fn wake_sleepers(&self) {}
 
-    /// Adds what is woken when the time moves.
+    /// Registers waiters to wake when the time changes.
     #[cfg(feature = "std")]
     fn add_sleepers(&self, sleepers: Weak<dyn Sleepers>) {
         let mut all = self.0.sleepers.lock();

@@ -25,15 +25,15 @@ pub const DEFAULT_MAX_WAITERS: u32 = 10_000;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Config {
-    /// 1 to 4 policies. All of them must allow a call.
+    /// 1 to 4 policies. A call is allowed only if all of them allow it.
     pub policies: Vec<Policy>,
-    /// How many keys can be stored, `1 ..= 2^32-1`. When the table is full, new keys are refused.
+    /// The cap on stored keys, `1 ..= 2^32-1`. At the cap, new keys are denied as saturated.
     pub max_identities: u64,
-    /// The clock for calls without a time of their own.
+    /// The clock for calls that do not pass a time.
     pub clock: Clock,
-    /// How many calls can wait for permits at the same time, for all keys together.
+    /// The maximum number of calls waiting for permits, across all keys.
     pub max_waiters: u32,
-    /// For how many milliseconds a denied check blocks its key.
+    /// How long a denied check blocks its key, in milliseconds. `None` disables lockouts.
     pub lockout_ms: Option<u64>,
 }
 
@@ -62,24 +62,25 @@ impl Config {
         Config::with_clock(policies, Clock::system())
     }
 
-    /// Sets how many keys can be stored.
+    /// Sets the cap on stored keys. The default is 100,000. At the cap, new keys are denied as saturated.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> Config {
         self.max_identities = max_identities;
         self
     }
 
-    /// Sets how many calls can wait for permits at the same time. By default 10,000; with 0 none can wait.
+    /// Sets the maximum number of calls waiting for permits. The default is 10,000; 0 disables waiting.
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> Config {
         self.max_waiters = max_waiters;
         self
     }
 
-    /// Lets a denied check [block](crate::Limiter::block) its key, for 1 ms to 366 days.
+    /// Enables lockouts: a denied check [blocks](crate::Limiter::block) its key for `lockout_ms`, 1 ms to 366 days.
     ///
-    /// Checks in the block do not extend it. Peeks and calls that wait begin none. With an account as the key, strangers
-    /// can lock its owner out.
+    /// Checks during the block do not extend it. Peeks and waiting calls never start a lockout.
+    ///
+    /// If the key is an account name, anyone can lock its owner out.
     #[must_use]
     pub fn lockout_ms(mut self, lockout_ms: u64) -> Config {
         self.lockout_ms = Some(lockout_ms);
@@ -94,7 +95,7 @@ impl Config {
     }
 }
 
-/// Reads one or several policies, like [`Policy::parse_stack`]; with the system clock.
+/// Parses a policy string with [`Policy::parse_stack`], and uses the system clock.
 #[cfg(feature = "std")]
 impl core::str::FromStr for Config {
     type Err = crate::Error;

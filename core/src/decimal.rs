@@ -1,7 +1,7 @@
-//! Decimal numbers, written without Rust's formatting. That is several times slower, and adds kilobytes to the wasm build.
+//! Decimal formatting without `core::fmt`, which is several times slower and adds kilobytes to the wasm build.
 
-/// Writes a number at the end of a buffer, two digits at a time; returns where it begins.
-// It is fast because its code is small: between two requests the processor drops it from its cache.
+/// Writes a number at the end of a buffer, two digits at a time, and returns its start index.
+// Small code is faster here, because it is evicted from the instruction cache between requests.
 #[inline(never)]
 pub(crate) fn put(room: &mut [u8], mut number: u64) -> usize {
     let mut first = room.len();
@@ -10,7 +10,7 @@ pub(crate) fn put(room: &mut [u8], mut number: u64) -> usize {
         [*tens, *ones] = [b'0' | (pair / 10), b'0' | (pair % 10)];
         number /= 100;
         if number == 0 {
-            // Without the zero that a pair of one digit begins with.
+            // Skip the leading zero of a single-digit pair.
             return first - if pair < 10 { 1 } else { 2 };
         }
         first -= 2;
@@ -25,7 +25,7 @@ pub(crate) struct Decimal {
 }
 
 impl Decimal {
-    /// Digits of the largest number of 128 bits.
+    /// Digits in `u128::MAX`.
     const LONGEST: usize = 39;
 
     pub(crate) fn of(number: u64) -> Decimal {
@@ -34,7 +34,7 @@ impl Decimal {
         Decimal { signs, first }
     }
 
-    /// Converts a number of 128 bits, by long division of its quarters. This is rare, so short code is better than fast code.
+    /// Converts a `u128` by long division in 32-bit limbs. This is rare, so code size matters more than speed.
     #[cold]
     pub(crate) fn of_wide(mut number: u128) -> Decimal {
         let mut decimal = Decimal { signs: [b'0'; Decimal::LONGEST], first: Decimal::LONGEST };

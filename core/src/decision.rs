@@ -1,19 +1,19 @@
-//! The answer of a limiter.
+//! The result of a check.
 
 use core::fmt;
 
-/// The four kinds of answer.
+/// The outcome of a check: allowed, or one of three reasons for denial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub enum Kind {
     /// The permits were taken (or, for a peek, could be).
     #[default]
     Allowed,
-    /// Too few permits are left now. Nothing was taken.
+    /// Not enough permits remain right now. Nothing was taken.
     Denied,
-    /// The key is new, and `max_identities` other keys are stored. Nothing was taken.
+    /// The key is new and the limiter already holds `max_identities` keys. Nothing was taken.
     Saturated,
-    /// The cost is above the limit, so waiting never helps. Nothing was taken.
+    /// The cost exceeds the limit, so retrying never helps. Nothing was taken.
     ExceedsLimit,
 }
 
@@ -36,21 +36,21 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Who made a decision.
+/// The source of a decision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub enum DecidedBy {
-    /// The place where the limiter keeps its counts: memory, a folder, a server or a cluster.
+    /// The store that holds the counters: memory, the file store, a server or a cluster. Includes cached denials.
     #[default]
     Store,
-    /// A limiter in this process, because the store was busy or had failed.
+    /// The local fallback, because the store was busy or had failed.
     Local,
-    /// Nothing counted the call: `on_store_error` allowed or denied it.
+    /// The limiter failed open or closed according to `on_store_error`. The call was not counted.
     Nobody,
 }
 
 impl DecidedBy {
-    /// All values, in the order of their numbers.
+    /// All variants, in discriminant order.
     pub const ALL: [DecidedBy; 3] = [DecidedBy::Store, DecidedBy::Local, DecidedBy::Nobody];
 
     /// Returns the name, the same in every language.
@@ -64,9 +64,9 @@ impl DecidedBy {
     }
 }
 
-/// The answer to a call: whether it is allowed, what is left, and how long to wait.
+/// The result of a check: whether it is allowed, how many permits remain, and when to retry.
 ///
-/// Waits are milliseconds from the caller's own `now_ms`. A refusal is a value, not an error, and takes nothing.
+/// Durations are milliseconds from the caller's `now_ms`. A denial is a value, not an error, and takes no permits.
 ///
 /// ```
 /// use ratelimit_core::{Kind, Limiter};
@@ -83,33 +83,35 @@ impl DecidedBy {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Decision {
-    /// Which of the four answers this is.
+    /// Whether the call was allowed and, if not, why.
     pub kind: Kind,
-    /// Index of the policy that the decision is about. Saturated: 0. Exceeds_limit: the first one that is exceeded.
+    /// Index of the policy that this decision reports. For `Saturated` it is 0; for `ExceedsLimit`, the first policy
+    /// exceeded.
     pub policy: u8,
     /// The limit or capacity of that policy.
     pub limit: u32,
-    /// Permits that could still be taken at once, the smallest number over the policies. Saturated and exceeds_limit: 0.
+    /// Permits still available right now: the minimum across all policies. 0 for `Saturated` and `ExceedsLimit`.
     pub remaining: u32,
-    /// The permits that were asked for.
+    /// The number of permits requested.
     pub cost: u32,
-    /// Time until `remaining` next goes up; 0 if nothing is taken. Saturated: as `retry_after_ms`. Exceeds_limit: 0.
+    /// Time until `remaining` next increases, or 0 if no permits are in use. For `Saturated` it equals
+    /// `retry_after_ms`; for `ExceedsLimit` it is 0.
     pub reset_after_ms: u64,
-    /// The shortest wait after which the same call is allowed, if nobody else takes permits. Allowed: 0. Saturated: the
-    /// time after which a new key may find room. Exceeds_limit: none.
+    /// The shortest wait after which the same call is allowed, if no other caller takes permits. It is 0 for `Allowed`
+    /// and `None` for `ExceedsLimit`. For `Saturated` it is the time after which there may be room for a new key.
     pub retry_after_ms: Option<u64>,
-    /// The time of the decision: the latest of `now_ms`, the key's last allowed call and the last sweep. Saturated and
-    /// exceeds_limit: `now_ms`.
+    /// The effective time of the decision: the latest of `now_ms`, the key's last allowed call and the last sweep. For
+    /// `Saturated` and `ExceedsLimit` it is `now_ms`.
     pub at_ms: u64,
-    /// Whether the decision may not be exact: a shared store was busy or had failed, or a cluster has lost a process.
-    /// False for a [`Limiter`](crate::Limiter).
+    /// Whether the decision may be inexact, because the store was busy or had failed, or a cluster lost a process.
+    /// Always false for a [`Limiter`](crate::Limiter).
     #[cfg_attr(feature = "serde", serde(default))]
     pub degraded: bool,
-    /// Whether a call that waits, such as [`consume_blocking`](crate::Limiter::consume_blocking), gave up because its
-    /// timeout is too short. False for all other calls.
+    /// Whether a waiting call, such as [`consume_blocking`](crate::Limiter::consume_blocking), gave up because it could
+    /// not get its permits within the timeout. False for all other calls.
     #[cfg_attr(feature = "serde", serde(default))]
     pub timed_out: bool,
-    /// Who made the decision. A refund goes there.
+    /// The source of the decision. A refund is routed back to it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub decided_by: DecidedBy,
     /// Whether the key is blocked until `at_ms`, by [`block`](crate::Limiter::block) or a lockout.
@@ -118,7 +120,7 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// Returns whether the permits were taken.
+    /// Returns whether the call is allowed.
     #[must_use]
     pub const fn is_allowed(&self) -> bool {
         matches!(self.kind, Kind::Allowed)

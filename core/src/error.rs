@@ -1,10 +1,10 @@
-//! Errors about configurations and arguments. Their numbers are the same in every language.
+//! Configuration and argument errors. Their codes are the same in every language.
 
 use crate::decimal::Decimal;
 use alloc::string::{String, ToString};
 use core::fmt;
 
-/// The argument or setting that an [`Error`] is about. Numbers have a range.
+/// The argument or option that an [`Error`] refers to. Numeric fields have a valid range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Field {
     /// Permits in a window, `0 ..= 2^32-1`.
@@ -17,29 +17,29 @@ pub enum Field {
     Refill,
     /// Length of a refill period in milliseconds, `1 ..= 31_622_400_000` (366 days).
     RefillPeriodMs,
-    /// Permits that one call asks for, `1 ..= 2^32-1`.
+    /// Permits requested by one call, `1 ..= 2^32-1`.
     Cost,
     /// Milliseconds on the limiter's clock, `0 ..= 2^52-1`.
     NowMs,
     /// Milliseconds by which a manual clock is moved, `0 ..= 2^52-1`. Also the length of a block, 1 ms to 366 days.
     Ms,
-    /// How many keys can be stored, `1 ..= 2^32-1`.
+    /// The cap on stored keys, `1 ..= 2^32-1`.
     MaxIdentities,
-    /// How many policies a limiter has, `1 ..= 4`.
+    /// The number of policies in a limiter, `1 ..= 4`.
     Policies,
-    /// Trusted proxies in front of a server: how many, `0 ..= 255`, or their networks.
+    /// Trusted proxies in front of a server: a hop count, `0 ..= 255`, or their networks.
     TrustedProxies,
-    /// The header field in which proxies write the client's address.
+    /// The header in which proxies report the client's address.
     ForwardingField,
-    /// Bits of an IPv6 address that are one client's network, `32 ..= 128`.
+    /// Length of the IPv6 prefix that identifies a client, `32 ..= 128`.
     Ipv6Prefix,
-    /// The policies' names in a response.
+    /// The policy names shown in responses.
     Names,
-    /// The style of the fields in a response.
+    /// Which rate limit headers a response carries.
     Fields,
-    /// The status that a saturated request is answered with, 429 or 503.
+    /// The HTTP status for a saturated decision, 429 or 503.
     SaturatedStatus,
-    /// The statuses for which permits are given back, `100 ..= 999`.
+    /// The HTTP statuses that are refunded, `100 ..= 999`.
     RefundIf,
     /// What happens to a request without a key.
     OnMissingKey,
@@ -100,10 +100,10 @@ impl Field {
         }
     }
 
-    /// Returns `value` if it is in the field's range.
+    /// Validates `value` against the field's range and returns it.
     ///
     /// # Errors
-    /// If it is not. The error names the field, the value and the range.
+    /// If `value` is out of range. The error names the field, the value and the range.
     #[inline]
     pub fn judge(self, value: u64) -> Result<u64, Error> {
         if value < self.min() || value > self.max() {
@@ -124,9 +124,9 @@ impl fmt::Display for Field {
     }
 }
 
-/// Why a configuration, an argument or the text of a policy is not valid.
+/// An invalid configuration, argument or policy string.
 ///
-/// A refusal is not an error: it is a [`Decision`](crate::Decision). A call that returns an error has changed nothing.
+/// A denial is a [`Decision`](crate::Decision), not an error. A call that returns an error has no effect.
 ///
 /// ```
 /// use ratelimit_core::{Error, Limiter};
@@ -144,7 +144,7 @@ pub enum Error {
         field: Field,
         /// The number as it was given, in decimal.
         value: String,
-        /// Where the number begins in the text it was read from.
+        /// Byte offset of the number in the policy string, if it was parsed from one.
         offset: Option<usize>,
     },
     /// A duration is not a whole number of milliseconds.
@@ -160,33 +160,33 @@ pub enum Error {
         capacity: u64,
         /// The bucket's refill period.
         refill_period_ms: u64,
-        /// Where the capacity begins in the text it was read from.
+        /// Byte offset of the capacity in the policy string, if it was parsed from one.
         offset: Option<usize>,
     },
-    /// A sliding window could have to remember more than 100 000 grants.
+    /// A sliding window's log could exceed 100,000 entries per key.
     SlidingLogTooLong {
         /// The window's limit.
         limit: u64,
         /// The window's length.
         window_ms: u64,
-        /// Where the limit begins in the text it was read from.
+        /// Byte offset of the limit in the policy string, if it was parsed from one.
         offset: Option<usize>,
     },
-    /// A limiter has no policy or more than four, or a text has several policies where one is expected.
+    /// There are no policies or more than four, or a policy string has several where one is expected.
     PolicyCount {
-        /// How many were given.
+        /// The number of policies given.
         count: usize,
-        /// Where the first one too many begins in the text it was read from.
+        /// Byte offset of the first excess policy in the policy string, if known.
         offset: Option<usize>,
     },
-    /// The text of a policy cannot be read.
+    /// A policy string has a syntax error.
     PolicySyntax {
-        /// Where the first wrong word or sign begins. If the text ends too early, it is the text's length.
+        /// Byte offset of the first unexpected token, or the string's length if it ends too early.
         offset: usize,
-        /// What could stand there, with advice for what people often write instead.
+        /// What was expected at that offset, with a hint for common mistakes.
         expected: &'static str,
     },
-    /// A value is not an integer. Bindings of other languages report this; Rust's types prevent it.
+    /// A value is not an integer. Only bindings for other languages report this; Rust's types prevent it.
     NotAnInteger {
         /// The field.
         field: Field,
@@ -199,7 +199,7 @@ pub enum Error {
         field: Field,
         /// The value as it was given.
         value: String,
-        /// What it must be.
+        /// The rule that the value must satisfy.
         rule: &'static str,
     },
 }
@@ -220,14 +220,14 @@ impl Error {
         Error::Malformed { field, value: value.to_string(), rule }
     }
 
-    /// Does the same as [`malformed`](Error::malformed) for text. One function needs less code.
+    /// A non-generic [`malformed`](Error::malformed), to keep the code small.
     #[cold]
     #[inline(never)]
     pub(crate) fn malformed_text(field: Field, value: &str, rule: &'static str) -> Error {
         Error::malformed(field, value, rule)
     }
 
-    /// Returns the error's number, the same in every language and version.
+    /// Returns the numeric error code, which is stable across languages and versions.
     #[must_use]
     pub const fn code(&self) -> u16 {
         match self {
@@ -242,7 +242,7 @@ impl Error {
         }
     }
 
-    /// Returns the error's name, the same in every language and version.
+    /// Returns the error's name, which is stable across languages and versions.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -271,7 +271,7 @@ impl Error {
         }
     }
 
-    /// Returns the byte offset in the text that was parsed. There is none if the value did not come from text.
+    /// Returns the byte offset of the error in the policy string, or `None` if there is no position to report.
     #[must_use]
     pub const fn offset(&self) -> Option<usize> {
         match self {
@@ -286,13 +286,13 @@ impl Error {
 }
 
 impl Error {
-    /// Writes the message, like the error's `Display`. This needs less code than formatting.
+    /// Writes the same message as `Display`, without linking the formatting machinery.
     ///
     /// # Errors
-    /// If the writer fails. A `String` does not.
+    /// If the writer fails. Writing to a `String` never does.
     pub fn write_to(&self, f: &mut impl fmt::Write) -> fmt::Result {
         match self {
-            // A text has periods such as 30s, not a field with a number of milliseconds.
+            // A policy string has periods such as 30s, so a field name in milliseconds would confuse.
             Error::OutOfRange { field: Field::WindowMs, value, offset: Some(_) } => {
                 fill(f, "the window is * ms, must be from 1 ms to 366 days", &[value])?;
             }
@@ -314,7 +314,7 @@ impl Error {
                 fill_numbers(f, says, [*limit, *window_ms])?;
             }
             Error::PolicyCount { count, .. } => {
-                // A limiter takes so many: it was the text of a single policy.
+                // This count is valid for a limiter, so the error came from parsing a single policy.
                 let single = (1..=4).contains(count);
                 let says = if single { "policies are *, must be 1" } else { "policies are *, must be from 1 to 4" };
                 fill(f, says, &[Decimal::of(*count as u64).as_str()])?;
@@ -342,11 +342,11 @@ impl fmt::Display for Error {
     }
 }
 
-/// Writes a sentence with each `*` replaced by a word. This needs less code than formatting.
+/// Writes a template with each `*` replaced by the next word. This is smaller than `write!`.
 #[inline(never)]
 fn fill(f: &mut impl fmt::Write, sentence: &str, words: &[&str]) -> fmt::Result {
     let mut words = words.iter();
-    // A list of characters: searching for a single one is faster, but needs more code.
+    // An array pattern: a single `char` is faster, but generates more code.
     for (index, piece) in sentence.split(['*']).enumerate() {
         if index > 0 {
             f.write_str(words.next().copied().unwrap_or_default())?;
@@ -366,13 +366,13 @@ fn write_range(f: &mut impl fmt::Write, sentence: &str, field: Field, value: &st
     fill(f, sentence, &[field.name(), value, min.as_str(), max.as_str()])
 }
 
-/// Writes a text in quotes, on one line.
+/// Writes a quoted, escaped string.
 #[cfg(feature = "std")]
 pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
     write!(f, "{text:?}")
 }
 
-/// Writes a text in quotes, on one line, without the tables of printable characters.
+/// Writes a quoted, escaped string without linking the Unicode tables of printable characters.
 #[cfg(not(feature = "std"))]
 pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
     f.write_str("\"")?;

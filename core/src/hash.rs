@@ -3,13 +3,13 @@
 use core::hash::Hasher;
 use foldhash::{SharedSeed, fast::FoldHasher};
 
-/// Secret numbers that the hash depends on, so that nobody can choose keys that collide.
+/// The secret seed that prevents an attacker from choosing colliding keys.
 pub(crate) struct HashSeed {
     own: u64,
     shared: SharedSeed,
 }
 
-/// Digits of pi: bits without a pattern. A seed of zeros alone would hash badly.
+/// Digits of pi, mixed in because an all-zero seed would hash badly.
 const PI: [u64; 2] = [0x243f_6a88_85a3_08d3, 0x1319_8a2e_0370_7344];
 
 impl HashSeed {
@@ -35,7 +35,7 @@ pub(crate) struct Seed(HashSeed);
 
 #[cfg(feature = "std")]
 impl Default for Seed {
-    /// Takes random numbers that the standard library has read from the operating system.
+    /// Uses the randomness that the standard library gets from the operating system.
     #[cfg(not(loom))]
     fn default() -> Seed {
         use std::hash::{BuildHasher, RandomState};
@@ -66,10 +66,10 @@ mod host {
     static OWN: AtomicU64 = AtomicU64::new(0);
     static SHARED: AtomicU64 = AtomicU64::new(0);
 
-    /// Sets the process's hash seed: random numbers from the host, before any limiter's first call.
+    /// Sets the process-wide hash seed. Pass random numbers, before the first call on any limiter.
     ///
-    /// A limiter reads the seed at its first call, so it may be created before. Without a seed an attacker can choose
-    /// keys that collide. That makes calls slow, but never wrong.
+    /// A limiter reads the seed on its first call, so it may be created earlier. Without a seed an attacker can choose
+    /// colliding keys, which slows calls down but never changes a decision.
     pub fn seed_hash(seed: [u64; 2]) {
         OWN.store(seed[0], Ordering::Relaxed);
         SHARED.store(seed[1], Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Decisions over a store of the caller's own, which can only count.
+//! Decisions over a custom store that can only increment counters.
 
 use crate::decision::Decision;
 use crate::driver::hex;
@@ -11,13 +11,14 @@ use alloc::vec::Vec;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-/// How much longer than its window a count is kept. The clocks of two machines can differ by less than that.
+/// How long a counter outlives its window, to tolerate clock skew between machines.
 const MARGIN_MS: u64 = 300_000;
 
-/// Decides by counts that the caller keeps, for example in a database.
+/// Makes fixed window decisions from counters that you store, for example in a database.
 ///
-/// The store needs one operation: add 1 to the count of a key in a window, and return the new count. This type says what
-/// to count, and what the count means.
+/// The store needs one operation: increment a key's counter for a window and return the new value.
+/// [`hit`](Increments::hit) says which counter to increment, and [`decide`](Increments::decide) turns the result into a
+/// decision.
 ///
 /// ```
 /// use ratelimit_core::{AsKey, Increments, Policy};
@@ -41,25 +42,26 @@ pub struct Increments {
     window_ms: u64,
 }
 
-/// What a store counts.
+/// The counter that a store should increment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Hit {
-    /// The name, a colon and the key, in printable ASCII without spaces. Long and other keys are replaced by a digest.
+    /// The limit's name, a colon and the key, in printable ASCII without spaces. A key that is long or has other
+    /// characters is replaced by its digest.
     pub key: String,
-    /// The number of the window. If the store has a later window for the key, the hit counts there.
+    /// The window's index. If the store already has a later window for the key, increment that one.
     pub window: u64,
-    /// Unix time in milliseconds from which the count can be deleted.
+    /// Unix time in milliseconds after which the counter can be deleted.
     pub expires_at_ms: u64,
 }
 
-/// Why a store that can only count cannot decide.
+/// Why policies cannot be used with an increment-only store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum IncrementsError {
-    /// A number of a policy is out of range.
+    /// A policy has a value out of range.
     Argument(Error),
-    /// There are several policies, or one that is no fixed window.
+    /// There are several policies, or the policy is not a fixed window.
     NotOneFixedWindow,
 }
 
@@ -83,10 +85,10 @@ impl From<Error> for IncrementsError {
 }
 
 impl Increments {
-    /// Makes it for one fixed window.
+    /// Creates the limit from a name and exactly one fixed window policy.
     ///
     /// # Errors
-    /// If there is not exactly one policy, it is no fixed window, or a number is out of range.
+    /// If there is not exactly one policy, it is not a fixed window, or a value is out of range.
     pub fn new(name: &str, policies: &[Policy]) -> Result<Increments, IncrementsError> {
         let records = Records::new(policies)?;
         let [Policy::FixedWindow { .. }] = policies else { return Err(IncrementsError::NotOneFixedWindow) };
@@ -104,22 +106,22 @@ impl Increments {
         Ok(Increments { records, prefix, limit: data.limit, window_ms: data.window_ms })
     }
 
-    /// Returns a view: it counts the same hits, and judges them by another limit.
+    /// Returns a view that shares the same counters but applies a different limit.
     ///
     /// # Errors
-    /// If the limit is out of range, or more than the limit differs.
+    /// If the limit is out of range, or anything other than the limit differs.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Increments, Error> {
         let records = self.records.with_policies(policies)?;
         Ok(Increments { records, prefix: self.prefix.clone(), limit: policies[0].data().limit, ..*self })
     }
 
-    /// Returns what to count for a call at `now_ms`, in Unix time.
+    /// Returns the counter to increment for a call at `now_ms`, in Unix milliseconds.
     #[must_use]
     pub fn hit(&self, key: KeyRef<'_>, now_ms: u64) -> Hit {
         let window = now_ms / self.window_ms;
         let mut name = self.prefix.clone();
         let bytes = key.bytes();
-        // A list of parts begins with a colon, so a plain key that does is replaced too.
+        // A composite key begins with a colon, so a plain key that does is hashed to avoid a collision.
         let is_short = bytes.len() <= 64 && bytes.iter().all(u8::is_ascii_graphic);
         match core::str::from_utf8(bytes) {
             Ok(text) if is_short && key.is_parts() => name.extend([":", text]),
@@ -132,18 +134,18 @@ impl Increments {
         Hit { key: name, window, expires_at_ms: (window + 1) * self.window_ms + MARGIN_MS }
     }
 
-    /// Decides a call at `now_ms` that is number `count` in its window.
+    /// Returns the decision for a call at `now_ms`, given the counter's value after the increment.
     #[must_use]
     pub fn decide(&self, count: u64, now_ms: u64) -> Decision {
         let (mut record, before) = (Vec::new(), count.saturating_sub(1).min(self.limit));
         if before > 0 {
             let _ = self.records.decide(&mut record, now_ms, before, true);
         }
-        // The record is whole, and a time after the year 100,000 is no time of a clock.
+        // Cannot fail: the record is valid, and no real clock is past the year 100,000.
         self.records.decide(&mut record, now_ms, 1, true).unwrap_or_default()
     }
 
-    /// Returns the policy, in a list of one.
+    /// Returns the policy as a one-element slice.
     #[must_use]
     pub fn policies(&self) -> &[Policy] {
         self.records.policies()

@@ -1,4 +1,4 @@
-//! Keys: how a caller gives them, and how a row stores them.
+//! Keys, as callers pass them and as rows store them.
 
 use crate::decimal::Decimal;
 use alloc::boxed::Box;
@@ -6,10 +6,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use sha2::{Digest, Sha256};
 
-/// Longest key that a row stores as it is. Of a longer key it stores the SHA-256.
+/// The longest key that a row stores inline. A longer key is replaced by its SHA-256.
 pub(crate) const MAX_WHOLE: usize = 64;
 
-/// A borrowed key: its bytes, and whether they are a plain key or a joined list of parts.
+/// A borrowed key: its bytes, and whether it is a plain or a composite key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct KeyRef<'a> {
     bytes: &'a [u8],
@@ -17,35 +17,35 @@ pub struct KeyRef<'a> {
 }
 
 impl<'a> KeyRef<'a> {
-    /// Borrows a plain key: any bytes, of any length, also none.
+    /// Borrows a plain key: any bytes of any length, including empty.
     #[must_use]
     pub const fn plain(bytes: &'a [u8]) -> KeyRef<'a> {
         KeyRef { bytes, parts: false }
     }
 
-    /// Borrows a list of parts that was joined before, in the form that [`Key::parts`] writes.
+    /// Borrows a composite key that is already in the encoding of [`Key::parts`].
     #[must_use]
     pub const fn parts(joined: &'a [u8]) -> KeyRef<'a> {
         KeyRef { bytes: joined, parts: true }
     }
 
-    /// Returns the key's bytes. For a list of parts these are the joined ones.
+    /// Returns the key's bytes, which for a composite key are the encoded parts.
     #[must_use]
     pub const fn bytes(self) -> &'a [u8] {
         self.bytes
     }
 
-    /// Returns whether this is a list of parts. Such a key never equals a plain key.
+    /// Returns whether this is a composite key. A composite key never equals a plain key.
     #[must_use]
     pub const fn is_parts(self) -> bool {
         self.parts
     }
 }
 
-/// A key made of several parts.
+/// A composite key, such as a user and a route.
 ///
-/// It consists of each part's length in decimal, `:` and the part's bytes, so two different lists are never equal. An
-/// empty list is a key too.
+/// Each part is encoded as its decimal length, `:` and its bytes, so different lists never collide. An empty list is a
+/// valid key.
 ///
 /// ```
 /// use ratelimit_core::{Key, Limiter};
@@ -73,9 +73,9 @@ impl Key {
     }
 }
 
-/// Borrows a value as a key. Text is its UTF-8.
+/// A value that can be used as a key. Strings use their UTF-8 bytes.
 pub trait AsKey {
-    /// Returns the key.
+    /// Borrows the value as a key. Values with equal results share a counter.
     fn as_key(&self) -> KeyRef<'_>;
 }
 
@@ -134,7 +134,7 @@ pub(crate) struct StoredKey<const N: usize> {
     pub(crate) tag: u64,
 }
 
-/// Bits of a tag: 7 for the length, 1 for a list of parts, 1 for a digest.
+/// Bits in a tag: 7 for the length, 1 for a composite key, 1 for a digest.
 pub(crate) const TAG_BITS: u32 = 9;
 const PARTS: u64 = 1 << 7;
 const DIGEST: u64 = 1 << 8;
@@ -204,8 +204,8 @@ impl<const N: usize> StoredKey<N> {
         stored
     }
 
-    /// Returns enough words for every byte. Of the largest size these can be a part, because without `std` all keys have
-    /// it; the others are used whole.
+    /// Returns the words to hash. The largest size is truncated to the key's length, because without `std` every key
+    /// uses it.
     #[inline(always)]
     pub(crate) fn used_words(&self) -> &[u64] {
         let length = usize::from(self.tag.to_le_bytes()[0] & 0x7f);
@@ -233,7 +233,7 @@ pub(crate) struct SavedKey {
 }
 
 impl SavedKey {
-    /// Reads a key of this kind; none if no row has such a key.
+    /// Creates a key of this kind, or returns `None` if no row could hold it.
     pub(crate) fn new(kind: u8, key: &[u8]) -> Option<SavedKey> {
         let flags = u64::from(kind) << 7;
         let mut bytes = [0; MAX_WHOLE];
@@ -242,7 +242,7 @@ impl SavedKey {
         is_possible.then_some(SavedKey { bytes, tag: flags | key.len() as u64 })
     }
 
-    /// Returns 0 for a plain key and 1 for a list of parts, and 2 more for a digest.
+    /// Returns 0 for a plain key or 1 for a composite key, plus 2 for a digest.
     pub(crate) fn kind(&self) -> u8 {
         (self.tag >> 7).to_le_bytes()[0]
     }

@@ -1,5 +1,8 @@
-//! A rate limiter: fixed window, token bucket and exact sliding window, alone or several at once, for a limited number of
-//! keys.
+//! A thread-safe, in-memory rate limiter with fixed window, token bucket and exact sliding window algorithms, and
+//! bounded memory.
+//!
+//! Start with [`Limiter`]. For a distributed limit, use `Handle` from the `ratelimit-any` crate. For axum, tonic or
+//! hyper middleware, use `ratelimit-tower`.
 //!
 //! ```
 //! use ratelimit_core::{Limiter, Policy};
@@ -12,16 +15,16 @@
 //! # Ok::<(), ratelimit_core::Error>(())
 //! ```
 //!
-//! A refusal is a value: a [`Decision`] of another [`Kind`]. An [`Error`] means that an argument is wrong. Waits are exact:
-//! after a denied decision the same call is denied until one millisecond before `retry_after_ms`, and allowed then, if
-//! nobody else takes permits.
+//! A denial is a return value: a [`Decision`] whose [`Kind`] is not `Allowed`. An [`Error`] means an invalid argument.
+//! Retry times are exact: unless another caller takes permits, a denied call succeeds after `retry_after_ms` and not a
+//! millisecond earlier.
 //!
 //! # Features
 //!
-//! - `std` (default): locks, the system clock, a hash seed from the operating system. Without it the crate needs only
-//!   `alloc`. Then a limiter belongs to one thread, needs a clock ([`Config::with_clock`]), and its hash needs a seed from
-//!   `seed_hash`.
-//! - `tokio`: [`consume`](Limiter::consume), which waits for permits with the timer of tokio.
+//! - `std` (default): locks, the system clock, and a hash seed from the operating system. Without it the crate needs
+//!   only `alloc`. A limiter is then single-threaded, and you supply the clock ([`Config::with_clock`]) and the hash
+//!   seed (`seed_hash`).
+//! - `tokio`: [`consume`](Limiter::consume), which waits for permits on tokio's timer.
 //! - `serde`: `Serialize` and `Deserialize` for [`Policy`], [`Decision`], [`Kind`] and [`Stats`].
 
 #![cfg_attr(not(feature = "std"), no_std)]

@@ -24,36 +24,37 @@ use alloc::vec::Vec;
 use core::fmt;
 use tables::{Tables, with_table};
 
-/// Counts a limiter's decisions by kind since it was created. Peeks are not counted.
+/// The number of decisions of each kind since the limiter was created. Peeks are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Stats {
     /// Calls that took their permits.
     pub allowed: u64,
-    /// Calls that a policy refused.
+    /// Calls that a policy denied.
     pub denied: u64,
-    /// Calls with a new key for which there was no room.
+    /// Calls for a new key that were denied because the limiter was full.
     pub saturated: u64,
-    /// Calls that asked for more than a limit.
+    /// Calls whose cost exceeded a limit.
     pub exceeds_limit: u64,
-    /// Of all these, the decisions that were made without the store because it was busy. 0 in memory.
+    /// How many of the above were decided without the store because it was busy. Always 0 in memory.
     #[cfg_attr(feature = "serde", serde(default))]
     pub busy: u64,
-    /// Of all these, the decisions that were made without the store because it had failed. 0 in memory.
+    /// How many of the above were decided without the store because it had failed. Always 0 in memory.
     #[cfg_attr(feature = "serde", serde(default))]
     pub failed: u64,
 }
 
-/// A rate limiter: one policy, or up to four that must all allow a call, for at most `max_identities` keys.
+/// An in-memory rate limiter. It applies one to four policies to each of up to `max_identities` keys.
 ///
-/// Create it once and share it, by reference or in an `Arc`. Every method takes `&self` and locks only a share of the
-/// keys. There are no threads or timers. A call for a stored key allocates no memory, except when the log of a sliding
-/// window grows.
+/// It is thread-safe: create it once and share it by reference or in an `Arc`. Every method takes `&self`, and locks
+/// are striped by key. There are no background threads or timers. A call for a known key does not allocate, except when
+/// a sliding window's log grows.
 ///
-/// Methods that end in `_at` take the caller's time in milliseconds, `0 ..= 2^52-1`. Time never goes back for a key:
-/// the limiter uses the latest of three times, which are this call's, the key's last allowed call's and the last
-/// sweep's. So never pass a time far in the future. It blocks keys until that time, or until [`clear`](Limiter::clear).
+/// Methods that end in `_at` take the time in milliseconds, `0 ..= 2^52-1`. Time is monotonic per key: the limiter uses
+/// the latest of the given time, the key's last allowed call and the last sweep.
+///
+/// Never pass a time far in the future. It freezes keys until that time, or until [`clear`](Limiter::clear).
 ///
 /// ```
 /// use ratelimit_core::Limiter;
@@ -66,7 +67,7 @@ pub struct Stats {
 /// ```
 pub struct Limiter {
     policies: Vec<Policy>,
-    /// The policies that the counts are saved with. A view has those of its limiter.
+    /// The policies that the state is saved under. For a view, these are the parent limiter's.
     pub(crate) original: Arc<[Policy]>,
     max_identities: u64,
     clock: Clock,
@@ -75,16 +76,16 @@ pub struct Limiter {
 }
 
 impl Limiter {
-    /// Creates a limiter of one policy, with the system clock and the default cap.
+    /// Creates a limiter with one policy, the system clock and the default cap of 100,000 keys.
     ///
     /// # Errors
-    /// If a number of the policy is out of range. The error names it.
+    /// If a value in the policy is out of range. The error names it.
     #[cfg(feature = "std")]
     pub fn new(policy: Policy) -> Result<Limiter, Error> {
         Limiter::from_config(Config::new(policy))
     }
 
-    /// Creates a limiter.
+    /// Creates a limiter from a [`Config`].
     ///
     /// # Errors
     /// If there are no policies or more than four, or a number is out of range. The error names it.
@@ -97,13 +98,13 @@ impl Limiter {
         Ok(Limiter { original: policies.as_slice().into(), policies, max_identities, clock, tables, queue })
     }
 
-    /// Decides now, and takes one permit if allowed.
+    /// Takes one permit for `key` if available, and returns the decision. It never waits for permits.
     #[inline]
     pub fn check(&self, key: impl AsKey) -> Decision {
         self.decide(key, self.clock.time(), 1, true)
     }
 
-    /// Decides now, and takes `cost` permits if allowed.
+    /// Takes `cost` permits for `key` if all are available, and returns the decision.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -113,26 +114,27 @@ impl Limiter {
         Ok(self.decide(key, self.clock.time(), cost, true))
     }
 
-    /// Decides at `now_ms`, and takes `cost` permits if allowed.
+    /// Takes `cost` permits for `key` if all are available at `now_ms`, and returns the decision.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range. Then nothing changes.
+    /// If `now_ms` or `cost` is out of range. The call then has no effect.
     pub fn check_at(&self, key: impl AsKey, now_ms: u64, cost: u64) -> Result<Decision, Error> {
         let (time, cost) = (Time::At(Field::NowMs.judge(now_ms)?), validate_cost(cost)?);
         Ok(self.decide(key, time, cost, true))
     }
 
-    /// Does the same as [`check`](Limiter::check), and returns only whether the call is allowed.
+    /// Takes one permit for `key` if available, and returns whether it did. Use [`check`](Limiter::check) for the retry
+    /// time.
     #[inline]
     #[must_use = "the answer says whether the request may pass; use it in an if"]
     pub fn allow(&self, key: impl AsKey) -> bool {
         self.check(key).is_allowed()
     }
 
-    /// Checks each key in order, all at the same time. A key that is repeated is checked again.
+    /// Checks each key independently and in order, at a single timestamp. A repeated key is checked again.
     ///
     /// # Errors
-    /// If `cost` is not in `1 ..= 2^32-1`. Then nothing changes.
+    /// If `cost` is not in `1 ..= 2^32-1`. The call then has no effect.
     pub fn check_many<K: AsKey>(&self, keys: &[K], cost: u64) -> Result<Vec<Decision>, Error> {
         let cost = validate_cost(cost)?;
         let mut decisions = Vec::with_capacity(keys.len());
@@ -141,11 +143,10 @@ impl Limiter {
         Ok(decisions)
     }
 
-    /// Does the same as [`check_many`](Limiter::check_many) at `now_ms`, and passes each decision on as soon as it is
-    /// made. So it allocates nothing.
+    /// Checks each key in order at `now_ms`, and passes each decision to `each` instead of allocating a vector.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range. Then nothing changes.
+    /// If `now_ms` or `cost` is out of range. The call then has no effect.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -168,12 +169,12 @@ impl Limiter {
         Ok(())
     }
 
-    /// Returns the decision that [`check`](Limiter::check) would make, and takes nothing.
+    /// Returns the decision that [`check`](Limiter::check) would make, without taking a permit.
     pub fn peek(&self, key: impl AsKey) -> Decision {
         self.decide(key, self.clock.time(), 1, false)
     }
 
-    /// Returns the decision that [`check_cost`](Limiter::check_cost) would make, and takes nothing.
+    /// Returns the decision that [`check_cost`](Limiter::check_cost) would make, without taking permits.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -182,7 +183,7 @@ impl Limiter {
         Ok(self.decide(key, self.clock.time(), cost, false))
     }
 
-    /// Returns the decision that [`check_at`](Limiter::check_at) would make, and takes nothing.
+    /// Returns the decision that [`check_at`](Limiter::check_at) would make, without taking permits.
     ///
     /// # Errors
     /// If `now_ms` or `cost` is out of range.
@@ -191,15 +192,14 @@ impl Limiter {
         Ok(self.decide(key, time, cost, false))
     }
 
-    /// Returns the largest cost that a check would allow now. It is 0 if there is none, and for a new key if the table
-    /// is full.
+    /// Returns the largest cost that a check would allow now. For a new key it is 0 if the limiter is full.
     ///
-    /// Other threads can take permits before you use the number. To take permits, call [`check`](Limiter::check).
+    /// Another thread can take the permits before you act on the result. To take them, call [`check`](Limiter::check).
     pub fn remaining(&self, key: impl AsKey) -> u32 {
         self.decide(key, Time::At(self.clock.now_ms()), 0, false).remaining
     }
 
-    /// Does the same as [`remaining`](Limiter::remaining), at `now_ms`.
+    /// Returns the largest cost that a check would allow at `now_ms`, without taking permits.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -208,11 +208,10 @@ impl Limiter {
         Ok(self.decide(key, time, 0, false).remaining)
     }
 
-    /// Gives back what an allowed decision took, as far as its window, log entry or missing bucket level still holds
-    /// it.
+    /// Refunds the permits that an allowed decision took, to the extent that they still count against the key.
     ///
-    /// Returns the permits that were given back: 0 for any other decision, or if time has already given them back. The
-    /// permits of a key never rise above its limit, even if a decision is refunded twice.
+    /// Returns the number of permits refunded: 0 for a denial, or if they have already expired or been refilled. A key
+    /// never has more permits than its limit, even if a decision is refunded twice.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -227,7 +226,7 @@ impl Limiter {
         self.give_back_at(key.as_key(), decision, self.clock.now_ms(), Back::Refund)
     }
 
-    /// Does the same as [`refund`](Limiter::refund), at `now_ms`.
+    /// Refunds the permits of an allowed decision that still count at `now_ms`, and returns how many.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -242,23 +241,24 @@ impl Limiter {
         permits
     }
 
-    /// Forgets a key; returns whether it was stored. Its next call starts with the full limit.
+    /// Restores a key's full limit by deleting its state, and returns whether it had any.
     pub fn reset(&self, key: impl AsKey) -> bool {
         let had_row = with_table!(self, table => table.reset(key.as_key()));
         self.queue.wake(key);
         had_row
     }
 
-    /// Removes every key that has its full limit again, gives back memory, and returns how many keys were removed.
+    /// Removes every key that is back at its full limit, frees memory, and returns the number removed.
     ///
-    /// You never need to call it: the limiter does the same by itself, in small steps during other calls. Keys that
-    /// such a sweep still had to remove are not counted here.
+    /// Calling it is optional: the limiter sweeps incrementally during other calls. Keys that such a sweep was about to
+    /// remove are not included in the result.
     pub fn sweep(&self) -> u64 {
         let now_ms = self.clock.now_ms();
         with_table!(self, table => table.sweep(now_ms))
     }
 
-    /// Does the same as [`sweep`](Limiter::sweep), at `now_ms`. Later calls are not decided at an earlier time.
+    /// Removes every key that is back at its full limit at `now_ms`, and returns the number removed. Later calls are
+    /// never decided at an earlier time.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -269,7 +269,7 @@ impl Limiter {
 
     /// Returns how many keys are stored, at most [`max_identities`](Limiter::max_identities).
     ///
-    /// It finishes a sweep that has begun, so it can take some milliseconds with many keys.
+    /// It first finishes any sweep in progress, which can take a few milliseconds with many keys.
     pub fn len(&self) -> u64 {
         with_table!(self, table => table.len())
     }
@@ -285,7 +285,7 @@ impl Limiter {
         Stats { allowed, denied, saturated, exceeds_limit, busy: 0, failed: 0 }
     }
 
-    /// Forgets every key and every time that was seen. The counts of [`stats`](Limiter::stats) stay.
+    /// Deletes every key and resets the latest time seen. [`stats`](Limiter::stats) are kept.
     pub fn clear(&self) {
         with_table!(self, table => table.clear());
         self.queue.wake_all();
@@ -296,20 +296,20 @@ impl Limiter {
         &self.policies
     }
 
-    /// Returns how many keys can be stored.
+    /// Returns the cap on stored keys.
     pub fn max_identities(&self) -> u64 {
         self.max_identities
     }
 
-    /// Returns the longest time in milliseconds after which the limiter looks for keys to remove.
+    /// Returns the longest interval between automatic sweeps, in milliseconds.
     pub fn sweep_interval_ms(&self) -> u64 {
         with_table!(self, table => table.sweep_interval_ms())
     }
 
-    /// Returns the most bytes that one key can need. Use it to choose [`max_identities`](Limiter::max_identities).
+    /// Returns the worst-case memory per key, in bytes. Use it to choose [`max_identities`](Limiter::max_identities).
     ///
-    /// A key needs so much if it is long, its table has just grown and charges have filled its sliding windows to 65
-    /// entries above their limit. Most keys need half of it or less.
+    /// The worst case is a long key in a table that has just grown, with charges filling each sliding window's log to
+    /// 65 entries above its limit. Most keys need half as much or less.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -327,12 +327,12 @@ impl Limiter {
         &self.clock
     }
 
-    /// Passes on each stored key.
+    /// Visits each stored key and its state.
     pub(crate) fn each_record(&self, each: &mut dyn FnMut(SavedKey, Record)) {
         with_table!(self, table => table.each_record(each));
     }
 
-    /// Replaces all keys; returns how many there are.
+    /// Replaces all keys and returns the new count.
     pub(crate) fn replace_records(&self, records: Vec<SavedRow>, now_ms: u64) -> Result<u64, RestoreError> {
         let replaced = with_table!(self, table => table.replace_records(records, now_ms));
         self.queue.wake_all();
@@ -359,8 +359,8 @@ impl Permits for Limiter {
         self.clock.wakes_sleepers()
     }
 
-    /// It is compiled where it is used, so that a program without waiting calls has a faster `check`: the compiler then
-    /// knows every cost that is asked for.
+    /// Inlined so that a program without waiting calls gets a faster `check`: the compiler then sees every cost that is
+    /// passed.
     #[inline]
     fn attempt(&self, key: KeyRef<'_>, now_ms: u64, cost: u32, take: bool) -> Decision {
         let take = if take { Take::Uncounted } else { Take::Nothing };
@@ -382,7 +382,7 @@ pub(crate) fn validate_cost(cost: u64) -> Result<u32, Error> {
     Field::Cost.judge(cost).map(|cost| u32::try_from(cost).unwrap_or(u32::MAX))
 }
 
-/// Shows the configuration. Keys can be secrets, so they are not shown.
+/// Shows the configuration only, because keys can be secrets.
 impl fmt::Debug for Limiter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Limiter { policies, max_identities, clock, .. } = self;
@@ -392,7 +392,7 @@ impl fmt::Debug for Limiter {
     }
 }
 
-/// Reads one or several policies, like [`Policy::parse_stack`]; with the system clock and the default cap.
+/// Parses a policy string with [`Policy::parse_stack`], and uses the system clock and the default cap.
 #[cfg(feature = "std")]
 impl core::str::FromStr for Limiter {
     type Err = Error;

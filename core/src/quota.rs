@@ -1,4 +1,4 @@
-//! The rules of views, blocks and lockouts that are the same in every store.
+//! Rules for views, blocks and lockouts that all stores share.
 
 use crate::algorithm::validate;
 use crate::decimal::Decimal;
@@ -54,10 +54,10 @@ pub fn validate_lockout(ms: Option<u64>) -> Result<Option<u64>, Error> {
     ms.map(|ms| validate_length(ms, LOCKOUT_RULE)).transpose()
 }
 
-/// Reads the option `lockout_ms` from text.
+/// Parses the `lockout_ms` option.
 ///
 /// # Errors
-/// If it is no integer from 1 ms to 366 days.
+/// If it is not an integer from 1 ms to 366 days.
 pub fn parse_lockout(text: &str) -> Result<u64, Error> {
     let ms = text.trim().parse().map_err(|_| Error::malformed_text(Field::Ms, text, LOCKOUT_RULE))?;
     validate_length(ms, LOCKOUT_RULE)
@@ -69,7 +69,7 @@ fn validate_length(ms: u64, rule: &'static str) -> Result<u64, Error> {
 }
 
 impl Decision {
-    /// Returns whether a check with this answer begins a lockout.
+    /// Returns whether a check with this decision starts a lockout.
     pub(crate) fn locks_out(&self) -> bool {
         self.kind == Kind::Denied && !self.blocked && self.decided_by != DecidedBy::Nobody
     }
@@ -88,7 +88,7 @@ impl Decision {
         }
     }
 
-    /// Returns the answer of such a check, from that of its block.
+    /// Merges the denial that started a lockout with the decision of the resulting block.
     pub(crate) fn locked_out(self, block: &Decision) -> Decision {
         let degraded = self.degraded || block.degraded;
         if !block.blocked {

@@ -1,15 +1,15 @@
-//! The state of one key as bytes. `docs/internals/saved-format.md` describes them.
+//! The serialized state of one key. `docs/internals/saved-format.md` describes the format.
 
 use crate::algorithm::{KeyClock, MAX_UNITS, Saved};
 use crate::error::MAX_NOW_MS;
 use crate::policy::Policy;
 use alloc::vec::Vec;
 
-/// The format of a key's state. The first one is written wherever it can hold the state, so that older programs read it.
+/// The record format version. Version 1 is written whenever it can hold the state, so that older releases can read it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Version {
     One = 1,
-    /// It can also hold a block, and use above the limit.
+    /// Adds blocks and usage above the limit.
     Two = 2,
 }
 
@@ -18,7 +18,7 @@ impl Version {
         [Version::One, Version::Two].into_iter().find(|version| *version as u8 == byte)
     }
 
-    /// Returns the first version that holds a key, from what it has used of each policy.
+    /// Returns the lowest version that can hold a key, given its usage of each policy.
     pub(crate) fn holding(clock: KeyClock, policies: &[Policy], used: impl Iterator<Item = u64>) -> Version {
         let fits = policies.iter().zip(used).all(|(policy, used)| used <= Version::One.most(policy));
         if fits && !clock.ends_block { Version::One } else { Version::Two }
@@ -35,7 +35,7 @@ impl Version {
         }
     }
 
-    /// Converts what a key has used to the number in its record, or back. Version 1 has the level of a bucket.
+    /// Converts between usage and the stored number, in either direction. Version 1 stores a bucket's level instead.
     #[inline]
     pub(crate) fn convert(self, policy: &Policy, number: u64) -> u64 {
         if let (Version::One, Policy::TokenBucket { .. }) = (self, policy) {
@@ -59,7 +59,7 @@ impl Version {
         (flags <= 1).then_some(KeyClock { ms, ends_block: flags == 1 })
     }
 
-    /// Reads the state of one policy. Returns what is used; a sliding window passes its grants on and returns 0.
+    /// Reads one policy's state and returns its usage. A sliding window passes its grants to `grant` and returns 0.
     pub(crate) fn read_state(
         self,
         from: &mut Reader<'_>,
@@ -75,7 +75,7 @@ impl Version {
     }
 }
 
-/// What is remembered of one key.
+/// The state of one key.
 pub(crate) struct Record {
     pub(crate) clock: KeyClock,
     /// The state of each policy.
@@ -101,7 +101,7 @@ impl Record {
         }
     }
 
-    /// Reads the state that a key has under these policies; none if it is damaged.
+    /// Reads a key's state under these policies, or returns `None` if it is corrupt.
     pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy], version: Version) -> Option<Record> {
         let clock = version.read_clock(from)?;
         let states = policies.iter().map(|policy| {
@@ -113,8 +113,7 @@ impl Record {
     }
 }
 
-/// Reads the grants of a sliding window. Together they have at most `limit` permits, each its own time, none a time
-/// after `clock`.
+/// Reads a sliding window's grants. They must total at most `limit` permits, with distinct times no later than `clock`.
 fn read_grants(from: &mut Reader<'_>, limit: u64, clock: u64, mut grant: impl FnMut(u64, u32)) -> Option<()> {
     let (mut time, mut total) = (0, 0);
     for index in 0..from.number()? {

@@ -1,4 +1,4 @@
-//! Decisions for keys whose state the caller keeps as bytes: in a file, a database or an object.
+//! Decisions over per-key state that the caller stores as bytes, such as in a file, a database or a Durable Object.
 
 mod unpacked;
 
@@ -15,11 +15,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// Decides calls over records: the state of one key as bytes, which the caller keeps.
+/// Applies policies to records: the serialized state of one key, which you store.
 ///
-/// There is no table, no clock and no cap here. Use it to build a store; use a [`Limiter`](crate::Limiter) for
-/// everything else. `docs/internals/saved-format.md` describes the bytes: one byte for the version, then the
-/// state of a key.
+/// This is a building block for stores, with no table, clock or cap; applications should use a
+/// [`Limiter`](crate::Limiter). A record is a version byte followed by the key's state, as described in
+/// `docs/internals/saved-format.md`.
 ///
 /// ```
 /// use ratelimit_core::{Policy, Records};
@@ -39,11 +39,11 @@ pub struct Records {
     algorithm: Upto4,
 }
 
-/// Why a record is not used.
+/// Why an operation on a record failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// The bytes are no state of a key under these policies, or have a newer format.
+    /// The record is corrupt, belongs to other policies, or has a newer format.
     Damaged,
     /// An argument is out of range.
     Argument(Error),
@@ -67,7 +67,7 @@ impl From<Error> for RecordError {
 }
 
 impl Records {
-    /// Validates the policies.
+    /// Creates an instance for 1 to 4 policies.
     ///
     /// # Errors
     /// If there are no policies or more than four, or a number is out of range.
@@ -76,20 +76,20 @@ impl Records {
         Ok(Records { policies: policies.into(), original: policies.into(), algorithm })
     }
 
-    /// Returns a view for the same records, as [`Limiter::with_policies`](crate::Limiter::with_policies) does.
+    /// Returns a view that reads and writes the same records but applies different window limits.
     ///
     /// # Errors
-    /// If a number is out of range, or more than the limits of windows differs.
+    /// If a value is out of range, or anything but window limits differs.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Records, Error> {
         validate_view(policies, &self.original)?;
         let algorithm = Stack::new(validate(policies)?);
         Ok(Records { policies: policies.into(), original: Arc::clone(&self.original), algorithm })
     }
 
-    /// Decides a call for a key. `record` is empty for a new key; it changes only if permits are taken.
+    /// Checks `cost` permits against a record, and takes them if allowed and `take` is true. Pass an empty `record` for
+    /// a new key; it changes only if permits are taken.
     ///
-    /// Time never goes back for a key: the call is decided at `now_ms` or at the key's last allowed call, whichever is
-    /// later.
+    /// Time is monotonic per key: the call is decided at the later of `now_ms` and the key's last allowed call.
     ///
     /// # Errors
     /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
@@ -97,7 +97,8 @@ impl Records {
         self.apply(record, Operation::decide((), cost, take, Some(now_ms))?, now_ms).map(Reply::decision)
     }
 
-    /// Gives back what a decision took, as [`Limiter::refund`](crate::Limiter::refund) does; returns the permits.
+    /// Refunds the permits of an allowed decision that still count, and returns how many. See
+    /// [`Limiter::refund`](crate::Limiter::refund).
     ///
     /// # Errors
     /// If the record is damaged or `now_ms` is out of range. Then the record is unchanged.
@@ -105,7 +106,7 @@ impl Records {
         self.apply(record, Operation::Refund { key: (), decision: *decision }, now_ms).map(Reply::permits)
     }
 
-    /// Books a cost, as [`Limiter::charge`](crate::Limiter::charge) does.
+    /// Records a cost, even if it exceeds the limit. See [`Limiter::charge`](crate::Limiter::charge).
     ///
     /// # Errors
     /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
@@ -113,7 +114,8 @@ impl Records {
         self.apply(record, Operation::charge((), cost, Some(now_ms))?, now_ms).map(Reply::decision)
     }
 
-    /// Corrects what a decision took, as [`Limiter::settle`](crate::Limiter::settle) does; returns the change.
+    /// Corrects a decision's cost to the actual `cost`, and returns the change. See
+    /// [`Limiter::settle`](crate::Limiter::settle).
     ///
     /// # Errors
     /// If the record is damaged, or `now_ms` or `cost` is out of range. Then the record is unchanged.
@@ -127,7 +129,7 @@ impl Records {
         self.apply(record, Operation::settle((), decision, cost, Some(now_ms))?, now_ms).map(Reply::change)
     }
 
-    /// Lets nothing pass for `ms` milliseconds, as [`Limiter::block`](crate::Limiter::block) does.
+    /// Denies every check for `ms` milliseconds. See [`Limiter::block`](crate::Limiter::block).
     ///
     /// # Errors
     /// If the record is damaged, or `now_ms` or `ms` is out of range. Then the record is unchanged.
@@ -135,7 +137,7 @@ impl Records {
         self.apply(record, Operation::block((), ms, Some(now_ms))?, now_ms).map(Reply::decision)
     }
 
-    /// Runs an operation whose numbers are in range, as a store of this one key would.
+    /// Applies a validated operation as if this record were the only key in a store.
     ///
     /// # Errors
     /// If the record is damaged or `now_ms` is out of range.
@@ -144,7 +146,7 @@ impl Records {
         self.apply_from(record, operation, now_ms, 0)
     }
 
-    /// Does the same, but not before `sweep_ms`. Waits and blocks are still counted from `now_ms`.
+    /// Applies a validated operation no earlier than `sweep_ms`. Waits and blocks are still measured from `now_ms`.
     ///
     /// # Errors
     /// If the record is damaged or `now_ms` is out of range.
@@ -183,7 +185,7 @@ impl Records {
         })
     }
 
-    /// Returns the time from which the record can be deleted, because the key has its full limit again.
+    /// Returns when the record expires: the key is then back at its full limit, and the record can be deleted.
     ///
     /// # Errors
     /// If the record is damaged.
@@ -191,8 +193,8 @@ impl Records {
         Ok(self.read(record, u64::MAX)?.ends_at())
     }
 
-    /// Replaces times after `now_ms` by `now_ms`, as [`Limiter::restore`](crate::Limiter::restore) does. Use it when
-    /// the clock was set back.
+    /// Clamps the record's timestamps to `now_ms`, as [`Limiter::restore`](crate::Limiter::restore) does. Use it after
+    /// the clock has moved backwards.
     ///
     /// # Errors
     /// If the record is damaged or `now_ms` is out of range. Then the record is unchanged.
@@ -205,8 +207,8 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the longest time in milliseconds that a record can be in use after the key's last allowed call. A block
-    /// or the debt of a bucket can last longer: see [`ends_at`](Records::ends_at).
+    /// Returns a record's maximum lifetime after the key's last allowed call, in milliseconds. A block or a bucket's
+    /// debt can last longer: see [`ends_at`](Records::ends_at).
     #[must_use]
     pub fn period_ms(&self) -> u64 {
         self.algorithm.period_ms()
@@ -242,7 +244,7 @@ impl Records {
         Ok(Reply::Count(permits.into()))
     }
 
-    /// Reads a record, which is empty for a new key. Later times than `until_ms` become `until_ms`.
+    /// Decodes a record, which is empty for a new key, and clamps its timestamps to `until_ms`.
     fn read(&self, record: &[u8], until_ms: u64) -> Result<Unpacked<'_, Grants>, RecordError> {
         let mut state = Unpacked::new(self);
         if !record.is_empty() {

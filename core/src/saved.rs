@@ -1,4 +1,5 @@
-//! A limiter as bytes, so that its counts survive a restart. `docs/internals/saved-format.md` describes the format.
+//! Snapshots that preserve a limiter's counters across a restart. `docs/internals/saved-format.md` describes the
+//! format.
 
 use crate::decimal::Decimal;
 use crate::error::{Error, Field};
@@ -10,35 +11,35 @@ use alloc::vec::Vec;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-/// Bytes of the SHA-256 at the end.
+/// Length of the trailing checksum, a truncated SHA-256.
 const CHECKSUM: usize = 8;
 
-/// What [`restore`](Limiter::restore) has read.
+/// A summary of what [`restore`](Limiter::restore) loaded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Restored {
-    /// Keys that are stored now. Keys that have their full limit again are left out.
+    /// The number of keys now stored. Keys that are back at their full limit are skipped.
     pub keys: u64,
-    /// Policies of the limiter that start afresh, because no saved policy is equal to them.
+    /// The number of policies whose counters were reset because the snapshot has no identical policy.
     pub changed_policies: usize,
 }
 
-/// Why saved bytes cannot be restored. The limiter is unchanged then.
+/// Why a snapshot cannot be restored. The limiter is left unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestoreError {
-    /// The bytes were not written by [`save`](Limiter::save), or they are incomplete or changed.
+    /// The bytes were not written by [`save`](Limiter::save), or are truncated or corrupt.
     Damaged,
-    /// The bytes have a format of a later version of this library.
+    /// The snapshot uses a format from a later version of this library.
     NewerVersion {
         /// The format's version.
         version: u8,
     },
-    /// The bytes have more keys than the limiter can store.
+    /// The snapshot has more keys than the limiter's cap.
     TooManyKeys {
-        /// How many there are.
+        /// The number of keys in the snapshot.
         keys: u64,
-        /// How many the limiter can store.
+        /// The limiter's cap.
         max_identities: u64,
     },
     /// The time is out of range.
@@ -46,7 +47,7 @@ pub enum RestoreError {
 }
 
 impl RestoreError {
-    /// Returns the error's number, the same in every language. It continues those of [`Error`].
+    /// Returns the numeric error code, which is the same in every language and continues the codes of [`Error`].
     #[must_use]
     pub const fn code(&self) -> u16 {
         match self {
@@ -57,7 +58,7 @@ impl RestoreError {
         }
     }
 
-    /// Returns the word for [`code`](RestoreError::code), the same in every language.
+    /// Returns the error's name, which is the same in every language.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -68,10 +69,10 @@ impl RestoreError {
         }
     }
 
-    /// Writes the error's text. This takes less code than formatting.
+    /// Writes the same message as `Display`, without linking the formatting machinery.
     ///
     /// # Errors
-    /// If the writer fails. A `String` does not.
+    /// If the writer fails. Writing to a `String` never does.
     pub fn write_to(&self, f: &mut impl fmt::Write) -> fmt::Result {
         match self {
             RestoreError::Damaged => f.write_str(
@@ -103,10 +104,12 @@ impl fmt::Display for RestoreError {
 impl core::error::Error for RestoreError {}
 
 impl Limiter {
-    /// Returns the state of all keys as bytes, for [`restore`](Limiter::restore) after a restart.
+    /// Returns a snapshot of all keys, to [`restore`](Limiter::restore) after a restart.
     ///
-    /// A key of more than 64 bytes is saved as its SHA-256, shorter ones as they are: protect the bytes like the keys.
-    /// Every later version of this library can restore them, in any language.
+    /// Every later version of this library can restore it, in any language.
+    ///
+    /// Keys of up to 64 bytes are saved in the clear and longer ones as their SHA-256, so the snapshot is as sensitive
+    /// as the keys.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -149,22 +152,23 @@ impl Limiter {
         bytes
     }
 
-    /// Forgets all keys and loads those that were saved.
+    /// Replaces all keys with those in a snapshot from [`save`](Limiter::save).
     ///
-    /// A policy that was changed since starts afresh; the others keep their counts. Times in the future become the
-    /// current time, so a clock that was wrong blocks nobody. A block stays, for at most 366 days.
+    /// A policy that has changed since the snapshot starts with fresh counters; the others keep theirs. Future
+    /// timestamps are clamped to the current time, so a wrong clock cannot lock anyone out. Blocks are kept, for at
+    /// most 366 days.
     ///
     /// # Errors
-    /// If the bytes are damaged or have a newer format, or if there are more keys than the limiter can store. Then
-    /// nothing changes.
+    /// If the snapshot is corrupt, has a newer format, or has more keys than the cap. The limiter is then unchanged.
     pub fn restore(&self, bytes: &[u8]) -> Result<Restored, RestoreError> {
         self.restore_saved(bytes, self.clock().now_ms())
     }
 
-    /// Does the same as [`restore`](Limiter::restore), at `now_ms`.
+    /// Replaces all keys with those in a snapshot, taking `now_ms` as the current time. See
+    /// [`restore`](Limiter::restore) for the rules.
     ///
     /// # Errors
-    /// Also if `now_ms` is out of range.
+    /// If the snapshot is corrupt, has a newer format or has more keys than the cap, or `now_ms` is out of range.
     pub fn restore_at(&self, bytes: &[u8], now_ms: u64) -> Result<Restored, RestoreError> {
         self.restore_saved(bytes, Field::NowMs.judge(now_ms).map_err(RestoreError::Time)?)
     }

@@ -1,4 +1,4 @@
-//! Locks: for threads with `std`, for one thread without, and for tests with loom, which runs threads in every order.
+//! Lock implementations: thread-safe with `std`, single-threaded without it, and loom's for model checking.
 
 #[cfg(all(feature = "std", not(loom)))]
 mod threads {
@@ -9,19 +9,19 @@ mod threads {
 
     type Guard<'a, T> = SpinMutexGuard<'a, T>;
 
-    /// Attempts with longer and longer pauses. Together they take about as long as a call holds a lock.
+    /// Spin attempts with exponential backoff. Together they last about as long as a call holds a lock.
     const TRIES: u32 = 5;
-    /// After these the thread sleeps: the one that holds the lock may need this processor.
+    /// Yields before the thread starts sleeping, since the lock holder may need this CPU.
     const YIELDS: u32 = 64;
     const NAP: Duration = Duration::from_micros(50);
 
-    /// A value behind a lock.
+    /// A spin lock with backoff.
     ///
-    /// Unlocking is one plain write. That costs half as much as a lock that has to wake sleeping threads, so a waiting
-    /// thread tries again by itself. The lock is nearly always held for less time than a thread needs to fall asleep.
+    /// Unlocking is a plain store, which costs half as much as a lock that must wake parked threads, so waiters poll.
+    /// The lock is almost always held for less time than parking a thread takes.
     pub(crate) struct Lock<T> {
         value: SpinMutex<T>,
-        /// Of the threads that wait for long, only the one that has this lock tries; the others sleep.
+        /// Under long contention only the holder of this mutex polls; the other waiters park.
         line: Mutex<()>,
     }
 
@@ -65,7 +65,7 @@ mod threads {
             }
         }
 
-        /// Takes the lock if it is free. Otherwise only reads, so that its cache line stays with the other processor.
+        /// Test and test-and-set: only reads a held lock, so that its cache line stays with the holder's CPU.
         fn look(&self) -> Option<Guard<'_, T>> {
             if self.value.is_locked() { None } else { self.value.try_lock() }
         }
@@ -99,7 +99,7 @@ mod threads {
     }
 }
 
-/// Threads that sleep until something wakes them.
+/// Thread parking.
 #[cfg(feature = "std")]
 mod sleep {
     use std::sync::Arc;
@@ -115,12 +115,12 @@ mod sleep {
         }
     }
 
-    /// Returns a waker that ends the current thread's `park`, also if it is called before.
+    /// Returns a waker that unparks the current thread, even if it fires before the thread parks.
     pub fn thread_waker() -> Waker {
         Arc::new(Unpark(thread::current())).into()
     }
 
-    /// Lets the current thread sleep. It can wake up earlier without a reason.
+    /// Parks the current thread. Spurious wakeups are possible.
     pub(crate) fn park(at_most: Duration) {
         thread::park_timeout(at_most);
     }
@@ -176,12 +176,12 @@ mod one_thread {
     }
 }
 
-/// What threads can share.
+/// `Send + Sync` in builds with `std`.
 #[cfg(feature = "std")]
 pub trait Shared: Send + Sync {}
 #[cfg(feature = "std")]
 impl<T: Send + Sync> Shared for T {}
-/// Without `std` there is one thread, so this is anything.
+/// Implemented for every type, because builds without `std` are single-threaded.
 #[cfg(not(feature = "std"))]
 pub trait Shared {}
 #[cfg(not(feature = "std"))]
@@ -189,20 +189,20 @@ impl<T> Shared for T {}
 
 #[cfg(not(feature = "std"))]
 pub(crate) use Shared as Movable;
-/// What can move to another thread. Without `std` this is anything.
+/// `Send` in builds with `std`; implemented for every type otherwise.
 #[cfg(feature = "std")]
 pub(crate) use core::marker::Send as Movable;
 
-/// Callers that sleep. The clock and the table wake them.
+/// Callers that are waiting for permits. The clock and the table call these methods to wake them.
 pub(crate) trait Sleepers: Shared {
-    /// Wakes those whose time has come.
+    /// Wakes the waiters that are due at `now_ms`.
     #[cfg(feature = "std")]
     fn wake_until(&self, now_ms: u64);
 
-    /// Returns whether some wait for room in the table.
+    /// Returns whether any waiter needs room in a full table.
     fn want_room(&self) -> bool;
 
-    /// Wakes the first one that waits for room.
+    /// Wakes the first waiter that needs room.
     fn wake_for_room(&self);
 }
 

@@ -1,4 +1,4 @@
-//! A place in a stack without a policy: it allows every call and has no state.
+//! An empty slot in a policy stack, which allows every call and has no state.
 
 use super::{Algorithm, Back, Call, Denial, Left, Saved};
 use alloc::vec::Vec;

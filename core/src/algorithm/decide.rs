@@ -1,24 +1,25 @@
-//! From an algorithm's answers to a decision with every field. Blocks are the same for all algorithms, so they are here.
+//! Builds a full decision from an algorithm's result. Blocks are handled here because they are the same for all
+//! algorithms.
 
 use super::{Algorithm, Back, Call, Denial, Left};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::error::{MAX_NOW_MS, MAX_WINDOW_MS};
 
-/// What is done for a key. Each has a decision as its answer.
+/// An operation on one key that produces a decision.
 #[derive(Clone, Copy, Debug)]
 pub enum Action {
-    /// Decides a cost and takes nothing. A cost of 0 shows what is left.
+    /// Checks a cost without taking permits. A cost of 0 reports what remains.
     Peek(u32),
-    /// Decides a cost, and takes it if it is allowed.
+    /// Checks a cost and takes the permits if allowed.
     Take(u32),
-    /// Takes a cost, also above the limit.
+    /// Takes a cost even if it exceeds the limit.
     Charge(u32),
-    /// Lets nothing pass for so many milliseconds.
+    /// Denies every check for this many milliseconds.
     Block(u64),
 }
 
 impl Action {
-    /// Returns the cost that its decision has.
+    /// Returns the cost to report in the decision.
     #[must_use]
     pub fn cost(self) -> u32 {
         match self {
@@ -27,7 +28,7 @@ impl Action {
         }
     }
 
-    /// Returns the smallest limit with which it is possible.
+    /// Returns the smallest limit under which the action can succeed.
     pub(crate) fn least_limit(self) -> u32 {
         match self {
             Action::Peek(cost) | Action::Take(cost) => cost,
@@ -35,7 +36,7 @@ impl Action {
         }
     }
 
-    /// Returns whether the key's state has changed, if this was the answer.
+    /// Returns whether the action changed the key's state, given its decision.
     #[must_use]
     pub fn has_changed(self, decision: &Decision) -> bool {
         match self {
@@ -46,7 +47,7 @@ impl Action {
     }
 }
 
-/// The time that a key's state belongs to: that of its last allowed call, or the end of its block.
+/// The timestamp of a key's state: its last allowed call, or the end of its block.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct KeyClock {
     pub(crate) ms: u64,
@@ -70,14 +71,14 @@ pub(crate) struct Entry<'a, A: Algorithm> {
     pub(crate) algorithm: &'a A,
     pub(crate) state: &'a mut A::State,
     pub(crate) clock: &'a mut KeyClock,
-    /// The caller's own time. Waits are counted from it.
+    /// The caller's time, from which waits are measured.
     pub(crate) now_ms: u64,
     /// No call is decided at an earlier time.
     pub(crate) sweep_ms: u64,
 }
 
 impl<A: Algorithm> Entry<'_, A> {
-    /// Does an action that exceeds no limit.
+    /// Applies an action whose cost is known not to exceed any limit.
     pub(crate) fn act(&mut self, action: Action) -> Decision {
         if let Action::Block(for_ms) = action {
             let mut call = self.call(0);
@@ -110,7 +111,7 @@ impl<A: Algorithm> Entry<'_, A> {
         }
     }
 
-    /// Gives back what a decision took; returns the permits.
+    /// Refunds or releases a decision's permits, and returns how many.
     pub(crate) fn give_back(&mut self, decision: &Decision, back: Back) -> u32 {
         if !decision.is_allowed() || (back == Back::Refund && decision.cost > self.algorithm.max_cost()) {
             return 0;

@@ -1,4 +1,4 @@
-//! Division by a number that is known long before. It takes a multiplication and a shift: a third of the time.
+//! Division by a precomputed divisor, using a multiplication and a shift. It takes a third of the time of a division.
 //!
 //! For a divisor d of l bits (2^(l-1) < d <= 2^l) let m be 2^(53+l) / d, rounded up. Then m d = 2^(53+l) + e with
 //! e < d, and n m / 2^(53+l) = n / d + n e / (d 2^(53+l)). For n below 2^53 the last term is less than 1/d, because
@@ -6,7 +6,7 @@
 
 use core::num::NonZeroU64;
 
-/// Dividends are below 2 to this.
+/// Dividends are below `2^BITS`.
 const BITS: u32 = 53;
 
 #[derive(Clone, Copy)]

@@ -1,19 +1,19 @@
-//! The grants that a sliding window remembers: up to two in the row itself, more on the heap.
+//! A sliding window's log of grants: up to two inline in the row, more on the heap.
 
 use alloc::collections::VecDeque;
 use core::ops::Range;
 
-/// Permits that were taken in one millisecond. It has 12 bytes.
+/// The permits taken in one millisecond, packed into 12 bytes.
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C, packed(4))]
 pub struct Grant {
     /// When they were taken.
     pub time: u64,
-    /// Permits that the key was granted before, wrapping.
+    /// The wrapping total of permits granted to the key before this grant.
     pub before: u32,
 }
 
-/// A place for the grants of one log, oldest first.
+/// Storage for one sliding window's log. Implementations keep grants in insertion order, with the oldest at index 0.
 pub trait GrantList: Default {
     /// Returns a grant. The oldest one has the index 0.
     fn get(&self, index: usize) -> Option<Grant>;
@@ -21,10 +21,11 @@ pub trait GrantList: Default {
     /// Returns the last grant.
     fn newest(&self) -> Option<Grant>;
 
-    /// Returns how many of the oldest grants hold. All that hold come first.
+    /// Returns the length of the prefix for which `holds` is true. Callers guarantee that the list is partitioned by
+    /// it.
     fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize;
 
-    /// Removes so many grants from the front.
+    /// Removes the `count` oldest grants.
     fn remove_oldest(&mut self, count: usize);
 
     /// Appends a grant.
@@ -39,7 +40,7 @@ pub trait GrantList: Default {
     /// Moves the permits of the grant at `index` to the next one, which must exist, and removes it.
     fn merge_into_next(&mut self, index: usize);
 
-    /// Returns which grants belong into the key's record. The list itself stores those before them.
+    /// Returns the range of grants to serialize in the key's record. The list itself persists any earlier ones.
     fn in_record(&self) -> Range<usize> {
         0..self.partition_point(|_| true)
     }
@@ -54,7 +55,7 @@ pub(crate) enum Grants {
     Many(VecDeque<Grant>),
 }
 
-/// Grants for which the heap always has room, so that a short log is not moved all the time.
+/// The minimum heap capacity, so that a short log is not reallocated repeatedly.
 const MIN_CAPACITY: usize = 8;
 
 /// Runs an expression on the grants, which are a slice or a deque.
@@ -73,7 +74,7 @@ macro_rules! with_grants {
 }
 
 impl Grants {
-    /// Returns the most bytes that so many grants take on the heap: its room doubles when it is full.
+    /// Returns the worst-case heap size for this many grants, given that the capacity doubles when full.
     pub(crate) fn max_heap_bytes(grants: u64) -> u64 {
         if grants <= 2 { 0 } else { (2 * grants).max(MIN_CAPACITY as u64) * size_of::<Grant>() as u64 }
     }

@@ -1,6 +1,6 @@
 //! The decision of one policy, as a pure function of a key's state, the time and the cost.
 //!
-//! An algorithm is a type that implements [`Algorithm`]. It knows no clock, no lock and no table.
+//! Each algorithm implements [`Algorithm`], and knows nothing of clocks, locks or tables.
 
 mod absent;
 mod decide;
@@ -29,8 +29,8 @@ pub(crate) use token_bucket::{MAX_UNITS, TokenBucket};
 
 use alloc::vec::Vec;
 
-/// How late the system's cheap clock can be: up to 19 ms were seen. A window or a time per permit of at most this length
-/// needs the exact time at each call.
+/// The assumed maximum lag of the coarse system clock; up to 19 ms has been measured. A window or a time per permit of
+/// at most this length needs the precise time on every call.
 pub(crate) const MAX_LAG_MS: u64 = 50;
 
 /// What a decision depends on, besides the key's state.
@@ -40,18 +40,18 @@ pub(crate) struct Call {
     pub(crate) clock: u64,
     /// Time of this call, not before `clock`.
     pub(crate) now: u64,
-    /// Permits that the call asks for.
+    /// Permits requested.
     pub(crate) cost: u32,
 }
 
-/// What is left after a call.
+/// The permits that remain after a call.
 #[derive(Clone, Copy)]
 pub(crate) struct Left {
-    /// Index and limit of the policy that has this left.
+    /// Index and limit of the policy with the fewest remaining permits.
     pub(crate) policy: u8,
     pub(crate) limit: u32,
     pub(crate) permits: u32,
-    /// When there will be more permits; 0 if all are there.
+    /// When more permits become available; 0 if none are in use.
     pub(crate) more_at: u64,
 }
 
@@ -65,43 +65,48 @@ pub(crate) struct Denial {
     pub(crate) retry_at: u64,
 }
 
-/// How permits are given back.
+/// How permits are returned. The two modes differ only for token buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Back {
-    /// A bucket gets only what it has not refilled since they were taken.
+    /// A bucket regains only the part that has not been refilled since the permits were taken.
     Refund,
-    /// A bucket gets all, as far as it has room.
+    /// A bucket regains the full amount, up to its capacity.
     Release,
 }
 
 /// The state of one policy for one key, as plain data that can be saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Saved {
-    /// What was used at the key's clock: the permits of a fixed window, or the units that a bucket lacks.
+    /// Usage at the key's clock: a fixed window's count, or a bucket's deficit in units.
     Used(u64),
-    /// Times and permits of the grants that a sliding window remembers, oldest first.
+    /// The time and permits of each grant in a sliding window's log, oldest first.
     Grants(Vec<(u64, u32)>),
 }
 
+/// A rate limiting algorithm over the state of one key.
+///
+/// Implementations are deterministic: results depend only on the policy, the state and the arguments. The caller holds
+/// the key's lock, tracks the key's clock, and guarantees `call.clock <= call.now`. It passes `check` and `denial` no
+/// cost above `max_cost`, and calls `take` only with the result of a successful `check`.
 pub(crate) trait Algorithm {
-    /// What a row remembers.
+    /// The per-key state that a row stores.
     type State;
-    /// What taking permits changes in it.
+    /// The update that `check` computes and `take` applies.
     type Change: Copy;
 
     /// Returns the state of a key that has taken nothing.
     fn new_state(&self) -> Self::State;
 
-    /// Returns what would be left after the call, or nothing if the call is denied.
+    /// Returns what would remain after the call and the update to apply, or `None` if the call is denied.
     fn check(&self, state: &Self::State, call: Call) -> Option<(Left, Self::Change)>;
 
-    /// Takes the permits of a call that `check` allows.
+    /// Applies the update that `check` returned for the same state and call.
     fn take(&self, state: &mut Self::State, call: Call, change: Self::Change);
 
     /// Explains why `check` denies a call.
     fn denial(&self, state: &Self::State, call: Call) -> Denial;
 
-    /// Returns what is left at `call.now`, also if more than the limit is used.
+    /// Returns what remains at `call.now`, even if usage is above the limit.
     fn left(&self, state: &Self::State, call: Call) -> Left {
         self.check(state, Call { cost: 0, ..call }).map(|(left, _)| left).unwrap_or_else(|| {
             let Denial { policy, limit, retry_at } = self.denial(state, Call { cost: 1, ..call });
@@ -109,13 +114,13 @@ pub(crate) trait Algorithm {
         })
     }
 
-    /// Brings the state to `call.now` and adds the cost, which can be 0 or above the limit.
+    /// Advances the state to `call.now` and adds the cost, which can be 0 or above the limit.
     fn charge(&self, state: &mut Self::State, call: Call);
 
-    /// Gives back permits that were taken at `at_ms`, as far as they still count; returns how many.
+    /// Returns permits taken at `at_ms` to the key, to the extent that they still count, and reports how many.
     fn give_back(&self, state: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32;
 
-    /// Returns the time from which on a new state decides the same.
+    /// Returns when the state expires, that is, becomes equivalent to a new state.
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64;
 
     /// Returns the limit of the first policy.
@@ -131,14 +136,13 @@ pub(crate) trait Algorithm {
         (cost > self.limit()).then_some((0, self.limit()))
     }
 
-    /// Returns how long a row can be in use after its last allowed call.
+    /// Returns a row's maximum lifetime after its last allowed call.
     fn period_ms(&self) -> u64;
 
-    /// Returns whether a clock that is late by up to [`MAX_LAG_MS`] could give a wrong answer
-    /// at any time.
+    /// Returns whether a clock that lags by up to [`MAX_LAG_MS`] could cause a wrong decision at any time.
     fn needs_precise_time(&self) -> bool;
 
-    /// Returns the next time near which a late clock could give a wrong answer: the end of a fixed window.
+    /// Returns the next time near which a lagging clock could cause a wrong decision: the end of a fixed window.
     fn next_end(&self, _now: u64) -> u64 {
         u64::MAX
     }
@@ -151,7 +155,7 @@ pub(crate) trait Algorithm {
     /// Appends the state of each policy.
     fn save(&self, state: &Self::State, to: &mut Vec<Saved>);
 
-    /// Returns the state that was saved; a policy without a saved state starts afresh. Times after `now` become `now`.
+    /// Rebuilds saved state, clamping its timestamps to `now`. A policy without saved state gets a new one.
     fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Self::State;
 }
 

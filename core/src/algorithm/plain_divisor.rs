@@ -1,4 +1,5 @@
-//! Plain division, for builds without `std`: wasm has no product of 128 bits, so the other way is slower there.
+//! Plain division for builds without `std`. Wasm has no 128-bit multiplication, so the reciprocal method is slower
+//! there.
 
 use core::num::NonZeroU64;
 

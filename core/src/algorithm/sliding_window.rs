@@ -1,11 +1,13 @@
-//! At most `limit` permits in any span of `window_ms`, exactly. The row remembers each grant until it is out.
+//! An exact sliding window log: at most `limit` permits in any span of `window_ms`. Each grant is kept until it
+//! expires.
 
 use super::grants::{Grant, GrantList, Grants};
 use super::{Algorithm, Back, Call, Denial, Left, Saved, narrow};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
-/// Grants merge only within one of this many slices of the window. Across slices a permit could move on for ever.
+/// Grants merge only within one of this many slices of the window. Otherwise a permit's expiry could be deferred
+/// forever.
 const SLICES: u8 = 64;
 /// How many grants charges can add beyond the limit: one for each slice that a window can touch.
 const EXTRA_GRANTS: u8 = SLICES + 1;
@@ -27,13 +29,12 @@ pub(crate) struct SlidingWindow<G = Grants> {
     list: PhantomData<fn() -> G>,
 }
 
-/// The grants of a key, oldest first. Each has the permits that were granted before it, so the permits of any run of
-/// grants are one difference.
+/// A key's grants, oldest first. Each stores a prefix sum, so the permits in any run of grants take one subtraction.
 #[derive(Debug, Default)]
 pub struct Log<G> {
-    /// Where the grants are.
+    /// The storage for the grants.
     pub grants: G,
-    /// Permits that the key was granted, wrapping.
+    /// The wrapping total of permits granted to the key.
     pub total: u32,
 }
 
@@ -44,7 +45,7 @@ impl<G: GrantList> Log<G> {
         self.grants.get(index).map_or(0, |grant| self.total.wrapping_sub(grant.before))
     }
 
-    /// Returns the time and the permits of each grant that belongs into the key's record.
+    /// Returns the time and permits of each grant to serialize in the key's record.
     pub(crate) fn in_record(&self) -> impl ExactSizeIterator<Item = (u64, u32)> {
         self.grants.in_record().map(|index| {
             let grant = self.grants.get(index).unwrap_or_default();
@@ -53,7 +54,7 @@ impl<G: GrantList> Log<G> {
         })
     }
 
-    /// Returns the permits of these grants together.
+    /// Returns the total permits of the grants in the key's record.
     pub(crate) fn permits_in_record(&self) -> u32 {
         self.permits_from(self.grants.in_record().start)
     }
@@ -80,7 +81,7 @@ impl SlidingWindow {
 }
 
 impl<G: GrantList> SlidingWindow<G> {
-    /// Returns how many of the oldest grants are out at `now`.
+    /// Returns how many of the oldest grants have expired at `now`.
     #[inline(always)]
     fn out(&self, log: &Log<G>, now: u64) -> usize {
         let is_out = |grant: &Grant| grant.time + self.window_ms <= now;
@@ -94,7 +95,7 @@ impl<G: GrantList> SlidingWindow<G> {
 
 impl<G: GrantList> Algorithm for SlidingWindow<G> {
     type State = Log<G>;
-    /// How many of the oldest grants are out.
+    /// How many of the oldest grants have expired.
     type Change = u64;
 
     fn new_state(&self) -> Log<G> {
@@ -118,7 +119,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
     }
 
     fn denial(&self, log: &Log<G>, call: Call) -> Denial {
-        // The call is allowed when the last grant is out without which it fits.
+        // The call is allowed once enough of the oldest grants have expired for its cost to fit.
         let room = self.limit.saturating_sub(call.cost);
         let fits = |grant: &Grant| log.total.wrapping_sub(grant.before) <= room;
         let first_that_may_stay = log.grants.partition_point(|grant| !fits(grant));

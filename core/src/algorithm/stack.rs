@@ -23,8 +23,7 @@ impl<A: Algorithm, const N: usize> Stack<A, N> {
     }
 }
 
-/// The policy with the fewest permits counts. If several have as few, it is the one that has so few for the longest time, or
-/// else the first.
+/// Picks the policy with the fewest permits. Ties go to the one that regains permits last, and then to the first.
 #[inline(always)]
 fn tighter(earlier: Left, left: Left, index: u8) -> Left {
     let is_tighter = (Reverse(left.permits), left.more_at) > (Reverse(earlier.permits), earlier.more_at);
@@ -58,7 +57,7 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         }
     }
 
-    /// The policy that denies for the longest time counts, or else the first.
+    /// Reports the policy with the longest wait. Ties go to the first.
     fn denial(&self, states: &Self::State, call: Call) -> Denial {
         let denials = self.each(states).filter(|(_, policy, state)| policy.check(state, call).is_none());
         let denials = denials.map(|(index, policy, state)| Denial { policy: index, ..policy.denial(state, call) });
@@ -135,10 +134,10 @@ pub(crate) enum Counter {
     Bucket(TokenBucket),
 }
 
-/// Most policies that a limiter can have.
+/// The maximum number of policies in a limiter.
 const MAX_POLICIES: usize = 4;
 
-/// A stack of 1 to 4 policies. It has room for four.
+/// A stack with four slots, for 1 to 4 policies.
 pub(crate) type Upto4<G = Grants> = Stack<Option<Any<G>>, MAX_POLICIES>;
 
 impl Upto4 {
@@ -175,7 +174,7 @@ impl Any {
     }
 }
 
-/// Passes each call on to the variant, with the part of the state that it uses.
+/// Implements [`Algorithm`] for an enum by delegating to each variant, with its part of the state.
 macro_rules! pass_on {
     ($name:ident $(<$list:ident>)?, $state:ty, { $($variant:ident .$part:tt),* }) => {
         impl$(<$list: GrantList>)? Algorithm for $name$(<$list>)? {

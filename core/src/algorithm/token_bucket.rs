@@ -1,13 +1,13 @@
 //! A bucket that starts full and gains `refill` permits every `period_ms`, spread evenly.
 //!
-//! The level is counted in units: one permit is `period_ms` units, and one millisecond brings `refill` units. So
-//! nothing is rounded. A key remembers the units that its bucket lacks. After a charge they can be more than it holds.
+//! The level is measured in units so that nothing is rounded: one permit is `period_ms` units, and each millisecond
+//! adds `refill` units. A key stores its bucket's deficit, which a charge can push beyond the capacity.
 
 use super::divisor::Divisor;
 use super::{Algorithm, Back, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
 use alloc::vec::Vec;
 
-/// The most units that a bucket holds, and that it can lack.
+/// The maximum capacity and the maximum deficit of a bucket, in units.
 pub(crate) const MAX_UNITS: u64 = 1 << 52;
 
 #[derive(Clone, Copy)]
@@ -25,13 +25,13 @@ impl TokenBucket {
         TokenBucket { capacity: narrow(capacity), refill, period_ms: Divisor::new(period_ms), full }
     }
 
-    /// Returns the units of so many permits, which are at most the capacity.
+    /// Converts permits to units. `permits` must not exceed the capacity.
     #[inline(always)]
     fn units(&self, permits: u32) -> u64 {
         u64::from(permits) * self.period_ms.get()
     }
 
-    /// Does the same for any number of permits.
+    /// Converts any number of permits to units, saturating at [`MAX_UNITS`].
     fn bounded_units(&self, permits: u32) -> u64 {
         u64::from(permits).saturating_mul(self.period_ms.get()).min(MAX_UNITS)
     }

@@ -1,4 +1,4 @@
-//! The last reading of the precise clock, for as long as the processor's counter shows that its millisecond goes on.
+//! Caches the precise clock's reading until the CPU's timestamp counter shows that the millisecond may have ended.
 //!
 //! The counter is cheaper than the clock. It is never converted to a time, so it needs no calibration and cannot drift.
 
@@ -15,7 +15,7 @@ struct Recent {
     until: AtomicU64,
 }
 
-/// Returns the whole milliseconds of the clock `read_ns`, which is the same at each call.
+/// Returns the time of `read_ns` in whole milliseconds. Every call must pass the same clock.
 #[inline(always)]
 pub(super) fn ms(read_ns: impl Fn() -> u64) -> u64 {
     static RECENT: Recent = Recent::new();
@@ -29,14 +29,14 @@ impl Recent {
 
     #[inline(always)]
     fn ms(&self, ticks: u64, read_ns: impl Fn() -> u64) -> u64 {
-        // A counter that was set back, as after a machine's sleep, is outside of this range too.
+        // A counter that jumped backwards, as after a suspend, also falls outside this range.
         if self.until.load(Ordering::Acquire).wrapping_sub(ticks) < NS_PER_MS / MAX_NS_PER_TICK {
             return self.ms.load(Ordering::Relaxed);
         }
         self.renew(ticks, read_ns)
     }
 
-    /// The counter was read before the clock, so a thread that is interrupted here stores an end that is too early.
+    /// The counter was read before the clock, so a thread preempted here only expires the cache too early.
     #[inline(never)]
     fn renew(&self, ticks: u64, read_ns: impl Fn() -> u64) -> u64 {
         let ns = read_ns();

@@ -1,4 +1,4 @@
-//! Unix time from clocks that nobody can set.
+//! Unix time derived from monotonic clocks, so that wall clock changes have no effect.
 
 use super::{AtomicU64, MAX_NOW_MS, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -21,7 +21,7 @@ fn unix_at_boot_ms() -> u64 {
     }
 }
 
-/// Fixes Unix time at boot. If several threads do it at once, the first one's result is used by all.
+/// Records Unix time at boot. If threads race, all use the first result.
 #[cold]
 fn anchor() -> u64 {
     let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -46,8 +46,8 @@ fn boot_ms() -> u64 {
     return boot_ns() / 1_000_000;
 }
 
-/// Linux has a clock that costs a fifth of the others. It is updated 100 to 1,000 times a second, and it stands
-/// still while the machine sleeps.
+/// Linux has a coarse clock that costs a fifth of the others. It ticks 100 to 1,000 times a second and stops during
+/// suspend.
 #[cfg(target_os = "linux")]
 mod linux {
     use super::{AtomicU64, Ordering, unix_at_boot_ms};
@@ -65,10 +65,10 @@ mod linux {
         offset_ms + read(ClockId::MonotonicCoarse) / 1_000_000
     }
 
-    /// Adds the time that the machine has slept; returns the offset.
+    /// Adds the time spent suspended to the offset, and returns the offset.
     ///
-    /// The thread can be interrupted between the two readings. Then the difference is too small, so the greatest
-    /// one counts. A difference that is too large would open the next window early.
+    /// Preemption between the two readings makes the difference too small, so the maximum is kept. A difference that is
+    /// too large would open the next window early.
     #[cold]
     pub(crate) fn synchronize() -> u64 {
         let boot_ns = read(ClockId::Boottime);
@@ -86,7 +86,7 @@ mod linux {
     }
 }
 
-/// Other systems have one clock for both readings.
+/// Other systems use one clock for both the coarse and the precise reading.
 #[cfg(not(target_os = "linux"))]
 fn boot_ms() -> u64 {
     use std::{sync::OnceLock, time::Instant};

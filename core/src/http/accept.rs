@@ -4,10 +4,10 @@ use super::header::{split_once, trim};
 
 const WANTED: [&[u8]; 2] = [b"application/problem+json", b"application/json"];
 
-/// Returns whether a client accepts JSON. The most specific range that matches decides. Without `Accept`, or with a
-/// blank one, a client accepts everything.
+/// Returns whether the client accepts JSON. The most specific matching media range wins. A missing or blank `Accept`
+/// accepts everything.
 pub(super) fn accepts_json(lines: &[&[u8]]) -> bool {
-    // For each type: whether ranges of each kind accept it, the most specific kind first. None if there is no such
+    // For each media type: whether each kind of range accepts it, most specific first. `None` if there is no such
     // range.
     let mut accepted = [[None; 3]; WANTED.len()];
     let mut is_blank = true;

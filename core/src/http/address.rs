@@ -1,4 +1,4 @@
-//! A client's address in any spelling, and its key.
+//! Parses client IP addresses and normalizes them to keys.
 
 use super::header::split_once;
 use super::ip;
@@ -11,7 +11,7 @@ const MAPPED: u128 = 0xffff;
 /// The first 96 bits of `64:ff9b::192.0.2.1`, as NAT64 writes IPv4 (RFC 6052).
 const NAT64: u128 = 0x64_ff9b << 64;
 
-/// A client's address. IPv4 that is written as IPv6 (`::ffff:192.0.2.1`, `64:ff9b::192.0.2.1`) is IPv4.
+/// A client's IP address. IPv4-mapped and NAT64 addresses (`::ffff:192.0.2.1`, `64:ff9b::192.0.2.1`) become IPv4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Address(IpAddr);
 
@@ -28,10 +28,10 @@ impl From<IpAddr> for Address {
 }
 
 impl Address {
-    /// Parses an address; none if the text is not an address.
+    /// Parses an IP address, or returns `None` if it is invalid.
     ///
-    /// Brackets, a port and a zone are removed. A port is a number or, as RFC 7239 allows, a name that begins with `_`.
-    /// Blanks are not removed. Text with characters outside ASCII is not an address.
+    /// Brackets, a port and a zone are stripped. A port is a number or, as RFC 7239 allows, a name that begins with
+    /// `_`. Whitespace is not trimmed, and non-ASCII input is rejected.
     ///
     /// ```
     /// use ratelimit_core::http::Address;
@@ -52,9 +52,11 @@ impl Address {
         self.0
     }
 
-    /// Returns the client's key: an IPv4 address as it is (`192.0.2.1`), of an IPv6 address the network of its first
-    /// `ipv6_prefix` bits (`2001:db8:1:2::/64`), because a client can usually choose the other bits. With a prefix of
-    /// 128 or more the key is the whole address.
+    /// Returns the rate limit key for this address.
+    ///
+    /// IPv4 uses the whole address (`192.0.2.1`). IPv6 uses the network of the first `ipv6_prefix` bits
+    /// (`2001:db8:1:2::/64`), because a client can usually choose the remaining bits. A prefix of 128 or more uses the
+    /// whole address.
     ///
     /// ```
     /// use ratelimit_core::http::Address;
@@ -98,7 +100,7 @@ fn is_port(text: &[u8]) -> bool {
     ip::number(text, 10, 5).is_some()
 }
 
-/// The key of an address: text that is stored without an allocation.
+/// The rate limit key for an IP address, stored inline without allocation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct AddressKey {
     bytes: [u8; AddressKey::LONGEST],
@@ -117,7 +119,7 @@ impl AddressKey {
         key
     }
 
-    /// Returns the key as text.
+    /// Returns the key as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         core::str::from_utf8(self.as_bytes()).unwrap_or_default()
@@ -136,9 +138,8 @@ impl AddressKey {
         }
     }
 
-    // Short machine code is faster here, because a server's other work evicts it from the cache between two requests. A
-    // bit above the octets marks the end. So the compiler does not know the number of turns and does not unroll the
-    // loop.
+    // Small code is faster here, because the server's other work evicts it from the cache between requests. A sentinel
+    // bit above the octets hides the iteration count from the compiler, so it does not unroll the loop.
     fn push_ipv4(&mut self, octets: [u8; 4]) {
         let mut octets = u64::from(u32::from_le_bytes(octets)) | 1 << 32;
         let mut length = 0;

@@ -9,32 +9,33 @@ use alloc::borrow::Cow;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// The text to write to the log, once, if a request has an [`untrusted_field`](Client::untrusted_field). It begins with
-/// a code that is the same in every language.
+/// The warning to log once when a request has an [`untrusted_field`](Client::untrusted_field). It begins with a code
+/// that is the same in every language.
 pub const UNTRUSTED_FIELD: &str = "untrusted_forwarding_field: a request has a forwarding field, but its peer is not \
     a trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to trusted_proxies";
 
-/// How many entries, from the right, are compared with a peer that is not trusted. A client can send any number.
+/// The maximum number of entries, from the right, to compare with an untrusted peer. A client can send any number.
 const MAX_COMPARED: u8 = 32;
 
 /// The proxies in front of the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrustedProxies {
-    /// Their number, `0 ..= 255`. With 1 the peer is a proxy, and the last address that it wrote is the client's.
+    /// The number of proxies, `0 ..= 255`. With 1, the peer is a proxy and the last address it appended is the
+    /// client's.
     Hops(u64),
-    /// Their networks in CIDR form, or their addresses: `10.0.0.0/8`, `2001:db8::/32`, `192.0.2.7`.
+    /// The proxies' addresses or CIDR networks: `10.0.0.0/8`, `2001:db8::/32`, `192.0.2.7`.
     Networks(Vec<String>),
 }
 
-/// How to find a client's address and make its key. Plain data, validated by [`ByIp::new`].
+/// Options for finding a client's IP address and deriving its key. [`ByIp::new`] validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientOptions {
     /// The proxies in front of the server; none by default.
     pub trusted_proxies: TrustedProxies,
-    /// The field in which they write the client's address, in upper or lower case: `x-forwarded-for`, or another list
-    /// of addresses. `forwarded` is parsed as RFC 7239 defines it.
+    /// The header in which proxies report the client's address, case-insensitive: `x-forwarded-for` (the default) or
+    /// another list of addresses. `forwarded` is parsed according to RFC 7239.
     pub forwarding_field: String,
-    /// How many bits of an IPv6 address identify the client's network, `32 ..= 128`.
+    /// Length of the IPv6 prefix that identifies a client, `32 ..= 128`. The default is 64.
     pub ipv6_prefix: u64,
 }
 
@@ -65,10 +66,10 @@ enum Trusted {
 /// The client of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client {
-    /// The key of the client's address, or `unknown` if no address is known. So there is always a key.
+    /// The key for the client's address, or `unknown` if no address is known.
     pub key: AddressKey,
-    /// Whether a forwarding field was ignored because the peer is not trusted. Write [`UNTRUSTED_FIELD`] to the log
-    /// then, once: either a client sends false addresses, or a proxy is not configured.
+    /// Whether a forwarding header was ignored because the peer is not trusted. If so, log [`UNTRUSTED_FIELD`] once:
+    /// either a client is spoofing addresses, or a proxy is missing from the configuration.
     pub untrusted_field: bool,
 }
 
@@ -76,8 +77,8 @@ impl ByIp {
     /// Validates the options.
     ///
     /// # Errors
-    /// If there are more than 255 hops, a network is malformed or has bits beyond its length, the field's name is not
-    /// allowed in HTTP, or the prefix is not in `32 ..= 128`.
+    /// If there are more than 255 hops, a network is malformed or has host bits set, the header name is invalid, or the
+    /// prefix is not in `32 ..= 128`.
     pub fn new(options: &ClientOptions) -> Result<ByIp, Error> {
         let trusted = match &options.trusted_proxies {
             TrustedProxies::Hops(hops) => {
@@ -100,17 +101,17 @@ impl ByIp {
         Ok(ByIp { trusted, field, ipv6_prefix: u8::try_from(ipv6_prefix).unwrap_or(128) })
     }
 
-    /// Returns the name of the field whose lines [`client`](ByIp::client) needs, in lower case.
+    /// Returns the lowercase name of the header whose values [`client`](ByIp::client) needs.
     #[must_use]
     pub fn forwarding_field(&self) -> &str {
         &self.field
     }
 
-    /// Finds the client from the peer's address and the lines of the forwarding field, in their order.
+    /// Identifies the client from the peer's address and the forwarding header's lines, in the order received.
     ///
-    /// Without a peer (a local socket) the key is `unknown`, unless hops are trusted. If an entry is not an address, or
-    /// no entry is left, the key is the address of the last trusted proxy. All such requests share one limit. Without a
-    /// key they would have no limit.
+    /// Without a peer address (a Unix socket) the key is `unknown`, unless hops are trusted. If an entry is not an
+    /// address or the entries run out, the key is the last trusted proxy's address. Such requests share one counter,
+    /// which is safer than leaving them unlimited.
     ///
     /// ```
     /// use ratelimit_core::http::{Address, ByIp, ClientOptions, TrustedProxies};
@@ -131,7 +132,7 @@ impl ByIp {
         let mut last = peer;
         let mut untrusted_field = false;
         if !self.trusts(peer, 0) {
-            // If the server has read the field itself, the peer is an address from it. That needs no warning.
+            // If the server already applied the header, the peer is one of its addresses. That needs no warning.
             untrusted_field = !lines.is_empty();
             let mut compared = 0;
             self.each_entry(lines, |entry| {
@@ -150,7 +151,7 @@ impl ByIp {
         Client { key: self.peer_key(last), untrusted_field }
     }
 
-    /// Returns the key of a request without the forwarding field: that of its peer.
+    /// Returns the key for a request without a forwarding header: its peer's key, or `unknown`.
     #[must_use]
     pub fn peer_key(&self, peer: Option<Address>) -> AddressKey {
         match peer {
@@ -159,8 +160,8 @@ impl ByIp {
         }
     }
 
-    /// Calls a function with the address of each entry of the forwarding field, the rightmost first, until it returns
-    /// false; none for an entry that is not an address. Empty list elements do not count (RFC 9110, section 5.6.1.2).
+    /// Visits the forwarding header's entries from right to left until `visit` returns false. An invalid address is
+    /// passed as `None`. Empty list elements are skipped (RFC 9110, section 5.6.1.2).
     fn each_entry(&self, lines: &[&[u8]], mut visit: impl FnMut(Option<Address>) -> bool) {
         let parse = |entry: &[u8]| Address::parse(trim(entry, BLANKS));
         if self.field == "forwarded" {
@@ -186,7 +187,7 @@ impl ByIp {
     }
 }
 
-/// Returns whether a text can be a field's name: a token of RFC 9110.
+/// Returns whether a string is a valid header name (an RFC 9110 token).
 fn is_token(text: &str) -> bool {
     let is_allowed = |byte: u8| {
         let is_mark = matches!(byte, b'!' | b'#'..=b'\'' | b'*' | b'+' | b'-' | b'.' | b'^'..=b'`' | b'|' | b'~');

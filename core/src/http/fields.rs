@@ -1,4 +1,4 @@
-//! The fields of a response, for one limit or several.
+//! Rate limit response headers, for one limit or several.
 
 use super::names::distinct;
 use super::refusal::Refusal;
@@ -9,39 +9,40 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The largest Integer of a structured field (RFC 9651). No limiter returns a longer wait, but a decision can be made
-/// by hand.
+/// The largest structured field integer (RFC 9651). No limiter returns a longer wait, but callers can construct a
+/// decision.
 const MAX_INTEGER: u64 = 999_999_999_999_999;
 
-/// A field of a response: its name in lower case, and its value.
+/// A response header: its lowercase name and its value.
 pub type HeaderField<'a> = (&'static str, Cow<'a, str>);
 
-/// A limit that is attached to a request's route, with its decision if it was asked.
+/// A limit that applies to a request's route, with its decision if it was checked.
 #[derive(Clone, Copy, Debug)]
 pub struct AttachedLimit<'a> {
     terms: &'a Terms,
     decision: Option<&'a Decision>,
 }
 
-/// Another name for [`AttachedLimit`].
+/// An older name for [`AttachedLimit`].
 pub type Asked<'a> = AttachedLimit<'a>;
 
 impl<'a> AttachedLimit<'a> {
-    /// Makes a limit that decided about the request.
+    /// Creates an entry for a limit that checked the request.
     #[must_use]
     pub const fn new(terms: &'a Terms, decision: &'a Decision) -> AttachedLimit<'a> {
         AttachedLimit { terms, decision: Some(decision) }
     }
 
-    /// Makes a limit that was not asked: the request was skipped, had no key, or was refused by an earlier limit. The
-    /// response does not show it, but its names stay reserved, so other policies keep theirs.
+    /// Creates an entry for a limit that was not checked: the request was skipped, had no key, or was denied by an
+    /// earlier limit. It is omitted from the response, but its policy names stay reserved so that other names remain
+    /// stable.
     #[must_use]
     pub const fn not_asked(terms: &'a Terms) -> AttachedLimit<'a> {
         AttachedLimit { terms, decision: None }
     }
 
-    /// Returns the limit's item of `ratelimit`. If this is the only limit, that is the field's value. Do not send it
-    /// for a saturated decision. Empty if the limit was not asked.
+    /// Returns this limit's item in the `ratelimit` header, which is the whole value if there is only one limit. Empty
+    /// if the limit was not checked. Do not send it for a saturated decision.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -72,12 +73,12 @@ fn item(quoted_name: &str, decision: &Decision) -> Vec<u8> {
     }
 }
 
-/// Returns whether the limiter knows what remains for the key: not if its table was full, and not if its store could not be
-/// used. The store's `on_store_error` then allows or denies with the same numbers for every key.
+/// Returns whether the key's remaining permits are known. They are not if the table was full, or if the limiter failed
+/// open or closed, which reports the same numbers for every key.
 pub(super) fn is_known(decision: &Decision) -> bool {
     let fixed_ms = if decision.is_allowed() { 0 } else { 1_000 };
     let waits = (decision.reset_after_ms, decision.retry_after_ms);
-    // A limiter of this process can come to the same numbers.
+    // The local fallback can produce the same numbers legitimately.
     let is_without_store = decision.degraded
         && decision.decided_by != DecidedBy::Local
         && decision.remaining == 0
@@ -85,7 +86,7 @@ pub(super) fn is_known(decision: &Decision) -> bool {
     decision.kind != Kind::Saturated && !is_without_store
 }
 
-/// Returns whole seconds until more remains, or until the same request succeeds; none if waiting never helps.
+/// Returns whole seconds until more permits are available or a retry succeeds; `None` if retrying never helps.
 pub(super) fn wait_seconds(decision: &Decision) -> Option<u64> {
     let seconds = match decision.kind {
         Kind::Allowed => Some(decision.reset_after_seconds()),
@@ -94,22 +95,23 @@ pub(super) fn wait_seconds(decision: &Decision) -> Option<u64> {
     seconds.map(|seconds| seconds.min(MAX_INTEGER))
 }
 
-/// What a response contains because of its limits.
+/// The parts of a response that the rate limits determine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResponseParts<'a> {
-    /// The fields to set, also on a refusal.
+    /// The headers to set, whether the request is allowed or denied.
     pub fields: Vec<HeaderField<'a>>,
-    /// Status, content type and body, if a limit refused the request.
+    /// The status, content type and body to send if a limit denied the request.
     pub refusal: Option<Refusal>,
-    /// A text for the log, to be written once: a policy has another name in the response than it was given, because an
-    /// earlier policy has the same name. It begins with the code `duplicate_policy_name`.
+    /// A warning to log once if a policy was renamed in the response because an earlier policy has the same name. It
+    /// begins with the code `duplicate_policy_name`.
     pub warning: Option<String>,
 }
 
-/// Returns what a response contains, for all limits that are attached to the request's route, outermost first.
+/// Builds the headers and any denial response for all limits on a request's route, given outermost first. `accept`
+/// holds the lines of the request's `Accept` header.
 ///
-/// The last limit that was asked is the only one that can have refused. Policy names are distinct across all limits,
-/// without regard to case: a name that an earlier policy has gets a number, such as `default-2`.
+/// Only the last limit that was checked may be a denial. Policy names are made unique across all limits, ignoring case:
+/// a duplicate gets a suffix, as in `default-2`.
 ///
 /// ```
 /// use ratelimit_core::Limiter;
@@ -141,11 +143,11 @@ pub fn respond<'a>(limits: &[AttachedLimit<'a>], accept: &[&[u8]]) -> ResponsePa
     ResponseParts { fields, refusal, warning: limits.iter().find_map(NamedLimit::warning) }
 }
 
-/// Returns the fields of [`respond`] alone.
+/// Returns the rate limit headers for all limits on a route, outermost first. [`respond`] also builds the denial.
 ///
-/// `ratelimit-policy` has an item for each policy, `ratelimit` one for each limit that was asked, except a saturated
-/// one and one whose store could not be used: nothing is known about its key. The three older fields, if the terms ask for them, are those of the innermost
-/// limit. A refusal adds `retry-after` if waiting helps, and `x-ratelimit-saturated`.
+/// `ratelimit-policy` has one item per policy. `ratelimit` has one per checked limit, except where nothing is known
+/// about the key: the limiter was saturated, or failed open or closed. The three legacy headers, if enabled, describe
+/// the innermost limit. A denial adds `retry-after` if retrying can succeed, and `x-ratelimit-saturated` if saturated.
 ///
 /// ```
 /// use ratelimit_core::Limiter;
@@ -169,7 +171,7 @@ pub fn fields<'a>(limits: &[AttachedLimit<'a>]) -> Vec<HeaderField<'a>> {
     fields
 }
 
-/// Converts a value to text: all of it is printable ASCII.
+/// Converts a header value, which is always printable ASCII, to a string.
 fn text(value: Cow<'_, [u8]>) -> Cow<'_, str> {
     match value {
         Cow::Borrowed(value) => Cow::Borrowed(core::str::from_utf8(value).unwrap_or_default()),
@@ -177,7 +179,7 @@ fn text(value: Cow<'_, [u8]>) -> Cow<'_, str> {
     }
 }
 
-/// Calls a function with each of the [`fields`]. Values are printable ASCII.
+/// Calls `write` with the name and value of each header that [`fields`] would return. Values are printable ASCII.
 pub fn each_field<'a>(limits: &[AttachedLimit<'a>], write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
     match limits {
         [limit] => write_fields_of_one(limit, write),
@@ -189,7 +191,7 @@ pub fn each_field<'a>(limits: &[AttachedLimit<'a>], write: impl FnMut(&'static s
 struct NamedLimit<'a> {
     terms: &'a Terms,
     decision: Option<&'a Decision>,
-    /// The names, if they are others than without further limits.
+    /// The names, if they had to change to stay unique among several limits.
     names: Option<Vec<String>>,
 }
 
@@ -270,7 +272,7 @@ fn write_fields<'a>(limits: &[NamedLimit<'a>], mut write: impl FnMut(&'static st
     write_others(legacy, last, &mut write);
 }
 
-/// Does the same for one limit, without lists: this is the usual case.
+/// Writes the headers for a single limit. This is the common case, so it avoids building lists.
 fn write_fields_of_one<'a>(limit: &AttachedLimit<'a>, mut write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
     let (terms, Some(decision)) = (limit.terms, limit.decision) else { return };
     let is_known = is_known(decision);
@@ -286,7 +288,7 @@ fn write_fields_of_one<'a>(limit: &AttachedLimit<'a>, mut write: impl FnMut(&'st
     }
 }
 
-/// Writes the older fields, and those of a refusal.
+/// Writes the legacy headers and those of a denial.
 #[cold]
 fn write_others<'a>(
     legacy: Option<&Decision>,
@@ -331,7 +333,7 @@ fn write_refusal<'a>(decision: &Decision, write: &mut impl FnMut(&'static str, C
 }
 
 impl Decision {
-    /// Returns the fields of a response if one limit is attached to its route.
+    /// Returns the rate limit response headers for a route with a single limit.
     ///
     /// ```
     /// use ratelimit_core::Limiter;

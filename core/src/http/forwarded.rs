@@ -1,4 +1,4 @@
-//! The field Forwarded (RFC 7239), parsed from the right.
+//! The `Forwarded` header (RFC 7239), parsed from the right.
 
 use super::header::{BLANKS, trim};
 use alloc::borrow::Cow;
@@ -9,8 +9,8 @@ pub(super) fn nodes(field: &[u8]) -> impl Iterator<Item = Option<Cow<'_, [u8]>>>
     Elements { rest: Some(field) }.filter(|element| !trim(element, BLANKS).is_empty()).map(node)
 }
 
-/// Splits a field at the commas outside quotes, from right to left. So text that a client wrote on the left, such as a
-/// quote without an end, cannot hide what a proxy added.
+/// Splits the header at unquoted commas, from right to left. Client-supplied input on the left, such as an unterminated
+/// quote, therefore cannot hide what a proxy appended.
 struct Elements<'a> {
     rest: Option<&'a [u8]>,
 }

@@ -5,10 +5,9 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Returns the key from a header's lines: the first one that is not empty, without spaces and tabs at both ends; none
-/// if there is no such line.
+/// Derives a key from a header: its first non-empty line, trimmed of spaces and tabs. Returns `None` if there is none.
 ///
-/// Further lines are ignored. Otherwise a client would get a new limit with each line that it adds to its key.
+/// Further lines are ignored. Otherwise a client could get a fresh counter by adding a line.
 ///
 /// ```
 /// use ratelimit_core::http::header_key;
@@ -21,7 +20,7 @@ pub fn header_key<'a>(lines: &[&'a [u8]]) -> Option<Cow<'a, [u8]>> {
     lines.iter().map(|line| trim(line, b" \t")).find(|line| !line.is_empty()).map(Cow::Borrowed)
 }
 
-/// Returns what to write to the log, once for each limit, if a request without this header is not limited because
+/// Returns the warning to log, once per limit, when a request without this header passes unlimited because
 /// `on_missing_key` is `allow`. It begins with the code `missing_key`.
 ///
 /// ```
@@ -34,7 +33,7 @@ pub fn missing_header_warning(name: &str) -> String {
     ["missing_key: a request without the header ", name, rule].concat()
 }
 
-/// Joins parts into one key like [`Key::parts`]; none if a part is missing.
+/// Joins parts into one key with [`Key::parts`], or returns `None` if any part is missing.
 ///
 /// ```
 /// use ratelimit_core::Key;
@@ -49,7 +48,7 @@ pub fn join(parts: &[Option<&[u8]>]) -> Option<Key> {
     parts.map(|parts| Key::parts(&parts))
 }
 
-/// Blanks between list elements; line breaks only in a folded line.
+/// Whitespace between list elements. Line breaks occur only in folded lines.
 pub(super) const BLANKS: &[u8] = b" \t\r\n";
 
 /// Removes these bytes from both ends.
@@ -60,7 +59,7 @@ pub(super) fn trim<'a>(text: &'a [u8], blanks: &[u8]) -> &'a [u8] {
     &text[start..end]
 }
 
-/// Splits a text at the first of these bytes.
+/// Splits at the first occurrence of `separator`.
 pub(super) fn split_once(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
     let at = text.iter().position(|byte| *byte == separator)?;
     Some((&text[..at], &text[at + 1..]))

@@ -1,6 +1,6 @@
-//! Parses IP addresses, and keeps their first bits.
+//! Parses IP addresses and masks them to a prefix.
 //!
-//! It accepts the same texts as the standard library, which needs `str` and three times as much machine code.
+//! Accepts the same input as the standard library's parser, which needs `str` and three times as much machine code.
 
 use core::net::IpAddr;
 

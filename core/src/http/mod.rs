@@ -1,8 +1,8 @@
-//! Limits over HTTP: the key of a request, and the fields and the refusal of its response.
+//! Framework-independent building blocks for HTTP middleware: request keys, rate limit headers and denial responses.
 //!
-//! Input and output are strings and numbers, and no framework is needed. A middleware gets the key of a request
-//! ([`ByIp`], [`header_key`], [`join`]), checks it, and writes what [`respond`] returns. So the responses are the same
-//! in every framework and every language.
+//! A middleware derives the request's key ([`ByIp`], [`header_key`], [`join`]), checks it, and sends what [`respond`]
+//! returns. Responses are therefore identical in every framework and language. In this module's names, *field* means an
+//! HTTP header and *refusal* a denial response.
 //!
 //! ```
 //! use ratelimit_core::Limiter;

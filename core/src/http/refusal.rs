@@ -1,4 +1,4 @@
-//! The response to a refused request.
+//! The response to a denied request.
 
 use super::accept::accepts_json;
 use super::fields::{is_known, wait_seconds};
@@ -10,10 +10,10 @@ use crate::error::{Error, Field};
 use alloc::string::String;
 use core::str::FromStr;
 
-/// Status, content type and body of a refusal.
+/// The status, content type and body of a denial response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The status: 429, 403 for a missing key, or 503 for a saturated request if the terms ask for it.
+    /// The status: 429, 403 for a missing key, or 503 for a saturated decision if `saturated_status` says so.
     pub status: u16,
     /// The body's content type: `application/problem+json`, or plain text for a client that does not accept JSON.
     pub content_type: &'static str,
@@ -24,10 +24,10 @@ pub struct Refusal {
 /// What to do with a request that has no key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum OnMissingKey {
-    /// It is not limited.
+    /// Let the request pass without limiting it.
     #[default]
     Allow,
-    /// It is refused, with [`Refusal::missing_key`].
+    /// Deny the request with [`Refusal::missing_key`].
     Deny,
 }
 
@@ -58,11 +58,11 @@ const CAPACITY: Problem = Problem {
 };
 
 impl Terms {
-    /// Returns the refusal for a decision if this is the only limit; none if the request was allowed. With several
-    /// limits use [`respond`](super::respond()).
+    /// Builds the denial response for a route with a single limit, or returns `None` if the request was allowed. For
+    /// several limits use [`respond`](super::respond()).
     ///
-    /// The body is problem details (RFC 9457) with the name of the policy that refused. `accept` has the lines of the
-    /// request's `Accept`: a client that does not accept JSON gets the same as plain text.
+    /// The body is an RFC 9457 problem details object that names the violated policy. `accept` holds the lines of the
+    /// request's `Accept` header; a client that does not accept JSON gets plain text.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -79,7 +79,7 @@ impl Terms {
         self.refusal_by(of_policy(&self.shown, decision), decision, accept)
     }
 
-    /// Writes the refusal of a policy that the response shows under this quoted name.
+    /// Builds the denial response for the policy shown under this quoted name.
     pub(super) fn refusal_by(&self, quoted: &str, decision: &Decision, accept: &[&[u8]]) -> Option<Refusal> {
         let again = || match wait_seconds(decision).unwrap_or_default() {
             1 => String::from("Try again in 1 second."),
@@ -126,7 +126,7 @@ impl Terms {
 }
 
 impl Refusal {
-    /// Returns the refusal of a request without a key, if `on_missing_key` is `deny`.
+    /// Builds the 403 response for a request without a key, for use when `on_missing_key` is `deny`.
     #[must_use]
     pub fn missing_key(accept: &[&[u8]]) -> Refusal {
         let detail = "A value that identifies the client is missing.";

@@ -7,20 +7,20 @@ use alloc::vec::Vec;
 /// What happened to a request that a limit allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome {
-    /// The handler answered with this status.
+    /// The handler responded with this status.
     Status(u16),
-    /// An inner limit refused it.
+    /// An inner limit denied the request.
     RefusedWithin,
     /// There was no response: the handler failed, or the client disconnected.
     None,
 }
 
-/// The statuses for which a request costs nothing.
+/// The response statuses for which a request is refunded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Statuses(Vec<[u16; 2]>);
 
 impl Statuses {
-    /// Makes a list of ranges. Both ends belong to a range.
+    /// Creates the set from inclusive `[first, last]` ranges.
     ///
     /// # Errors
     /// If a number is not in `100 ..= 999`, or the first number of a range is greater than the last.
@@ -49,7 +49,7 @@ impl Statuses {
         Ok(Statuses(valid))
     }
 
-    /// Returns whether the permits are refunded: for one of the statuses, and always if an inner limit refused.
+    /// Returns whether the request is refunded: if its status is in the set, or an inner limit denied it.
     #[must_use]
     pub fn refunds(&self, outcome: Outcome) -> bool {
         match outcome {

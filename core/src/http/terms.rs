@@ -1,4 +1,4 @@
-//! How responses report a limiter: the names of its policies, the fields, the status of a refusal.
+//! How a limiter appears in responses: policy names, header style and denial status.
 
 use super::names::{distinct, quoted};
 use crate::decimal::Decimal;
@@ -9,15 +9,15 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::str::FromStr;
 
-/// The fields that are sent with a response.
+/// Which rate limit headers to send.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum FieldStyle {
     /// `RateLimit-Policy` and `RateLimit` as in draft-ietf-httpapi-ratelimit-headers-12.
     #[default]
     Standard,
-    /// These, and `X-RateLimit-Limit`, `-Remaining` and `-Reset` (in seconds from now).
+    /// The standard headers plus `X-RateLimit-Limit`, `-Remaining` and `-Reset` (in seconds from now).
     Legacy,
-    /// None. A refusal still has `Retry-After`.
+    /// No rate limit headers. A denial still has `Retry-After`.
     Off,
 }
 
@@ -38,12 +38,13 @@ impl FromStr for FieldStyle {
 /// The options of [`Terms::new`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TermsOptions {
-    /// The policies' names, in printable ASCII and without repetition. Empty for `default`, or in a stack `default-0`,
-    /// `default-1` and so on.
+    /// The policy names that clients see: one per policy, unique, in printable ASCII. If empty, the name is `default`,
+    /// or `default-0`, `default-1` and so on for several policies.
     pub names: Vec<String>,
-    /// The fields that are sent.
+    /// Which rate limit headers to send.
     pub fields: FieldStyle,
-    /// The status for a saturated request: 429 or 503. Load balancers stop using a server that answers 503.
+    /// The status for a saturated decision: 429 (the default) or 503. Load balancers take a server that returns 503 out
+    /// of rotation.
     pub saturated_status: u64,
 }
 
@@ -53,7 +54,7 @@ impl Default for TermsOptions {
     }
 }
 
-/// How responses report one limiter: made once, beside the limiter.
+/// How a limiter appears in HTTP responses: policy names, header style and denial status. Create it once per limiter.
 #[derive(Clone, Debug)]
 pub struct Terms {
     /// The policies' names as configured, in quotes as structured fields and JSON write them.

@@ -1,4 +1,4 @@
-//! Several limiters in memory: all or nothing.
+//! All-or-nothing checks across several in-memory limiters.
 
 use super::Limiter;
 use crate::driver::{All, CallError, Decisions};
@@ -12,8 +12,8 @@ use core::time::Duration;
 
 /// Checks several limiters, each with a key and a cost. Either all permits are taken, or none.
 ///
-/// The parts are checked in order, and after a refusal the earlier ones are given back. Another thread can be refused for
-/// these permits meanwhile, so put the narrowest limit first.
+/// Parts are checked in order, and a denial rolls back the earlier ones. This is not atomic: another thread can be
+/// denied while those permits are held, so put the tightest limit first.
 ///
 /// ```
 /// use ratelimit_core::{AsKey, Limiter, check_all};
@@ -27,15 +27,15 @@ use core::time::Duration;
 /// ```
 ///
 /// # Errors
-/// If a cost is not in `1 ..= 2^32-1`, or two parts have the same counts and key. Then nothing changes.
+/// If a cost is not in `1 ..= 2^32-1`, or two parts use the same counters and key. The call then has no effect.
 pub fn check_all(parts: &[(&Limiter, KeyRef<'_>, u64)]) -> Result<Decisions, Error> {
     check(parts, None)
 }
 
-/// Does the same as [`check_all`], at `now_ms`.
+/// Checks several limiters at `now_ms`, and takes either all permits or none. See [`check_all`] for the rollback.
 ///
 /// # Errors
-/// Also if `now_ms` is out of range.
+/// If `now_ms` or a cost is out of range, or two parts use the same counters and key.
 pub fn check_all_at(parts: &[(&Limiter, KeyRef<'_>, u64)], now_ms: u64) -> Result<Decisions, Error> {
     check(parts, Some(now_ms))
 }
@@ -48,13 +48,13 @@ fn check(parts: &[(&Limiter, KeyRef<'_>, u64)], at_ms: Option<u64>) -> Result<De
     }
 }
 
-/// Blocks the thread until all parts are allowed at the same time, at most for `timeout`; with `None` for ever.
+/// Blocks the thread until every part can be allowed at once, for at most `timeout`. `None` waits indefinitely.
 ///
-/// It holds no permits while it waits, and such calls have no order among them. The crate `ratelimit-any` has it for async
-/// code.
+/// No permits are held while waiting, and these calls are not served in FIFO order. For async code, use `consume_all`
+/// from `ratelimit-any`.
 ///
 /// # Errors
-/// As for [`check_all`] and [`Limiter::consume_blocking`].
+/// If an argument is invalid as for [`check_all`], or the wait fails as for [`Limiter::consume_blocking`].
 #[cfg(feature = "std")]
 pub fn consume_all_blocking(
     parts: &[(&Limiter, KeyRef<'_>, u64)],

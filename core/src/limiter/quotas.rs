@@ -1,4 +1,4 @@
-//! The methods of a limiter for plans, true costs and blocks.
+//! Views, charges, settlements and blocks.
 
 use super::Limiter;
 use super::tables::{Tables, with_table};
@@ -12,9 +12,10 @@ use crate::quota::validate_view;
 use alloc::sync::Arc;
 
 impl Limiter {
-    /// Returns a view: a limiter with the same counts, which judges them by other limits.
+    /// Returns a view: a limiter that shares this one's counters but applies different limits, such as a customer's
+    /// plan.
     ///
-    /// The keys, their cap, the queue and the stats are those of this limiter. A view is cheap enough for each request.
+    /// It also shares the cap, the wait queue and the stats. A view is cheap enough to create per request.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -27,15 +28,17 @@ impl Limiter {
     /// ```
     ///
     /// # Errors
-    /// If the text is no limit, or differs from the limiter's in more than the limits of windows. A bucket must be equal.
+    /// If the policy string is invalid, or differs from the limiter's in anything but window limits. A token bucket
+    /// must be identical.
     pub fn with_limits(&self, text: &str) -> Result<Limiter, Error> {
         self.with_policies(&Policy::parse_stack(text)?)
     }
 
-    /// Does the same as [`with_limits`](Limiter::with_limits), for policies.
+    /// Returns a view that shares this limiter's counters but applies the limits of `policies`.
+    /// [`with_limits`](Limiter::with_limits) takes a policy string instead.
     ///
     /// # Errors
-    /// If a number is out of range, or more than the limits of windows differs.
+    /// If a value is out of range, or anything but window limits differs.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Limiter, Error> {
         validate_view(policies, &self.original)?;
         Ok(Limiter {
@@ -48,10 +51,11 @@ impl Limiter {
         })
     }
 
-    /// Books a cost that is known only afterwards, also above the limit. It is not counted in [`stats`](Limiter::stats).
+    /// Records a cost after the fact, even if it exceeds the limit. Charges are not counted in
+    /// [`stats`](Limiter::stats).
     ///
-    /// The decision is allowed, unless the key is new and the table is full, or a limit is 0. A bucket carries the debt
-    /// until it is refilled. A window forgets it when it ends.
+    /// The decision is allowed unless the key is new and the limiter is full, or a limit is 0. A token bucket carries
+    /// the debt until it has refilled; a window drops it when the window ends.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -59,7 +63,7 @@ impl Limiter {
         self.charge_at(key, self.clock.now_ms(), cost)
     }
 
-    /// Does the same as [`charge`](Limiter::charge), at `now_ms`.
+    /// Records a cost at `now_ms`, even if it exceeds the limit. See [`charge`](Limiter::charge) for how debt expires.
     ///
     /// # Errors
     /// If `now_ms` or `cost` is out of range.
@@ -67,10 +71,11 @@ impl Limiter {
         apply_in_memory(self, Operation::charge(key.as_key(), cost, Some(now_ms))?, Some(now_ms)).map(Reply::decision)
     }
 
-    /// Corrects what a decision took to the true `cost`. Returns the change: negative if permits came back.
+    /// Corrects a decision's estimated cost to the actual `cost`. Returns the change, which is negative for a release.
     ///
-    /// Call it once for a decision. More is [charged](Limiter::charge) now. Less is given back to the decision's window,
-    /// if that has not ended, or to the bucket. A refusal took nothing.
+    /// Call it once per decision. A higher cost is [charged](Limiter::charge) now. If the cost is lower, the difference
+    /// is released to the bucket, or to the decision's window if that has not ended. A denial counts as having taken
+    /// nothing.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -87,7 +92,8 @@ impl Limiter {
         self.settle_at(key, decision, self.clock.now_ms(), cost)
     }
 
-    /// Does the same as [`settle`](Limiter::settle), at `now_ms`.
+    /// Corrects a decision's estimated cost to the actual `cost` at `now_ms`, and returns the change. See
+    /// [`settle`](Limiter::settle) for the rules.
     ///
     /// # Errors
     /// If `now_ms` or `cost` is out of range.
@@ -96,10 +102,12 @@ impl Limiter {
         apply_in_memory(self, settle, Some(now_ms)).map(Reply::change)
     }
 
-    /// Lets nothing pass for a key for `ms` milliseconds. Returns the decision of a [`peek`](Limiter::peek) after that.
+    /// Denies every check of `key` for `ms` milliseconds. Returns what a [`peek`](Limiter::peek) would return
+    /// afterwards.
     ///
-    /// Blocks neither add up nor get shorter, and the counts stay. [`reset`](Limiter::reset) ends a block. A new key is
-    /// not blocked if the table is full: then the decision is saturated.
+    /// Blocks do not accumulate, a new block never shortens an existing one, and counters are kept.
+    /// [`reset`](Limiter::reset) lifts a block. If the limiter is full, a new key is not blocked and the decision is
+    /// saturated.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -116,7 +124,7 @@ impl Limiter {
         self.block_at(key, self.clock.now_ms(), ms)
     }
 
-    /// Does the same as [`block`](Limiter::block), at `now_ms`.
+    /// Denies every check of `key` for `ms` milliseconds from `now_ms`. See [`block`](Limiter::block) for the rules.
     ///
     /// # Errors
     /// If `now_ms` or `ms` is out of range.
@@ -124,7 +132,7 @@ impl Limiter {
         apply_in_memory(self, Operation::block(key.as_key(), ms, Some(now_ms))?, Some(now_ms)).map(Reply::decision)
     }
 
-    /// Charges or blocks, with numbers that are in range.
+    /// Applies a charge or a block whose arguments are already validated.
     pub(crate) fn impose(&self, key: KeyRef<'_>, now_ms: u64, action: Action) -> Decision {
         with_table!(self, table => table.impose(key, now_ms, action))
     }

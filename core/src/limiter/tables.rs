@@ -1,4 +1,4 @@
-//! Which table a limiter has.
+//! Selects the table type for a limiter's policies.
 
 use crate::algorithm::{Any, Stack, Upto4, validate};
 #[cfg(feature = "std")]
@@ -10,8 +10,7 @@ use crate::quota::validate_lockout;
 use crate::table::Table;
 use alloc::sync::Arc;
 
-/// The table, by the kind of its policies. Each kind has code of its own, which is fast. Without `std` there are fewer
-/// kinds, which is less code.
+/// A table monomorphized for the kind of policies, for speed. Without `std` there are fewer variants, for code size.
 pub(super) enum Tables {
     #[cfg(feature = "std")]
     FixedWindow(Table<FixedWindow>),
@@ -51,7 +50,7 @@ macro_rules! with_table {
 pub(super) use with_table;
 
 impl Tables {
-    /// Validates the policies, then the cap and the lockout. A view has the rows and the lockout of its `original`.
+    /// Validates the policies, then the cap and the lockout. A view shares the rows and the lockout of its `original`.
     pub(super) fn new(
         policies: &[Policy],
         max_identities: u64,

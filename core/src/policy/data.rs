@@ -3,7 +3,7 @@
 use super::{Policy, milliseconds_of};
 use core::time::Duration;
 
-/// A policy as plain numbers, in the same form for each algorithm.
+/// A policy as plain numbers, with the same fields for every algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PolicyData {
@@ -11,11 +11,11 @@ pub struct PolicyData {
     pub number: u8,
     /// The algorithm's name: `fixed_window`, `token_bucket` or `sliding_window`.
     pub algorithm: &'static str,
-    /// Permits in a window, or that a bucket holds.
+    /// A window's limit or a bucket's capacity.
     pub limit: u64,
     /// Length in milliseconds of a window, or of a bucket's refill period.
     pub window_ms: u64,
-    /// Permits that a bucket gains in that time. Windows have none.
+    /// Permits that a bucket gains per period. `None` for windows.
     pub refill: Option<u64>,
 }
 
@@ -43,7 +43,7 @@ impl Policy {
         PolicyData { number, algorithm, limit, window_ms: milliseconds_of(window).unwrap_or(u64::MAX), refill }
     }
 
-    /// Returns the policy with these numbers, which are not validated; none if no algorithm has the number.
+    /// Builds a policy from plain numbers without validating them. Returns `None` for an unknown algorithm number.
     #[must_use]
     pub const fn from_numbers(algorithm: u8, limit: u64, window_ms: u64, refill: u64) -> Option<Policy> {
         let window = Duration::from_millis(window_ms);

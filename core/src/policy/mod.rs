@@ -14,10 +14,10 @@ use core::time::Duration;
 
 /// Largest `capacity * refill_period_ms`. A bucket's level is counted in units: one permit is `refill_period_ms` units.
 const MAX_BUCKET_UNITS: u64 = 1 << 52;
-/// Most grants that a sliding window can have to remember for one key.
+/// The maximum length of a sliding window's log for one key.
 const MAX_LOG: u64 = 100_000;
 
-/// One limit: how many permits a key can take, and when it gets new ones.
+/// A rate limit: an algorithm, a number of permits and a period.
 ///
 /// It is validated when a limiter is created from it, or by [`validate`](Policy::validate).
 ///
@@ -43,9 +43,9 @@ const MAX_LOG: u64 = 100_000;
     serde(tag = "algorithm", rename_all = "snake_case", deny_unknown_fields)
 )]
 pub enum Policy {
-    /// At most `limit` permits in each window; windows are aligned, number `now / window`.
+    /// At most `limit` permits per window. Windows are aligned to the clock: the current one is `now / window`.
     FixedWindow {
-        /// Permits per window, `0 ..= 2^32-1`; 0 admits nothing.
+        /// Permits per window, `0 ..= 2^32-1`; 0 denies everything.
         limit: u64,
         /// Length of a window: whole milliseconds, 1 ms to 366 days.
         #[cfg_attr(feature = "serde", serde(rename = "window_ms", with = "milliseconds"))]
@@ -55,7 +55,7 @@ pub enum Policy {
     ///
     /// `capacity` times `refill_period` in milliseconds is at most 2^52.
     TokenBucket {
-        /// Permits the bucket holds, `0 ..= 2^32-1`; 0 admits nothing.
+        /// Permits the bucket holds, `0 ..= 2^32-1`; 0 denies everything.
         capacity: u64,
         /// Permits gained each period, `1 ..= 2^32-1`.
         refill: u64,
@@ -67,7 +67,7 @@ pub enum Policy {
     ///
     /// The smaller of `limit` and `window` in milliseconds is at most 100 000.
     SlidingWindow {
-        /// Permits per window, `0 ..= 2^32-1`; 0 admits nothing.
+        /// Permits per window, `0 ..= 2^32-1`; 0 denies everything.
         limit: u64,
         /// Length of the window: whole milliseconds, 1 ms to 366 days.
         #[cfg_attr(feature = "serde", serde(rename = "window_ms", with = "milliseconds"))]
@@ -100,14 +100,14 @@ impl Policy {
         Policy::SlidingWindow { limit, window }
     }
 
-    /// Reads 1 to 4 policies, separated by `;`.
+    /// Parses a policy string: 1 to 4 policies separated by `;`.
     ///
-    /// Each is `[fixed | sliding | bucket] LIMIT / [N] UNIT`, with `per` for `/` if you like, or
-    /// `bucket CAPACITY + REFILL / [N] UNIT`. Units are ms, s, m or min, h, d and their words; letters of either case;
-    /// spaces and tabs between tokens as you like. Without a word it is a fixed window.
+    /// Each policy is `[fixed | sliding | bucket] LIMIT / [N] UNIT` or `bucket CAPACITY + REFILL / [N] UNIT`. The
+    /// default algorithm is `fixed`, and `per` can replace `/`. Units are ms, s, m or min, h and d, or their full
+    /// names. Case and whitespace between tokens are ignored.
     ///
     /// # Errors
-    /// With the offset of the first wrong word or sign, or of the number that is out of range.
+    /// If the string is invalid. The error has the offset of the first unexpected token or out-of-range number.
     ///
     /// ```
     /// use ratelimit_core::Policy;
@@ -126,13 +126,14 @@ impl Policy {
     /// Validates the policy.
     ///
     /// # Errors
-    /// With the first field that is out of range, in the order of declaration; then for the rule about two fields.
+    /// If a field is out of range (the first in declaration order is reported), or two fields together exceed their
+    /// bound.
     pub fn validate(&self) -> Result<(), Error> {
         self.numbers().map(drop)
     }
 
-    /// Validates the policy and returns its numbers in the order of its fields, durations in milliseconds. A window has
-    /// two.
+    /// Validates the policy and returns its fields in declaration order, with durations in milliseconds. A window uses
+    /// only two.
     pub(crate) fn numbers(&self) -> Result<[u64; 3], Error> {
         match *self {
             Policy::FixedWindow { limit, window } => {
@@ -174,7 +175,7 @@ fn milliseconds_of(duration: Duration) -> Option<u64> {
     duration.as_secs().checked_mul(1000)?.checked_add(duration.subsec_millis().into())
 }
 
-/// Reads exactly one policy. More are a [`PolicyCount`](Error::PolicyCount) error.
+/// Parses exactly one policy. Several are a [`PolicyCount`](Error::PolicyCount) error.
 impl FromStr for Policy {
     type Err = Error;
 
@@ -188,10 +189,10 @@ impl FromStr for Policy {
 }
 
 impl Policy {
-    /// Writes the policy as text, like its `Display`. This needs less code than formatting.
+    /// Writes the same policy string as `Display`, without linking the formatting machinery.
     ///
     /// # Errors
-    /// If the writer fails. A `String` does not.
+    /// If the writer fails. Writing to a `String` never does.
     pub fn write_to(&self, f: &mut impl fmt::Write) -> fmt::Result {
         let (algorithm, permits, refill, period) = match self {
             Policy::FixedWindow { limit, window } => ("fixed ", *limit, None, window),
@@ -210,7 +211,7 @@ impl Policy {
     }
 }
 
-/// Writes the policy as text that can be parsed again. The algorithm is always named.
+/// Writes a policy string that parses back to the same policy. The algorithm is always named.
 impl fmt::Display for Policy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_to(f)

@@ -1,4 +1,4 @@
-//! Policies as text: `100/minute`, `1/second; 5/minute`, `bucket 10 + 1/s`.
+//! Parses and formats policy strings: `100/minute`, `1/second; 5/minute`, `bucket 10 + 1/s`.
 
 mod advice;
 
@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-/// A unit of time. People may also write an `s` after its name and its abbreviation.
+/// A unit of time. Its name and abbreviation may take a plural `s`.
 struct Unit {
     short: &'static str,
     abbreviation: &'static str,
@@ -27,7 +27,7 @@ const UNITS: [Unit; 5] = [
     Unit { short: "ms", abbreviation: "millisecond", name: "millisecond", ms: 1 },
 ];
 
-/// Reads a stack: the grammar of the whole text first, then how many parts there are, then their numbers from the left.
+/// Parses a policy string. Syntax errors are reported first, then the policy count, then ranges from left to right.
 pub(super) fn parse(text: &str) -> Result<Vec<Policy>, Error> {
     let mut tokens = Tokens::new(text);
     let mut parts = Vec::new();
@@ -67,7 +67,7 @@ pub(super) fn write_period(f: &mut impl fmt::Write, period: Duration) -> fmt::Re
     Ok(())
 }
 
-/// Writes a period that no policy may have, yet an error message may have to show.
+/// Writes an invalid period, which an error message may need to show.
 fn write_odd_period(f: &mut impl fmt::Write, period: Duration) -> fmt::Result {
     f.write_str("/")?;
     f.write_str(Decimal::of_wide(period.as_nanos()).as_str())?;
@@ -81,7 +81,7 @@ enum Algorithm {
     Bucket,
 }
 
-/// A run of digits: where it begins and what it says.
+/// A run of digits and its offset.
 #[derive(Clone, Copy)]
 struct Number<'a> {
     offset: usize,
@@ -89,13 +89,13 @@ struct Number<'a> {
 }
 
 impl Number<'_> {
-    /// Returns the value; one that no field's range reaches stands for all that are larger.
+    /// Returns the value, saturating at `u64::MAX`, which is outside every field's range.
     fn value(self) -> u64 {
         self.digits.parse().unwrap_or(u64::MAX)
     }
 }
 
-/// One part of a stack, read but not judged.
+/// One policy of a stack, parsed but not yet validated.
 struct Part<'a> {
     start: usize,
     algorithm: Algorithm,
@@ -201,7 +201,7 @@ enum Token<'a> {
     End,
 }
 
-/// Cuts the text into tokens, one looked at ahead.
+/// A tokenizer with one token of lookahead.
 struct Tokens<'a> {
     text: &'a str,
     start: usize,

@@ -1,4 +1,4 @@
-//! A record while it is used.
+//! A decoded record.
 
 use super::Records;
 use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Upto4, exceeds_limit};
@@ -7,16 +7,16 @@ use crate::policy::Policy;
 use crate::record::{Reader, Version, write_grants, write_number};
 use core::fmt;
 
-/// Returns the latest time that a record can have at `now_ms`, unless a clock was set back; nothing if it is damaged.
+/// Returns the record's time, clamped to the latest that is plausible at `now_ms`; `None` if the record is corrupt.
 #[must_use]
 pub fn latest_time(record: &[u8], now_ms: u64) -> Option<u64> {
     let mut from = Reader(record);
     Some(Version::of(from.byte()?)?.read_clock(&mut from)?.restored_at(now_ms).ms)
 }
 
-/// The state of one key, with its logs in lists that the store chooses. Nothing but these lists allocates.
+/// The decoded state of one key. The store chooses the list type for its logs, and only those lists allocate.
 ///
-/// It is no part of the released interface. Times and costs must be in range.
+/// This is not part of the stable API. Times and costs must already be validated.
 pub struct Unpacked<'a, G: GrantList> {
     policies: &'a [Policy],
     algorithm: Upto4<G>,
@@ -32,8 +32,8 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         Unpacked { policies: &records.original, states: algorithm.new_state(), algorithm, clock: KeyClock::default() }
     }
 
-    /// Reads a record; nothing if it is damaged. Its grants follow those that the logs have already. Later times than
-    /// `until_ms` become `until_ms`.
+    /// Decodes a record, or returns `None` if it is corrupt. Its grants are appended to the existing logs, and
+    /// timestamps are clamped to `until_ms`.
     pub fn read(&mut self, record: &[u8], until_ms: u64) -> Option<()> {
         let mut from = Reader(record);
         let version = Version::of(from.byte()?)?;
@@ -46,7 +46,7 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         from.0.is_empty().then_some(())
     }
 
-    /// Passes on each byte of the record.
+    /// Encodes the record, passing each byte to `to`.
     pub fn write(&self, mut to: impl FnMut(u8)) {
         let used = self.states.iter().flatten().map(|((number,), log)| number + u64::from(log.permits_in_record()));
         let version = Version::holding(self.clock, self.policies, used);
@@ -73,12 +73,12 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         self.clock.ms
     }
 
-    /// Returns a time that has certainly come, unless a clock was set back.
+    /// Returns a time that is known to be in the past, unless a clock moved backwards.
     pub fn past_ms(&self) -> u64 {
         self.clock.ms.saturating_sub(self.clock.max_lead_ms())
     }
 
-    /// Does an action, not before `sweep_ms`. Waits are counted from `now_ms`.
+    /// Applies an action no earlier than `sweep_ms`. Waits are measured from `now_ms`.
     pub fn act(&mut self, action: Action, now_ms: u64, sweep_ms: u64) -> Decision {
         if action.least_limit() > self.algorithm.max_cost() {
             return exceeds_limit(&self.algorithm, action, now_ms);
@@ -86,12 +86,12 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         self.entry(now_ms, sweep_ms).act(action)
     }
 
-    /// Gives back what a decision took; returns the permits.
+    /// Refunds or releases a decision's permits, and returns how many.
     pub fn give_back(&mut self, decision: &Decision, now_ms: u64, back: Back) -> u32 {
         self.entry(now_ms, 0).give_back(decision, back)
     }
 
-    /// See [`Records::ends_at`].
+    /// Returns when the state expires and its record can be deleted.
     pub fn ends_at(&self) -> u64 {
         self.algorithm.ends_at(&self.states, self.clock.ms).max(self.clock.ms)
     }

@@ -1,4 +1,4 @@
-//! Everything that a table does besides deciding calls: refunds, sweeps, counts, batches.
+//! Table operations other than single checks: refunds, sweeps, stats and batches.
 
 use super::rows::{Row, Rows, Stripe};
 use super::{Request, Table, Take, for_each_size, in_rows, in_size};
@@ -11,20 +11,20 @@ use crate::sync::{Lock, Ordering, fence};
 use alloc::vec::Vec;
 use core::hint::black_box;
 
-/// Keys of a batch whose rows are fetched together. What they bring fits into the nearest cache.
+/// The number of keys whose rows are prefetched together. These rows fit in the L1 cache.
 const BATCH: usize = 32;
-/// Rows that stay in a cache anyway, so that it does not help to fetch them first.
+/// Up to this many rows stay cached anyway, so prefetching does not help.
 const ROWS_IN_CACHE: u64 = 1 << 14;
 
 /// A saved key, its clock, and the state of each policy that was saved.
 pub(crate) type SavedRow = (SavedKey, KeyClock, Vec<Option<Saved>>);
 
 impl<A: Algorithm> Table<A> {
-    /// Decides for each key in order, all at one time.
+    /// Checks each key in order, at a single timestamp.
     pub(crate) fn decide_many<K: AsKey>(&self, keys: &[K], now_ms: u64, cost: u32, mut each: impl FnMut(Decision)) {
         for batch in keys.chunks(BATCH) {
             if batch.len() > 1 && self.row_count.get() > ROWS_IN_CACHE {
-                // The look-ups of a batch do not depend on each other, so the processor waits for several rows at once.
+                // The lookups are independent, so the CPU can overlap their cache misses.
                 batch.iter().for_each(|key| in_rows!(self.fetch_in(key.as_key())));
             }
             for key in batch {
@@ -33,7 +33,7 @@ impl<A: Algorithm> Table<A> {
         }
     }
 
-    /// Brings a row into the cache.
+    /// Prefetches a row.
     #[inline(always)]
     fn fetch_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>) {
         let key = StoredKey::new(key);
@@ -41,7 +41,7 @@ impl<A: Algorithm> Table<A> {
         black_box(rows.stripe(hash).lock().find(hash, &key).is_some());
     }
 
-    /// Gives back what a decision took; returns the permits.
+    /// Refunds or releases a decision's permits, and returns how many.
     pub(crate) fn give_back(&self, key: KeyRef<'_>, now_ms: u64, decision: &Decision, back: Back) -> u32 {
         self.sweeper.forget_first_end();
         in_rows!(self.give_back_in(key, now_ms, decision, back))
@@ -65,7 +65,7 @@ impl<A: Algorithm> Table<A> {
         })
     }
 
-    /// Forgets a key; returns whether it had a row.
+    /// Deletes a key, and returns whether it had a row.
     pub(crate) fn reset(&self, key: KeyRef<'_>) -> bool {
         self.sweeper.forget_first_end();
         in_rows!(self.reset_in(key))
@@ -81,8 +81,8 @@ impl<A: Algorithm> Table<A> {
         had_row
     }
 
-    /// Looks at a few more rows for the current sweep. It continues with the stripe where the last call stopped, also
-    /// if a new sweep has begun since. Does not wait for a stripe that another thread uses.
+    /// Advances the current sweep by a few rows. It resumes at the stripe where the last call stopped, even if a new
+    /// sweep has begun since, and never waits for a locked stripe.
     pub(super) fn continue_sweep(&self) {
         let sweep = self.sweeper.sweep();
         if self.sweeper.is_finished(sweep) {
@@ -132,7 +132,7 @@ impl<A: Algorithm> Table<A> {
         removed
     }
 
-    /// Finishes the current sweep; returns how many rows that removed, and when the first row ends that is left.
+    /// Finishes the current sweep. Returns the number of rows removed and the earliest expiry among the rest.
     fn finish_sweep(&self) -> (u64, u64) {
         let sweep = self.sweeper.sweep();
         if self.sweeper.is_finished(sweep) {
@@ -170,12 +170,12 @@ impl<A: Algorithm> Table<A> {
         }
     }
 
-    /// Gives back memory that the rows do not need since the last sweep.
+    /// Frees the memory that has been unused since the last sweep.
     pub(super) fn return_memory(&self) {
         for_each_size!(self, rows => rows.stripes().for_each(|stripe| stripe.lock().return_memory(&self.seed)));
     }
 
-    /// Removes all rows that have ended; returns how many, without those that an earlier sweep still had to remove.
+    /// Removes all expired rows and returns how many, excluding those that an earlier sweep had yet to remove.
     pub(crate) fn sweep(&self, now_ms: u64) -> u64 {
         self.finish_sweep();
         self.sweeper.begin(now_ms);
@@ -191,9 +191,9 @@ impl<A: Algorithm> Table<A> {
         self.row_count.get()
     }
 
-    /// Forgets all rows and the times of all sweeps. The counts of decisions stay.
+    /// Deletes all rows and resets the sweep times. Stats are kept.
     pub(crate) fn clear(&self) {
-        // The times come first: a call that still sees the old ones holds a lock, and its row is removed after it.
+        // Reset the times first: a call that still sees the old ones holds a lock, so its row is removed afterwards.
         self.sweeper.clear();
         let sweep = self.sweeper.sweep();
         for_each_size!(self, rows => {
@@ -201,7 +201,7 @@ impl<A: Algorithm> Table<A> {
         });
     }
 
-    /// Passes on each row.
+    /// Visits each row.
     pub(crate) fn each_record(&self, each: &mut dyn FnMut(SavedKey, Record)) {
         self.finish_sweep();
         for_each_size!(self, rows => self.each_in(rows, each));
@@ -217,8 +217,8 @@ impl<A: Algorithm> Table<A> {
         }
     }
 
-    /// Replaces all rows by saved ones; returns how many there are. A policy without a state starts afresh. If there
-    /// are more than the cap, nothing changes and the error is their number.
+    /// Replaces all rows with saved ones and returns their number. A policy without saved state starts fresh. If the
+    /// rows exceed the cap, nothing changes and the error is their number.
     pub(crate) fn replace_records(&self, records: Vec<SavedRow>, now_ms: u64) -> Result<u64, u64> {
         let rows = records.into_iter().map(|(key, clock, states)| {
             let clock = clock.restored_at(now_ms);
@@ -246,7 +246,7 @@ impl<A: Algorithm> Table<A> {
         }
     }
 
-    /// Counts the answer of a call that waited.
+    /// Adds a waiting call's final decision to the stats.
     pub(crate) fn count(&self, kind: Kind) {
         let count = match kind {
             Kind::Allowed => &self.waited[0],
@@ -274,7 +274,7 @@ impl<A: Algorithm> Table<A> {
         self.sweeper.interval_ms()
     }
 
-    /// Returns the most bytes that a key can take.
+    /// Returns the worst-case memory per key, in bytes.
     pub(crate) fn max_bytes_per_identity(&self) -> u64 {
         Rows::<A::State, { crate::key::LONG }>::max_row_bytes() + self.algorithm.max_heap_bytes()
     }

@@ -1,4 +1,4 @@
-//! The rows of a limiter. [`Table::decide`] is the path of every decision.
+//! A limiter's table of rows, one per key. Every decision goes through [`Table::decide`].
 
 mod maintenance;
 mod row_count;
@@ -22,10 +22,10 @@ use sweeper::Sweeper;
 
 pub(crate) use maintenance::SavedRow;
 
-/// What a call asks for.
+/// The cost and mode of a check.
 #[derive(Clone, Copy)]
 pub(crate) struct Request {
-    /// Permits. 0 shows how many are left.
+    /// Permits requested. 0 reports what remains.
     pub(crate) cost: u32,
     pub(crate) take: Take,
 }
@@ -33,11 +33,11 @@ pub(crate) struct Request {
 /// Whether a call takes the permits if they are there. Together with the cost this fits into two registers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Take {
-    /// It takes nothing and is not counted: a peek.
+    /// A peek: takes nothing and is not counted in the stats.
     Nothing,
-    /// It is a try of a call that waits. Only the last answer of such a call is counted.
+    /// One attempt by a waiting call. Only its final decision is counted in the stats.
     Uncounted,
-    /// It takes them, and is counted.
+    /// A check: takes the permits and is counted in the stats.
     Counted,
 }
 
@@ -51,14 +51,14 @@ impl Request {
         if self.takes() { Action::Take(self.cost) } else { Action::Peek(self.cost) }
     }
 
-    /// Returns what the call adds to a count.
+    /// Returns what the call adds to the stats.
     #[inline(always)]
     fn count(self) -> u64 {
         (self.take == Take::Counted).into()
     }
 }
 
-/// Rows, and the policies that judge them.
+/// Rows and the policies that apply to them.
 pub(crate) struct Table<A: Algorithm> {
     algorithm: A,
     /// Largest cost that can be allowed.
@@ -72,8 +72,8 @@ pub(crate) struct Table<A: Algorithm> {
 pub(crate) struct Contents<A: Algorithm> {
     seed: Seed,
     sweeper: Sweeper,
-    // Rows by the length of their keys, so that each row contains its key and little room is wasted. Without `std` all
-    // are long, which is less code.
+    // Size classes by key length, so that keys are stored inline with little waste. Without `std` there is only the
+    // long class, for code size.
     #[cfg(feature = "std")]
     short: Rows<A::State, SHORT>,
     #[cfg(feature = "std")]
@@ -82,7 +82,7 @@ pub(crate) struct Contents<A: Algorithm> {
     row_count: RowCount,
     exceeded: AtomicU64,
     saturated: AtomicU64,
-    /// Answers of calls that waited: allowed, denied.
+    /// Final decisions of waiting calls: allowed, denied.
     waited: [AtomicU64; 2],
     /// The callers to wake when a full table has room again.
     sleepers: Arc<dyn Sleepers>,
@@ -110,7 +110,7 @@ macro_rules! in_rows {
     }};
 }
 
-/// Does the same for a key that fits into a row.
+/// Calls a method of the table with the rows of the key's size class. The key must fit in a row.
 macro_rules! in_size {
     ($table:ident.$call:ident($key:expr $(, $argument:expr)*)) => {
         match $key {
@@ -180,9 +180,9 @@ impl<A: Algorithm> Table<A> {
         in_rows!(self.decide_in(key, time, request))
     }
 
-    /// Finds the key's row, asks the algorithm, writes the row.
+    /// Finds the key's row, runs the algorithm, and updates the row.
     ///
-    /// The cheap clock decides first. It can be late, so the exact time is read near the end of a window, before a
+    /// The coarse clock is tried first. Because it can lag, the precise time is read near the end of a window, before a
     /// denial and for a new key.
     #[inline(never)]
     fn decide_in<const N: usize>(
@@ -216,7 +216,7 @@ impl<A: Algorithm> Table<A> {
         decision
     }
 
-    /// Returns the time at which a call is decided first, and begins or continues a sweep if there is one.
+    /// Returns the time for the first attempt, and starts or advances a sweep if one is due.
     #[inline(always)]
     fn now_ms(&self, time: Time) -> u64 {
         let now_ms = if self.needs_precise_time { time.precise_ms() } else { time.coarse_ms() };

@@ -1,9 +1,9 @@
-//! The exact bound on rows.
+//! Enforces the cap on rows exactly.
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// Counts rows. A place is reserved before a row is added, and released after a row is removed, so there are never more
-/// rows than `max`.
+/// Counts rows. A slot is reserved before each insertion and released after each removal, so the count never exceeds
+/// `max`.
 pub(super) struct RowCount {
     max: u64,
     reserved: AtomicU64,
@@ -18,7 +18,7 @@ impl RowCount {
         self.max
     }
 
-    /// Reserves a place if there is one.
+    /// Reserves a slot if one is free.
     pub(super) fn reserve(&self) -> bool {
         let next = |reserved| if reserved < self.max { Some(reserved + 1) } else { None };
         self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()

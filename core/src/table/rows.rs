@@ -1,4 +1,4 @@
-//! The rows of one key size, in stripes that are locked one by one.
+//! The rows of one key size class, in independently locked stripes.
 
 use super::stripe_index::StripeIndex;
 use crate::algorithm::{Algorithm, Call, KeyClock, Left};
@@ -9,11 +9,11 @@ use alloc::boxed::Box;
 use core::mem::{replace, take};
 use hashbrown::HashTable;
 
-/// Rows for which a stripe is made. Fewer would let threads wait for each other, more would hold the lock for longer
-/// while the stripe grows. Loom needs several stripes with a few rows.
+/// Target rows per stripe. More stripes reduce contention, and smaller ones hold the lock for less time while they
+/// grow. Loom needs several stripes with a few rows.
 const ROWS_PER_STRIPE: u64 = if cfg!(loom) { 1 } else { 1024 };
 const MAX_STRIPES: u64 = 48;
-/// Buckets that a call sweeps.
+/// Hash buckets swept per call.
 const SLICE: usize = 64;
 /// Marks a clock as the end of a block. It is above every time, so a check meets it only among the clocks that are ahead.
 const ENDS_BLOCK: u64 = 1 << 52;
@@ -30,26 +30,26 @@ struct Aligned<S, const N: usize>(Lock<Stripe<S, N>>);
 
 /// Rows under one lock.
 ///
-/// What each call writes comes first, on the cache line of the lock. The table's address is on the next line, which
-/// stays in the cache of all processors. So they can look for a row while the lock's line is still on its way.
+/// The fields that every call writes come first, on the lock's cache line. The table pointer is on the next line, which
+/// stays cached on every CPU, so a lookup can start while the lock's line is still being transferred.
 #[repr(C)]
 pub(super) struct Stripe<S, const N: usize> {
     pub(super) allowed: u64,
     pub(super) denied: u64,
-    /// Numbers of the last sweep that was finished here, and of the last one that was begun.
+    /// Sequence numbers of the last sweep finished and the last sweep started in this stripe.
     pub(super) swept: u64,
     sweeping: u64,
-    /// Next bucket that the sweep looks at, and how many it still has to look at.
+    /// The next bucket to sweep, and the number of buckets remaining.
     cursor: usize,
     left: usize,
-    /// Earliest time at which a row ends, of those that the sweep kept.
+    /// The earliest expiry among the rows that the sweep kept.
     pub(super) earliest_end: u64,
     /// Whether the last sweep left much more room than rows.
     was_sparse: bool,
     table: HashTable<Row<S, N>>,
 }
 
-/// What the limiter remembers of one key.
+/// A key and its state.
 pub(super) struct Row<S, const N: usize> {
     /// The key's clock with [`ENDS_BLOCK`], and below it the key's tag.
     clock_and_tag: u64,
@@ -57,7 +57,7 @@ pub(super) struct Row<S, const N: usize> {
     key: [u64; N],
 }
 
-/// A sweep that has begun.
+/// A sweep's sequence number and start time.
 #[derive(Clone, Copy)]
 pub(super) struct Sweep {
     pub(super) number: u64,
@@ -86,8 +86,8 @@ impl<S, const N: usize> Row<S, N> {
 
     #[inline(always)]
     fn has(&self, key: &StoredKey<N>) -> bool {
-        // Word by word: the key was just written so, and a wider read would have to wait for that.
-        // An iterator is slower here: a build for small size does not inline its steps.
+        // Compare word by word: the key was just written that way, and a wider load would stall on those stores. An
+        // iterator is slower here, because size-optimized builds do not inline it.
         let mut equal = 0;
         while equal < N && self.key[equal] == key.words[equal] {
             equal += 1;
@@ -95,7 +95,8 @@ impl<S, const N: usize> Row<S, N> {
         equal == N && self.tag() == key.tag
     }
 
-    /// Returns the call as the row sees it: at `now`, or at the row's clock if that is later. Nothing after a block.
+    /// Returns the algorithm's input at `now`, or at the row's clock if that is later. `None` if the clock marks a
+    /// block.
     #[inline(always)]
     pub(super) fn call(&self, now: u64, cost: u32) -> Option<Call> {
         let clock = self.clock_and_tag >> TAG_BITS;
@@ -118,14 +119,14 @@ impl<S, const N: usize> Row<S, N> {
         self.clock_and_tag = (clock.ms | if clock.ends_block { ENDS_BLOCK } else { 0 }) << TAG_BITS | self.tag();
     }
 
-    /// Returns the time from which on the row can be removed: no decision is different without it.
+    /// Returns when the row expires, after which removing it changes no decision.
     pub(super) fn ends_at<A: Algorithm<State = S>>(&self, algorithm: &A) -> u64 {
         algorithm.ends_at(&self.state, self.clock().ms).max(self.clock().ms)
     }
 }
 
-/// Returns the clock of a row that is ahead of the call. It is a function, so that the processor predicts the usual
-/// case and does not wait for the row to come from memory.
+/// Returns the clock of a row that is ahead of the call. Being out of line forces a branch, which the CPU can predict
+/// without waiting for the row to load.
 #[cold]
 #[inline(never)]
 fn ahead(clock: u64) -> Option<u64> {
@@ -188,8 +189,8 @@ impl<S, const N: usize> Stripe<S, N> {
         let hash_of = |row: &Row<S, N>| seed.hash(row.key().used_words());
         let is_full = self.table.len() == self.table.capacity();
         if is_full {
-            // A removed row can leave a mark that takes up room. If an eighth of the room or more is marks, the table
-            // is laid out again with the same size. Otherwise keys that come and go would make it double too early.
+            // Removed rows can leave tombstones. If they take an eighth of the capacity or more, rehash at the same
+            // size. Otherwise key churn would double the table too early.
             let full = self.table.num_buckets() / 8 * 7;
             if self.table.len() < full - full / 8 {
                 for row in replace(&mut self.table, HashTable::with_capacity(full)) {
@@ -199,7 +200,7 @@ impl<S, const N: usize> Stripe<S, N> {
                 self.table.reserve(1, hash_of);
             }
             if self.is_sweeping() {
-                // The rows are in other buckets now, so the sweep looks at all of them again.
+                // Rehashing moved the rows, so the sweep has to visit every bucket again.
                 self.left = self.table.num_buckets();
             }
         }
@@ -222,9 +223,9 @@ impl<S, const N: usize> Stripe<S, N> {
         self.left > 0
     }
 
-    /// Looks at the next few buckets and removes the rows that have ended; returns how many. A sweep that has begun here is
-    /// finished before the next. It gives memory back if that was not needed since the last sweep either: keys that come
-    /// back in each window would make the table grow each time.
+    /// Removes expired rows from the next few buckets and returns how many. A sweep in progress finishes before the
+    /// next starts. Memory is freed only if it was also unused at the previous sweep; otherwise keys that return in
+    /// every window would regrow the table each time.
     pub(super) fn sweep<A: Algorithm<State = S>>(&mut self, algorithm: &A, sweep: Sweep, seed: &Seed) -> u64 {
         if !self.is_sweeping() {
             (self.sweeping, self.left, self.earliest_end) = (sweep.number, self.table.num_buckets(), u64::MAX);
@@ -258,7 +259,7 @@ impl<S, const N: usize> Stripe<S, N> {
         self.table.capacity() > 4 * self.table.len()
     }
 
-    /// Gives back memory that the rows did not need when the last sweep ended, and do not need now.
+    /// Shrinks the table if it was sparse after the last sweep and still is.
     pub(super) fn return_memory(&mut self, seed: &Seed) {
         if self.was_sparse && self.is_sparse() {
             self.table.shrink_to(2 * self.table.len(), |row| seed.hash(row.key().used_words()));

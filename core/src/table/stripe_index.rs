@@ -10,7 +10,7 @@ pub(super) struct StripeIndex {
 }
 
 impl StripeIndex {
-    /// Creates an index of at most so many stripes: 3, 6, 12 and so on, or 1.
+    /// Creates an index of at most `max_stripes` stripes: 1, 3, 6, 12 and so on.
     pub(super) fn new(max_stripes: u64) -> StripeIndex {
         StripeIndex { shift: (max_stripes / 3).checked_ilog2().map_or(52, |doublings| 50 - doublings) }
     }

@@ -1,7 +1,7 @@
-//! When rows that have ended are looked for.
+//! Schedules the sweeps that remove expired rows.
 //!
-//! A sweep begins with its time and a new number. Until it is finished, each call looks at a few more rows, whatever
-//! its key is. Operations whose result depends on the sweep finish it.
+//! Each sweep has a start time and a sequence number. It is incremental: until it finishes, every call sweeps a few
+//! more rows, whatever its key. Operations whose result depends on the sweep finish it first.
 
 use super::rows::Sweep;
 use crate::algorithm::MAX_LAG_MS;
@@ -12,7 +12,7 @@ const MIN_INTERVAL_MS: u64 = 1_000;
 const MAX_INTERVAL_MS: u64 = 60_000;
 
 pub(super) struct Sweeper {
-    /// The time from which on a call has something to do here: `next_event`, or 0 while a sweep is unfinished.
+    /// When calls next have maintenance to do: `next_event`, or 0 while a sweep is in progress.
     wanted_from: AtomicU64,
     /// The next time at which a sweep falls due or a fixed window ends. 0 until the first call.
     next_event: AtomicU64,
@@ -23,8 +23,8 @@ pub(super) struct Sweeper {
     finished: AtomicU64,
     /// Index of the stripe with which calls continue the sweep.
     pub(super) stripe: AtomicU64,
-    /// Times before which a full table is not swept again: a second after the last sweep for this reason (0 if there
-    /// was none), and when the first row ends that it saw.
+    /// A full table is not swept again before either of these times: a second after the last such sweep (0 if there was
+    /// none), and the earliest expiry that it saw.
     full_pause_until: AtomicU64,
     full_until: AtomicU64,
     /// The next time at which a sweep falls due. 0 until the first call.
@@ -60,7 +60,7 @@ impl Sweeper {
         next(self.period_ms.max(MIN_INTERVAL_MS)).min(next(self.interval_ms()))
     }
 
-    /// Returns whether a call has to [`attend`](Sweeper::attend), by a clock that can be late.
+    /// Returns whether a call must run [`attend`](Sweeper::attend), allowing for the coarse clock's lag.
     #[inline(always)]
     pub(super) fn is_wanted(&self, coarse_ms: u64) -> bool {
         coarse_ms + MAX_LAG_MS >= self.wanted_from.load(Ordering::Relaxed)
@@ -118,7 +118,7 @@ impl Sweeper {
         self.update_wanted();
     }
 
-    /// Returns the time from which on a new key that finds no room starts a sweep; 0 if any call does.
+    /// Returns the earliest time at which a new key that finds the table full starts a sweep; 0 means immediately.
     pub(super) fn full_until(&self) -> u64 {
         match self.full_pause_until.load(Ordering::Relaxed) {
             0 => 0,
@@ -126,18 +126,18 @@ impl Sweeper {
         }
     }
 
-    /// Notes a sweep of a full table, and when the first row ends that is left; 0 if there is room.
+    /// Records a sweep of a full table, with the earliest expiry among the remaining rows, or 0 if there is room.
     pub(super) fn set_full_until(&self, now_ms: u64, first_end: u64) {
         self.full_until.store(first_end, Ordering::Relaxed);
         self.full_pause_until.store(now_ms + MIN_INTERVAL_MS, Ordering::Relaxed);
     }
 
-    /// Notes that a row may end earlier than the last sweep saw.
+    /// Records that a row may now expire earlier than the last sweep saw.
     pub(super) fn forget_first_end(&self) {
         self.full_until.store(0, Ordering::Relaxed);
     }
 
-    /// Forgets all times.
+    /// Resets all times.
     pub(super) fn clear(&self) {
         let mut next_sweep = self.next_sweep.lock();
         *next_sweep = 0;

@@ -1,6 +1,6 @@
-//! What is expected where a policy text is wrong, with advice for what people often write there.
+//! The "expected ..." part of policy syntax errors, with hints for common mistakes.
 //!
-//! Each function gets the rest of the text from the wrong token on.
+//! Each function receives the input from the unexpected token onwards.
 
 /// The rest begins where a limit should.
 pub(super) fn limit(rest: &str, text: &str) -> &'static str {
