@@ -1,12 +1,12 @@
-//! Turns the address of a client into a key: all spellings of an address give the same key.
+//! Normalizes a client's IP address to a key, so that all its notations share a counter.
 
 use ratelimit_core::http::Address;
 
-/// Writes the key of an address to `key`. A text that is not an address, such as a host name, is written as it is.
+/// Appends the key for an address to `key`. Anything else, such as a host name, is appended unchanged.
 ///
-/// IPv4 in IPv6 (`::ffff:192.0.2.1`) is IPv4. Other IPv6 is cut to its first `prefix` bits, as in `2001:db8::/64`,
-/// because a client can choose the others. Ports, brackets and zones are removed. Of a list, which proxies write, the
-/// first address is the client.
+/// IPv4-mapped addresses (`::ffff:192.0.2.1`) become IPv4. Other IPv6 addresses are masked to `prefix` bits, as in
+/// `2001:db8::/64`, because a client can choose the rest. Ports, brackets and zones are stripped. In a proxy's list,
+/// the first address is the client.
 pub(crate) fn write_key(text: &[u8], prefix: u8, key: &mut Vec<u8>) {
     let mut list = text.split(|&byte| byte == b',').map(<[u8]>::trim_ascii).filter(|address| !address.is_empty());
     match Address::parse(text).or_else(|| Address::parse(list.next()?)) {

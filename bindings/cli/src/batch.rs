@@ -1,6 +1,6 @@
 //! Requests that are read together and then checked against each limit in turn.
 
-/// How many requests a batch should have. Few fit into the processor's cache.
+/// The target batch size, small enough to fit in the CPU cache.
 const ENOUGH: usize = 512;
 
 /// One request, and where it is in the logs.

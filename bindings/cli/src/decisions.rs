@@ -49,9 +49,9 @@ impl DecisionLog {
 
 /// Writes one line with its line feed.
 ///
-/// The line holds the answer to a call at `decision.at_ms`. The call in the log can be earlier, because times in logs
-/// go back. Its answer is the same except for the waits, which are longer. So calls at the times of the lines, in
-/// their order, give the same lines.
+/// The line records the decision for a call at `decision.at_ms`. The logged request can be earlier, because log times
+/// are not monotonic; its decision differs only in having longer waits. Replaying the lines in order at their own times
+/// therefore reproduces them.
 fn write_line(key: KeyRef<'_>, now_ms: u64, decision: &Decision, line: &mut String) {
     let ahead_ms = decision.at_ms.saturating_sub(now_ms);
     line.push_str("{\"key\":");

@@ -1,10 +1,10 @@
-//! The ways in which the command can fail, and their exit statuses.
+//! The CLI's errors and their exit statuses.
 
 use std::fmt;
 use std::io;
 use std::path::Path;
 
-/// The reason why the command stopped.
+/// Why the CLI failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The arguments cannot be used. Status 2.
@@ -13,23 +13,23 @@ pub(crate) enum Failure {
     NoLog(String),
     /// Reading or writing failed. Holds the name of the file and the error. Status 1.
     Io(String, io::Error),
-    /// A store did not do what was asked. Status 1.
+    /// A store operation failed. Status 1.
     #[allow(dead_code, reason = "the command can be built without stores")]
     Store(String),
 }
 
 impl Failure {
-    /// Returns a function that adds the name of a file to its errors.
+    /// Returns a function that adds a file name to an I/O error.
     pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Failure {
         move |error| Failure::Io(path.display().to_string(), error)
     }
 
-    /// Creates the failure of writing to standard output.
+    /// Creates the error for a failed write to standard output.
     pub(crate) fn output(error: io::Error) -> Failure {
         Failure::Io("standard output".to_owned(), error)
     }
 
-    /// Returns whether the reader of the output ended early. That is no error for the user.
+    /// Returns whether the output pipe was closed early, which is not reported as an error.
     pub(crate) fn is_broken_pipe(&self) -> bool {
         matches!(self, Failure::Io(_, error) if error.kind() == io::ErrorKind::BrokenPipe)
     }

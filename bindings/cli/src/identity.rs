@@ -1,4 +1,4 @@
-//! Numbers the distinct keys of the logs in the order of their first requests.
+//! Assigns each distinct key an index, in order of first appearance.
 
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
@@ -19,8 +19,8 @@ impl Identities {
         self.requests.insert_full(key.into(), 1).0
     }
 
-    /// Counts a request whose key has several spellings, and returns the number of the key. `normalize` writes the key. It
-    /// is only called for new texts, because a key is its own normal spelling.
+    /// Counts a request whose key needs normalizing, and returns the key's index. `normalize` is skipped for input that
+    /// is already a known key, because normalization is idempotent.
     pub(crate) fn count_text(&mut self, text: &[u8], normalize: impl FnOnce(&mut Vec<u8>)) -> usize {
         if let Some((number, _, requests)) = self.requests.get_full_mut(text) {
             *requests += 1;

@@ -6,7 +6,7 @@ use crate::log::Record;
 use ratelimit_core::{AsKey, Key, KeyRef};
 use std::str::FromStr;
 
-/// The fields that form the key. One field gives a plain key, several give a key with parts.
+/// The log fields that form the key. One field gives a plain key; several give a composite key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeySpec {
     text: String,
@@ -24,7 +24,7 @@ impl KeySpec {
         &self.fields
     }
 
-    /// Returns whether the keys have parts.
+    /// Returns whether the keys are composite.
     pub(crate) fn is_parts(&self) -> bool {
         self.fields.len() > 1
     }

@@ -1,7 +1,7 @@
-//! The `ratelimit` command.
+//! The `ratelimit` CLI.
 //!
-//! It tests limits on access logs, explains limits in words, and manages keys in a store. [`ratelimit_core`] makes all
-//! decisions. [`run`] is the whole interface.
+//! It replays access logs against limits, explains policy strings, and manages keys in a store. [`ratelimit_core`]
+//! makes all decisions. [`run`] is the only entry point.
 
 #![forbid(unsafe_code)]
 
@@ -42,11 +42,10 @@ use report::Report;
 use std::ffi::OsString;
 use std::io::{Write, stderr, stdout};
 
-/// Runs the command and returns its exit status. The first argument is the name of the program.
+/// Runs the CLI and returns its exit status. The first argument is the program name.
 ///
-/// The status is 0 for success, 2 if the arguments cannot be used or a file is not an access log, and 1 for any other
-/// failure. Results go to standard output, errors to standard error. It is no error if the reader of the output ends
-/// early.
+/// The status is 0 on success, 2 for invalid arguments or a file that is not an access log, and 1 for any other
+/// failure. Results go to standard output and errors to standard error. A broken output pipe is not an error.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> u8 {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let result = match Cli::try_parse_from(&arguments) {
@@ -54,7 +53,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> u8 {
         Err(error) => match usage::hint(&error, &arguments) {
             Some(text) => Err(Failure::Usage(text)),
             None => {
-                // Help and version are no errors, and have status 0.
+                // Help and version output are not errors, and exit with status 0.
                 let status = u8::try_from(error.exit_code()).unwrap_or(2);
                 return if error.print().is_ok() { status } else { 1 };
             }

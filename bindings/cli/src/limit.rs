@@ -1,11 +1,11 @@
-//! Reads a limit from the command line.
+//! Parses a policy string from the command line.
 
 use crate::text;
 use ratelimit_core::Policy;
 use std::fmt;
 use std::str::FromStr;
 
-/// One policy or several. It prints in the spelling of the core.
+/// One or more policies, displayed in canonical form.
 #[derive(Clone, Debug)]
 pub(crate) struct Limit {
     pub(crate) policies: Vec<Policy>,
@@ -23,7 +23,7 @@ impl fmt::Display for Limit {
 impl FromStr for Limit {
     type Err = String;
 
-    /// Reads a limit. An error shows the text with a caret under the place of the error, if it has one.
+    /// Parses a policy string. An error with an offset shows the input with a caret under that position.
     fn from_str(text: &str) -> Result<Limit, String> {
         let policies = Policy::parse_stack(text).map_err(|error| match error.offset() {
             Some(offset) => format!("{error}\n\n{}", pointed(text, offset)),

@@ -1,9 +1,9 @@
-//! The `ratelimit` command.
+//! The `ratelimit` CLI.
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    // WASI starts each program in the root folder. Relative names are relative to the folder of the caller.
+    // WASI starts every program in the root directory, but relative paths should resolve against the caller's.
     #[cfg(target_os = "wasi")]
     if let Some(folder) = std::env::var_os("PWD")
         && let Err(error) = std::env::set_current_dir(&folder)

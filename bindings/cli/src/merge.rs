@@ -1,6 +1,7 @@
-//! Puts the requests of several logs into the order of their times.
+//! Merges the requests of several logs by time.
 //!
-//! Rotated logs follow each other, logs of several servers overlap. A log is only open while its time has come.
+//! Rotated logs are consecutive, while logs from different servers overlap. A log is kept open only during its time
+//! range.
 
 use crate::failure::Failure;
 use crate::requests::{Query, ReadLog, Request, Requests};

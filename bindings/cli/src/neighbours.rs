@@ -1,11 +1,10 @@
-//! Finds requests whose time is far ahead of the requests around them, as after an error of a clock.
+//! Detects outliers: requests dated far ahead of their neighbours, as after a clock error.
 //!
-//! The limiter's time never goes back. One request that is dated a year ahead would put all later requests into one
-//! window.
+//! The limiter's time is monotonic, so one request dated a year ahead would put all later requests into one window.
 
 /// How many requests after one are compared with it.
 pub(crate) const NEIGHBOURS: usize = 15;
-/// How far ahead is far. Requests are logged when they are done, so shorter differences are normal.
+/// The outlier threshold. Requests are logged on completion, so smaller differences are normal.
 const FAR_MS: u64 = 30 * 60 * 1000;
 
 /// Looks at the requests of one log, in their order.
@@ -16,8 +15,8 @@ pub(crate) struct Neighbours {
 }
 
 impl Neighbours {
-    /// Returns whether a request is far ahead: the times of most requests after it are far lower again. After a quiet
-    /// time they are not. `after_ms` returns the times of up to [`NEIGHBOURS`] requests after this one.
+    /// Returns whether a request is an outlier: most of the following requests are much earlier, which is not the case
+    /// after an idle period. `after_ms` returns the times of up to [`NEIGHBOURS`] following requests.
     pub(crate) fn is_far_ahead<T: Iterator<Item = u64>>(&mut self, time_ms: u64, after_ms: impl FnOnce() -> T) -> bool {
         if self.latest_ms.is_some_and(|latest_ms| time_ms <= latest_ms.saturating_add(FAR_MS)) {
             self.latest_ms = self.latest_ms.max(Some(time_ms));

@@ -1,13 +1,13 @@
-//! Holds requests back until no earlier one is expected, and gives them out in the order of their times.
+//! A reorder buffer that holds requests until no earlier one is expected, then releases them in time order.
 
 use crate::batch::Place;
 use std::collections::VecDeque;
 
-/// A request can be this much earlier than those before it and still find its place.
+/// How far out of order a request can be and still be sorted correctly.
 pub(crate) const WINDOW_MS: u64 = 5 * 60 * 1000;
-/// At least this many requests are collected before some are given out.
+/// The minimum number of requests to collect between releases.
 const STEP: usize = 16_384;
-/// While all held requests came in order, no more than this many are held, however busy the log is.
+/// The cap on buffered requests while they are all in order, however busy the log is.
 const MOST_STRAIGHT: usize = 250_000;
 
 /// The order in which requests are decided.
@@ -21,7 +21,7 @@ pub(crate) enum Order {
     File,
 }
 
-/// A request that waits for its turn.
+/// A buffered request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Held {
     pub(crate) identity: usize,
@@ -30,7 +30,7 @@ pub(crate) struct Held {
     pub(crate) place: Place,
 }
 
-/// Requests between reading and deciding. Those with equal times keep their order.
+/// The reorder buffer. Requests with equal times keep their order.
 #[derive(Debug)]
 pub(crate) struct Queue {
     order: Order,
@@ -41,7 +41,7 @@ pub(crate) struct Queue {
     latest_ms: u64,
     /// The time of the request that came last.
     last_ms: u64,
-    /// The number of requests that came since some were given out.
+    /// The number of requests added since the last release.
     fresh: usize,
 }
 
@@ -61,7 +61,7 @@ impl Queue {
         }
     }
 
-    /// Removes the requests whose turn has come: all of them if the logs have `ended`.
+    /// Removes the requests that are due, or all of them if the logs have `ended`.
     pub(crate) fn due(&mut self, ended: bool) -> impl Iterator<Item = Held> {
         // Steps grow with the requests to sort, so that each is sorted only a few times.
         let before_ms = if ended || self.order == Order::File {

@@ -68,7 +68,7 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<Replayed, Failure> {
     run.finish(merge.finish(), began)
 }
 
-/// Refuses to write over a log, or to write two outputs into one file.
+/// Fails if an output would overwrite a log or another output.
 fn check_outputs(args: &ReplayArgs, sources: &[Source]) -> Result<(), Failure> {
     let outputs = [("--decisions", &args.decisions), ("--plot", &args.plot)];
     for (option, path) in outputs.into_iter().filter_map(|(option, path)| Some((option, path.as_ref()?))) {
@@ -84,7 +84,7 @@ fn check_outputs(args: &ReplayArgs, sources: &[Source]) -> Result<(), Failure> {
     }
 }
 
-/// A replay that is under way.
+/// A replay in progress.
 struct Run<'a> {
     args: &'a ReplayArgs,
     batch: Batch,
@@ -125,7 +125,7 @@ impl<'a> Run<'a> {
         Held { identity, time_ms: request.time_ms, cost: request.cost, place: Place { log, line: request.line } }
     }
 
-    /// Adds a request whose turn has come.
+    /// Adds a request that the reorder buffer has released.
     fn add(&mut self, Held { identity, time_ms, cost, place }: Held) -> Result<(), Failure> {
         self.tally.decided.count(time_ms);
         self.batch.push(self.identities.get(identity).0, identity, time_ms, cost, place);

@@ -12,7 +12,7 @@ use crate::source::Source;
 use crate::text;
 use indicatif::ProgressBar;
 
-/// How many requests are read at a time. Few fit into the processor's cache.
+/// How many requests are read at a time, few enough to fit in the CPU cache.
 const ROOM: usize = 512;
 /// At least one of the first lines must be a request.
 const PROBED: u64 = 1000;
@@ -253,7 +253,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Begins a table if the line is a header. What stands above the first table is its title, and no bad line.
+    /// Starts a table if the line is a header. Lines above the first table are its title and do not count as bad.
     fn header(&mut self, line: &[u8]) -> Option<Result<(), Fault>> {
         if !matches!(self.query.format, None | Some(Choice::Known(Format::Csv))) {
             return None;
@@ -267,7 +267,7 @@ impl Parser<'_> {
         }))
     }
 
-    /// Reads a line as that of a log, and drops a table without rows if it is one: its header only looked like one.
+    /// Parses the line as a log line. On success, drops a table that has no rows, since its header was a false match.
     fn is_log_after_all(&mut self, line: &[u8], number: u64) -> bool {
         let Some(table) = self.table.take_if(|_| self.log.layout.is_none()) else { return false };
         let is_read = self.log_line(line, number).is_ok();

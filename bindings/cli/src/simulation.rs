@@ -9,10 +9,10 @@ use crate::timeline::Timeline;
 use ratelimit_core::{Config, Decision, Kind, Limiter};
 use std::time::{Duration, Instant};
 
-/// How many refusals are kept as the first ones, and how many as the longest waits.
+/// How many of the first denials, and of the longest waits, are kept.
 const KEPT: usize = 3;
 
-/// A request that was refused.
+/// A denied request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Refusal {
     pub(crate) identity: usize,
@@ -28,7 +28,7 @@ pub(crate) struct Simulation {
     limiter: Limiter,
     log: Option<DecisionLog>,
     timeline: Option<Timeline>,
-    /// The number of refusals of each identity.
+    /// The number of denials per identity.
     refused: Vec<u64>,
     first: Vec<Refusal>,
     longest: Vec<Refusal>,
@@ -46,11 +46,11 @@ pub(crate) struct Outcome {
     pub(crate) denied: u64,
     pub(crate) saturated: u64,
     pub(crate) exceeds_limit: u64,
-    /// The greatest number of rows at one time. Up to a 64th can be missing.
+    /// The peak number of rows. It is sampled, so it can be low by up to 1/64.
     pub(crate) peak: u64,
-    /// The number of refusals of each identity.
+    /// The number of denials per identity.
     pub(crate) refused: Vec<u64>,
-    /// The first refusals in the order of the logs.
+    /// The first denials, in log order.
     pub(crate) first: Vec<Refusal>,
     /// The longest waits, at most one for each identity. The longest is first.
     pub(crate) longest: Vec<Refusal>,
@@ -128,8 +128,8 @@ impl Simulation {
         })
     }
 
-    /// Counts the rows from time to time, because counting visits all of them. Only an allowed request adds a row, so
-    /// at most a 64th is missing between two counts.
+    /// Samples the row count, because counting visits every row. Only an allowed request adds a row, so the error
+    /// between two samples is at most 1/64.
     fn count_rows(&mut self) {
         self.until_count -= 1;
         if self.until_count == 0 {

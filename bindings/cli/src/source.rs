@@ -46,7 +46,7 @@ impl Source {
         matches!((own, Handle::from_path(path)), (Ok(own), Ok(other)) if own == other)
     }
 
-    /// WASI has no file numbers yet. Two files are the same if their length and their times in nanoseconds are equal.
+    /// WASI has no inode numbers yet, so files with equal length and nanosecond timestamps count as the same.
     #[cfg(target_os = "wasi")]
     fn is_same(&self, path: &Path) -> bool {
         let own = match self {
@@ -62,7 +62,7 @@ impl Source {
         matches!(self, Source::File(path) if path.is_file())
     }
 
-    /// Opens the log. `progress` counts the bytes of the file, which can be packed.
+    /// Opens the log. `progress` counts the file's bytes before decompression.
     pub(crate) fn open(&self, progress: &ProgressBar) -> Result<Lines, Failure> {
         let raw: Box<dyn Read> = match self {
             Source::Stdin => Box::new(io::stdin().lock()),

@@ -1,4 +1,4 @@
-//! Writes numbers, durations and text from logs for people.
+//! Formats numbers, durations and log text for display.
 
 /// Returns a number with commas between thousands.
 pub(crate) fn grouped(number: u64) -> String {

@@ -1,4 +1,4 @@
-//! Counts over time. The number of slots has a limit, however long the time is.
+//! A histogram over time with a bounded number of slots, whatever the time range.
 
 /// The greatest number of slots. If the time is longer, the slots become wider.
 const MOST: usize = 2048;

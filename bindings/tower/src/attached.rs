@@ -6,19 +6,19 @@ use ratelimit_core::Decision;
 use ratelimit_core::http::AttachedLimit;
 use std::sync::Arc;
 
-/// One layer's limit and what it decided about a request. Layers further in find it in the request's extensions: so the
-/// innermost one can write the fields of all limits.
+/// One layer's limit and its decision for a request. Inner layers find it in the request's extensions, so the innermost
+/// one can write the headers for all limits.
 #[derive(Clone)]
 pub(crate) struct Attached {
     pub(crate) settings: Arc<Settings>,
     picked: Picked,
-    /// None if the limit was not asked.
+    /// `None` if the limit was not checked.
     pub(crate) decision: Option<Decision>,
     outer: Option<Arc<Attached>>,
 }
 
-/// Returns what the limits around a handler decided about its request, outermost first, also in a dry run. A limit that
-/// was not asked has no decision: the request was skipped, was free, or had no key.
+/// Returns the decisions of the limits that wrap a handler, outermost first, including dry runs. A limit has no
+/// decision if it was not checked because the request was skipped, was free, or had no key.
 ///
 /// ```
 /// async fn quota(extensions: axum::http::Extensions) -> String {
@@ -45,7 +45,7 @@ impl Attached {
         Attached { settings: Arc::clone(settings), picked, decision, outer }
     }
 
-    /// Takes the limit of the next layer further out.
+    /// Removes the enclosing layer's entry from the extensions.
     pub(crate) fn outer(extensions: &mut Extensions) -> Option<Arc<Attached>> {
         extensions.remove().map(Arc::new)
     }

@@ -1,12 +1,12 @@
-//! Response bodies that can hold a refusal.
+//! Response body types that can carry a denial.
 
 use bytes::Bytes;
 use http_body_util::combinators::{BoxBody, UnsyncBoxBody};
 use http_body_util::{BodyExt, Full};
 
-/// A response body that can be made from the text of a refusal. The bodies of handlers are never changed.
+/// A response body type that the middleware can construct for a denial. Handlers' own bodies are never modified.
 pub trait RefusalBody {
-    /// Makes a body from these bytes.
+    /// Creates a complete body that contains exactly these bytes.
     fn of(text: Bytes) -> Self;
 }
 

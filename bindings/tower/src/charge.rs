@@ -1,4 +1,4 @@
-//! The decision about a request, and what follows from it for the response.
+//! Checks a request and applies the decision to its response.
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
@@ -15,7 +15,7 @@ use ratelimit_core::http::{OnMissingKey, Outcome, Refusal, respond};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-/// In the extensions of a response: a limit further in has written the fields of all limits.
+/// A response extension that tells outer layers that an inner one has written the headers for all limits.
 #[derive(Clone, Copy)]
 struct Answered {
     is_refused: bool,
@@ -28,8 +28,8 @@ pub(crate) struct Charge {
     pub(crate) is_refused: bool,
 }
 
-/// Decides about a request. The parts are needed only if a function computes the cost.
-// Not inlined into the service, which is compiled for each kind of server: less code to load for each request.
+/// Checks a request against an in-memory limiter. `parts` is needed only if a callback computes the cost.
+// Not inlined into the service, which is monomorphized per server type, so each request loads less code.
 #[inline(never)]
 pub(crate) fn decide(
     settings: &Arc<Settings>,
@@ -45,7 +45,7 @@ pub(crate) fn decide(
     follow(settings, picked, key, decision, outer)
 }
 
-/// Does the same if the limiter may have to be awaited.
+/// Checks a request against a limiter that may have to be awaited.
 pub(crate) async fn decide_later(
     settings: &Arc<Settings>,
     picked: Picked,
@@ -66,7 +66,7 @@ pub(crate) async fn decide_later(
     follow(settings, picked, key, decision, outer)
 }
 
-/// Returns what follows from a decision; none if the limit was not asked.
+/// Works out whether the request is denied. `decision` is `None` if the limit was not checked.
 #[inline(always)]
 fn follow(
     settings: &Arc<Settings>,
@@ -81,17 +81,17 @@ fn follow(
         None => has_limit && key.is_none() && settings.on_missing_key == Some(OnMissingKey::Deny),
     };
     let is_refused = would_be_refused && !is_dry_run(settings, decision.as_ref());
-    // References are counted after the lock was taken: before, the processor would wait for both writes.
+    // Update reference counts after the limiter's lock was taken; otherwise the CPU would stall on both writes.
     Charge { attached: Attached::new(settings, picked, decision, outer), key, is_refused }
 }
 
-/// Lets a request pass without asking the limit.
+/// Lets a request pass without checking the limit.
 #[cold]
 pub(crate) fn skip(settings: &Arc<Settings>, picked: Picked, outer: Option<Arc<Attached>>) -> Charge {
     Charge { attached: Attached::new(settings, picked, None, outer), key: None, is_refused: false }
 }
 
-/// Returns whether this is a dry run, and logs the request that would be refused.
+/// Returns whether this is a dry run, and if so logs the would-be denial.
 #[cold]
 fn is_dry_run(settings: &Settings, decision: Option<&Decision>) -> bool {
     if !settings.dry_run {
@@ -116,7 +116,7 @@ fn check(limited: &Limited, key: &RequestKey, cost: NonZeroU32) -> Decision {
     }
 }
 
-/// Returns the response to a refused request.
+/// Builds the response to a denied request.
 #[cold]
 pub(crate) fn refuse<B: RefusalBody>(charge: &Charge, parts: &Parts) -> Response<B> {
     let accept: Vec<&[u8]> = parts.headers.get_all(ACCEPT).into_iter().map(HeaderValue::as_bytes).collect();
@@ -126,7 +126,7 @@ pub(crate) fn refuse<B: RefusalBody>(charge: &Charge, parts: &Parts) -> Response
     let mut response = match (&charge.attached.decision, own) {
         (Some(decision), Some(function)) => {
             let mut response = function(parts, decision).map(B::of);
-            // With a header, 200 can be meant: gRPC and GraphQL report errors so.
+            // A 200 with headers can be intentional: gRPC and GraphQL report errors that way.
             if response.status() == StatusCode::OK && response.headers().is_empty() {
                 *response.status_mut() = refusal().status();
             }
@@ -151,7 +151,7 @@ fn response_of<B: RefusalBody>(refusal: Refusal) -> Response<B> {
 }
 
 impl Charge {
-    /// Refunds the request if its response asks for it, and writes the fields.
+    /// Refunds the request if its response qualifies, and writes the headers.
     #[inline]
     pub(crate) fn settle<B>(&self, response: &mut Response<B>) {
         // Most responses of handlers have no extensions.
@@ -183,7 +183,7 @@ impl Charge {
         }
     }
 
-    /// Writes the fields unless a limit further in has done so, and leaves a note for the limits further out.
+    /// Writes the headers unless an inner layer has, and marks the response for outer layers.
     fn finish<B>(&self, response: &mut Response<B>, inner: Option<Answered>, is_refused: bool) {
         if inner.is_none() {
             self.write_fields(response.headers_mut());

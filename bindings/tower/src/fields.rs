@@ -1,11 +1,11 @@
-//! The limits' fields among those of a response.
+//! Merges the rate limit headers into a response.
 
 use http::header::Entry;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use ratelimit_core::http::{AttachedLimit, each_field};
 use std::borrow::Cow;
 
-// Constants are checked when this is compiled, not for each response.
+// Constants are validated at compile time instead of per response.
 const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 const LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const OLDER: [HeaderName; 3] = [
@@ -14,10 +14,10 @@ const OLDER: [HeaderName; 3] = [
     HeaderName::from_static("x-ratelimit-reset"),
 ];
 
-/// Writes the fields of these limits, outermost first.
+/// Writes the headers for these limits, outermost first.
 ///
-/// An application may pass on a response of another server. The items of that server stay, after ours; its older fields
-/// replace ours, because three numbers of two servers would make no sense together.
+/// The application may be proxying an upstream response. Upstream list items are kept after ours. Upstream legacy
+/// headers win over ours, because a mix of numbers from two servers would be meaningless.
 #[inline(never)]
 pub(crate) fn write(headers: &mut HeaderMap, limits: &[AttachedLimit<'_>]) {
     let mut has_older = None;
@@ -36,9 +36,9 @@ pub(crate) fn write(headers: &mut HeaderMap, limits: &[AttachedLimit<'_>]) {
     });
 }
 
-/// Puts items before those that are there.
+/// Prepends items to a list header.
 fn put_first(headers: &mut HeaderMap, name: HeaderName, items: Cow<'_, [u8]>) {
-    // It fails only if a response has more fields than a map can hold.
+    // Fails only if the header map is at its maximum size.
     match headers.try_entry(name) {
         Ok(Entry::Vacant(place)) => {
             if let Ok(value) = HeaderValue::try_from(items.into_owned()) {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// A future that may borrow the request.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The key of one request: text, bytes or a list of parts.
+/// The key of one request: a string, bytes or a composite key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestKey(Form);
 
@@ -70,7 +70,7 @@ impl From<AddressKey> for RequestKey {
 type Function = dyn Fn(&Parts) -> Option<RequestKey> + Send + Sync;
 type AsyncFunction = dyn for<'a> Fn(&'a Parts) -> BoxFuture<'a, Option<RequestKey>> + Send + Sync;
 
-/// What the key of a request is: the client's address, a header, the result of a function, or several of these.
+/// How to derive a request's key: from the client's IP address, a header, a function, or a combination.
 #[derive(Clone)]
 pub struct KeyFrom(Source);
 
@@ -95,12 +95,12 @@ struct FromIp {
 }
 
 impl KeyFrom {
-    /// Uses the client's address: the peer's, or behind trusted proxies the one that they write. Without a known
-    /// address the key is `unknown`.
+    /// Keys requests by client IP address: the peer's, or the one that trusted proxies report. If no address is known,
+    /// the key is `unknown`.
     ///
-    /// The peer's address is taken from the request's extensions: axum's `ConnectInfo<SocketAddr>`, tonic's
-    /// `TcpConnectInfo`, or a `SocketAddr`. A warning is written once if it is missing, and once if a peer that is not
-    /// trusted sends a forwarding field.
+    /// The peer's address comes from the request's extensions: axum's `ConnectInfo<SocketAddr>`, tonic's
+    /// `TcpConnectInfo`, or a `SocketAddr`. A warning is logged once if it is missing, and once if an untrusted peer
+    /// sends a forwarding header.
     ///
     /// # Errors
     /// If an option is invalid. The error names it.
@@ -114,8 +114,7 @@ impl KeyFrom {
         Ok(KeyFrom(Source::Ip(Arc::new(FromIp { by_ip, field, warned_of_field, warned_of_peer }))))
     }
 
-    /// Uses the first line of a header that is not empty, without blanks at both ends. If there is none, the request
-    /// has no key.
+    /// Keys requests by a header's first non-empty line, trimmed. Without one, the request has no key.
     #[must_use]
     pub fn header(name: HeaderName) -> KeyFrom {
         if name == HOST {
@@ -126,12 +125,13 @@ impl KeyFrom {
         KeyFrom(Source::Header(name))
     }
 
-    /// Uses the result of a function. If it is none, the request has no key.
+    /// Keys requests by a function's result. `None` means that the request has no key.
     pub fn request<K: Into<RequestKey>>(function: impl Fn(&Parts) -> Option<K> + Send + Sync + 'static) -> KeyFrom {
         KeyFrom(Source::Function(Arc::new(move |parts| function(parts).map(Into::into))))
     }
 
-    /// Uses the result of an async function. If it is none, the request has no key. No lock is held during the wait.
+    /// Keys requests by an async function's result. `None` means that the request has no key. No lock is held while it
+    /// is awaited.
     ///
     /// ```
     /// use ratelimit_tower::{KeyFrom, RequestKey};
@@ -148,8 +148,8 @@ impl KeyFrom {
         KeyFrom(Source::Async(Arc::new(function)))
     }
 
-    /// Joins several keys into one. Different lists are always different keys. If a part is missing, the request has no
-    /// key.
+    /// Combines several keys into a composite key. Different lists never collide. If any part is missing, the request
+    /// has no key.
     #[must_use]
     pub fn all(parts: impl Into<Vec<KeyFrom>>) -> KeyFrom {
         KeyFrom(Source::All(parts.into().into()))
@@ -181,7 +181,7 @@ impl KeyFrom {
         }
     }
 
-    /// Returns the key of a request if no function is needed.
+    /// Returns the request's key, for sources without callbacks.
     #[inline(never)]
     pub(crate) fn found(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
         match &self.0 {
@@ -199,7 +199,7 @@ impl KeyFrom {
         }
     }
 
-    /// Returns the key of a request if no async function is needed.
+    /// Returns the request's key, for sources without async callbacks.
     pub(crate) fn now(&self, parts: &Parts) -> Option<RequestKey> {
         match &self.0 {
             Source::Function(function) => function(parts),
@@ -237,7 +237,7 @@ fn joined(keys: Vec<Option<RequestKey>>) -> Option<RequestKey> {
 impl FromIp {
     #[inline(never)]
     fn key(&self, headers: &HeaderMap, extensions: &Extensions) -> AddressKey {
-        // A request has few fields, so this is faster than to hash the name.
+        // A request has few headers, so a scan is faster than hashing the name.
         let is_forwarded = headers.keys().any(|name| *name == self.field);
         match peer::of_axum(extensions) {
             Some(peer) if !is_forwarded => self.by_ip.peer_key(Some(peer.ip().into())),
@@ -250,7 +250,7 @@ impl FromIp {
         let peer = of_axum.copied().or_else(|| peer::of_others(extensions)).map(|peer| Address::from(peer.ip()));
         let lines: Vec<&[u8]> = headers.get_all(&self.field).into_iter().map(|line| line.as_bytes()).collect();
         let client = self.by_ip.client(peer, &lines);
-        // The peer may be missing without harm: a proxy on a local socket has no address, but writes the client's.
+        // A missing peer can be harmless: a proxy on a Unix socket has no address, but reports the client's.
         if client.key == AddressKey::unknown() {
             self.warned_of_peer.warn(UNKNOWN_PEER);
         }

@@ -15,11 +15,11 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use tower_layer::Layer;
 
-/// Limits the requests to a service. Make it once, at start, and attach it to a whole application, a group of routes or
-/// one route. Clones share one limit. If a request passes the same limit twice, it takes two permits.
+/// Rate limiting middleware. Create it once at startup and attach it to an application, a group of routes or one route.
+/// Clones share counters, so a request that passes through the same limit twice takes two permits.
 ///
-/// Nested limits all apply, outermost first. If one refuses, the inner ones are not asked, and the permits of the outer
-/// ones are refunded.
+/// Nested limits all apply, outermost first. If one denies the request, the inner ones are not checked and the outer
+/// ones are rolled back.
 ///
 /// ```
 /// use ratelimit_core::Limiter;
@@ -35,20 +35,22 @@ use tower_layer::Layer;
 pub struct RateLimitLayer(Arc<Settings>);
 
 impl RateLimitLayer {
-    /// Limits each key with one limiter.
+    /// Creates a layer backed by an in-memory limiter.
     #[must_use]
     pub fn new(limited: Limited, key: KeyFrom) -> RateLimitLayer {
         RateLimitLayer::with(Limit::One(limited), key)
     }
 
-    /// Limits each key with a limiter that several processes share. Requests wait for its answer.
+    /// Creates a layer backed by a store that several processes share. Each request awaits the store's decision.
     #[must_use]
     pub fn shared(limited: SharedLimited, key: KeyFrom) -> RateLimitLayer {
         RateLimitLayer::with(Limit::Shared(limited), key)
     }
 
-    /// Limits each key with the limiter that a function chooses for the request, such as one for each plan. None is no
-    /// limit. Make the limiters once, at start. The function can make views of them: see [`Limited::with_limits`].
+    /// Creates a layer that calls `function` to choose an in-memory limit per request, such as one per plan. If it
+    /// returns `None`, the request is not limited.
+    ///
+    /// Create the limiters once at startup. The function can derive views from them with [`Limited::with_limits`].
     pub fn choose(
         function: impl Fn(&Parts) -> Option<Limited> + Send + Sync + 'static,
         key: KeyFrom,
@@ -57,7 +59,8 @@ impl RateLimitLayer {
         RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 
-    /// Like [`choose`](RateLimitLayer::choose), among limiters that several processes share.
+    /// Creates a layer that calls `function` to choose a store-backed limit per request, such as one per plan. If it
+    /// returns `None`, the request is not limited.
     pub fn choose_shared(
         function: impl Fn(&Parts) -> Option<SharedLimited> + Send + Sync + 'static,
         key: KeyFrom,
@@ -75,7 +78,7 @@ impl RateLimitLayer {
         self
     }
 
-    /// Changes a setting that needs a function call before each decision.
+    /// Changes a setting that adds a callback before each decision.
     fn asking(self, change: impl FnOnce(&mut Settings)) -> RateLimitLayer {
         self.set(|settings| {
             change(settings);
@@ -93,45 +96,45 @@ impl RateLimitLayer {
         Ok(self.set(|settings| settings.cost = Price::Fixed(permits)))
     }
 
-    /// Computes with a function how many permits a request costs.
+    /// Computes each request's cost in permits with a function.
     #[must_use]
     pub fn cost_of(self, function: impl Fn(&Parts) -> NonZeroU32 + Send + Sync + 'static) -> RateLimitLayer {
         self.cost_or_free(move |parts| function(parts).get())
     }
 
-    /// Like [`cost_of`](RateLimitLayer::cost_of), but the function may return 0: such a request is not limited.
+    /// Computes each request's cost in permits with a function. A request that costs 0 is not limited.
     #[must_use]
     pub fn cost_or_free(self, function: impl Fn(&Parts) -> u32 + Send + Sync + 'static) -> RateLimitLayer {
         self.asking(|settings| settings.cost = Price::Function(Arc::new(function)))
     }
 
-    /// Does not limit the requests for which a function returns true.
+    /// Exempts the requests for which `function` returns true.
     #[must_use]
     pub fn skip(self, function: impl Fn(&Parts) -> bool + Send + Sync + 'static) -> RateLimitLayer {
         self.asking(|settings| settings.skip = Some(Arc::new(function)))
     }
 
-    /// Limits CORS preflight requests too. By default they always pass and cost nothing: a browser sends them by
-    /// itself, and if one is refused, the script on the page cannot find out why.
+    /// Sets whether CORS preflight requests are limited. By default they pass for free, because browsers send them
+    /// automatically and a page's script cannot see why one was denied.
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> RateLimitLayer {
         self.set(|settings| settings.count_preflight = count_preflight)
     }
 
-    /// With false every request passes and no function is called, for example in tests.
+    /// Turns the limit on or off. When off, every request passes and no callback runs, which is useful in tests.
     #[must_use]
     pub fn enabled(self, enabled: bool) -> RateLimitLayer {
         self.set(|settings| settings.enabled = enabled)
     }
 
-    /// Decides and counts, but refuses no request and sends no fields. Requests that would be refused are logged.
+    /// Sets dry-run mode: requests are checked and counted, but denials are only logged and no headers are sent.
     #[must_use]
     pub fn dry_run(self, dry_run: bool) -> RateLimitLayer {
         self.set(|settings| settings.dry_run = dry_run)
     }
 
-    /// Answers refused requests with your own response. The limits' fields are added to it. A response that is only a
-    /// body (status 200 and no header) gets the refusal's status.
+    /// Builds a custom response for denied requests. The rate limit headers are added to it. A response with status 200
+    /// and no headers gets the denial's status.
     #[must_use]
     pub fn on_denied(
         self,
@@ -140,22 +143,24 @@ impl RateLimitLayer {
         self.set(|settings| settings.on_denied = Some(Arc::new(function)))
     }
 
-    /// Sets what happens to a request without a key: it is not limited, or it is refused with 403. By default it is not
-    /// limited, with one warning.
+    /// Sets whether a request without a key passes unlimited or is denied with 403. By default it passes, and a warning
+    /// is logged once.
     #[must_use]
     pub fn on_missing_key(self, on_missing_key: OnMissingKey) -> RateLimitLayer {
         self.set(|settings| settings.on_missing_key = Some(on_missing_key))
     }
 
-    /// Refunds a request if a function returns true for the status of the handler's response. To count only failed
-    /// logins, refund the status that only a successful one has. The fields show the decision before the refund. If
-    /// the function panics, there is a warning, and no refund.
+    /// Refunds a request if `function` returns true for its response status. To count only failed logins, refund the
+    /// status that only a successful login has.
+    ///
+    /// The headers show the decision before the refund. If `function` panics, a warning is logged and nothing is
+    /// refunded.
     #[must_use]
     pub fn refund_if(self, function: impl Fn(StatusCode) -> bool + Send + Sync + 'static) -> RateLimitLayer {
         self.set(|settings| settings.refund = Refund::Function(Arc::new(function)))
     }
 
-    /// Like [`refund_if`](RateLimitLayer::refund_if), with statuses from a configuration.
+    /// Refunds a request if its response status is in `statuses`. The headers show the decision before the refund.
     #[must_use]
     pub fn refund_statuses(self, statuses: Statuses) -> RateLimitLayer {
         self.set(|settings| settings.refund = Refund::Statuses(statuses))

@@ -1,4 +1,4 @@
-//! Rate limits for axum, tonic and hyper servers, as a tower layer.
+//! Rate limiting middleware for axum, tonic and hyper servers, as a tower layer.
 //!
 //! ```
 //! use axum::{Router, routing::{get, post}};
@@ -24,17 +24,17 @@
 //! # Ok::<(), ratelimit_core::Error>(())
 //! ```
 //!
-//! With axum, start the server with `app.into_make_service_with_connect_info::<SocketAddr>()`. Without it the client's
-//! address is not known, and all clients share one limit. If there is a proxy in front of the server, set
+//! With axum, start the server with `app.into_make_service_with_connect_info::<SocketAddr>()`. Otherwise the client's
+//! address is unknown and all clients share one counter. Behind a proxy or load balancer, set
 //! [`trusted_proxies`](ratelimit_core::http::ClientOptions::trusted_proxies).
 //!
-//! Put a CORS layer outside the limit: then a browser's script can read a refusal too.
+//! Put any CORS layer outside this one, so that browser scripts can read denials.
 //!
-//! gRPC has its own status fields. With tonic, answer refused requests in [`on_denied`](RateLimitLayer::on_denied) with
-//! `tonic::Status::resource_exhausted("…").into_http()`.
+//! gRPC has its own status codes. With tonic, return `tonic::Status::resource_exhausted("…").into_http()` from
+//! [`on_denied`](RateLimitLayer::on_denied).
 //!
-//! Keys, fields and refusals come from [`ratelimit_core::http`] and are the same in every language. No lock is held
-//! during a wait. The bodies of requests and responses are not changed.
+//! Keys, headers and denial responses come from [`ratelimit_core::http`] and are the same in every language. No lock is
+//! held across an await, and request and response bodies are not modified.
 
 mod attached;
 mod body;

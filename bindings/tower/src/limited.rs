@@ -6,7 +6,7 @@ use ratelimit_core::{Error, Limiter, Policy};
 use std::fmt;
 use std::sync::Arc;
 
-/// A limiter with its terms: how responses report it. Clones share the limiter.
+/// An in-memory limiter with its [`Terms`]: the policy names and headers that responses show. Clones share the limiter.
 #[derive(Clone)]
 pub struct Limited(Arc<Inside>);
 
@@ -17,10 +17,10 @@ struct Inside {
 }
 
 impl Limited {
-    /// Makes a limit from a limiter, the names of its policies and the fields that are sent.
+    /// Pairs an in-memory limiter with its policy names and header options.
     ///
     /// # Errors
-    /// If a name or the status for saturated requests is invalid. The error names it.
+    /// If a policy name or `saturated_status` is invalid. The error says which.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -39,11 +39,11 @@ impl Limited {
         Ok(Limited(Arc::new(Inside { limiter, terms, options: Arc::new(options.clone()) })))
     }
 
-    /// Returns a limit with the same counts and names, but other numbers: see [`Limiter::with_limits`]. It can be made
-    /// for each request.
+    /// Returns a view with the same counters and policy names but different limits, as [`Limiter::with_limits`] does.
+    /// It is cheap enough to create per request.
     ///
     /// # Errors
-    /// If the text is invalid, or has other algorithms, windows or buckets.
+    /// If the policy string is invalid, or has different algorithms, windows or buckets.
     ///
     /// ```
     /// use ratelimit_core::Limiter;
@@ -74,14 +74,14 @@ impl Limited {
         &self.0.limiter
     }
 
-    /// Returns the terms.
+    /// Returns the policy names and header options that responses use.
     #[must_use]
     pub fn terms(&self) -> &Terms {
         &self.0.terms
     }
 }
 
-/// Makes the terms of a limiter, and warns if they will confuse clients.
+/// Builds a limiter's terms, and warns about duplicate policy names.
 pub(crate) fn terms_of(policies: &[Policy], options: &TermsOptions) -> Result<Terms, Error> {
     let terms = Terms::new(policies, options)?;
     if let Some(warning) = respond(&[AttachedLimit::not_asked(&terms)], &[]).warning {

@@ -1,4 +1,4 @@
-//! The service: it decides about each request, calls the inner service, and adds the fields to the response.
+//! The service, which checks each request, calls the inner service, and adds the headers to the response.
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tower_service::Service;
 
-/// A service whose requests are limited; made by [`RateLimitLayer`](crate::RateLimitLayer).
+/// A rate-limited service, created by [`RateLimitLayer`](crate::RateLimitLayer).
 #[derive(Clone)]
 pub struct RateLimit<S> {
     inner: S,
@@ -54,7 +54,7 @@ where
         if settings.asks_functions {
             return self.call_asking(request);
         }
-        // Only functions need the request's parts. To split and join a request would move it twice.
+        // Only callbacks need the request's parts. Splitting and rejoining the request would move it twice.
         let outer = Attached::outer(request.extensions_mut());
         let charge = if settings.exempts(request.method(), request.headers()) {
             skip(settings, Picked::default(), outer)
@@ -71,7 +71,7 @@ where
 }
 
 impl<S: Clone + Send + 'static> RateLimit<S> {
-    /// Handles a request if functions have to be called before the decision.
+    /// Handles a request when callbacks must run before the decision.
     #[inline(never)]
     fn call_asking<A, B>(&mut self, request: Request<A>) -> ResponseFuture<S::Future, B, S::Error>
     where
@@ -83,7 +83,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         let settings = &self.settings;
         let (mut parts, body) = request.into_parts();
         let outer = Attached::outer(&mut parts.extensions);
-        // For a skipped request the function that chooses a limit is not called: it may need what the request lacks.
+        // Do not choose a limit for a skipped request: the callback may need something that the request lacks.
         let skips = settings.skips(&parts);
         let picked = if skips { Picked::default() } else { settings.pick(&parts) };
         let charge = if skips || settings.picked(&picked).is_none() {
@@ -115,7 +115,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         A: Send + 'static,
         B: RefusalBody,
     {
-        // The service that is ready is moved into the future. The clone has to become ready first.
+        // Move the service that was polled ready into the future. Its clone is not ready yet.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let settings = Arc::clone(&self.settings);
@@ -133,7 +133,8 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
 }
 
 pin_project! {
-    /// The response, later. If it is dropped before, for example because the client disconnected, nothing is refunded.
+    /// The response future of [`RateLimit`]. If it is dropped early, such as on a client disconnect, nothing is
+    /// refunded.
     pub struct ResponseFuture<F, B, E> {
         #[pin]
         state: State<F, B, E>,
@@ -179,7 +180,7 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
         answer
     }
 
-    /// Waits for the decision and continues with its result, or returns a refusal.
+    /// Awaits the decision and continues with its result, or returns a denial.
     #[cold]
     fn poll_otherwise(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<Response<B>, E>> {
         match self.as_mut().project() {
@@ -188,7 +189,7 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
                 self.set(next);
                 self.poll(context)
             }
-            // It is none only after the future was ready, when it must not be polled again.
+            // `None` only after completion, when the future must not be polled again.
             Projected::Refused { response } => {
                 response.take().map_or(Poll::Pending, |response| Poll::Ready(Ok(response)))
             }

@@ -42,7 +42,7 @@ pub(crate) struct Settings {
     warned_of_key: Warned,
     warned_of_option: Warned,
     warned_of_refund: Warned,
-    /// Whether a function has to be asked before a request is decided.
+    /// Whether any callback must run before a request is checked.
     pub(crate) asks_functions: bool,
 }
 
@@ -53,8 +53,8 @@ pub(crate) enum Limit {
     Chosen(Arc<Choose>),
 }
 
-/// The limit that a function chose for a request. None for the limit of the settings: to count references to it, all
-/// threads would write the same word.
+/// The limit that a callback chose for a request. The layer's own limit is `None` here, because cloning it would make
+/// all threads contend on one reference count.
 #[derive(Clone, Default)]
 pub(crate) enum Picked {
     #[default]
@@ -113,7 +113,7 @@ impl Settings {
         }
     }
 
-    /// Returns whether a request passes without asking the limit: it is off, or this is a preflight that is free.
+    /// Returns whether a request is exempt because the layer is disabled or it is a free preflight.
     pub(crate) fn exempts(&self, method: &Method, headers: &HeaderMap) -> bool {
         !self.enabled
             || *method == Method::OPTIONS
@@ -122,7 +122,7 @@ impl Settings {
                 && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
     }
 
-    /// Returns whether a request passes without asking the limit, also if a function says so.
+    /// Returns whether a request is exempt, including by the `skip` callback.
     pub(crate) fn skips(&self, parts: &Parts) -> bool {
         self.exempts(&parts.method, &parts.headers) || self.skip.as_ref().is_some_and(|skip| skip(parts))
     }
@@ -163,7 +163,7 @@ impl Settings {
         }
     }
 
-    /// Warns of settings that the store of a limit cannot follow.
+    /// Warns about options that the limit's store does not support.
     pub(crate) fn warn_of_ignored_options(&self, picked: &Picked) {
         let only_counts = matches!(self.picked(picked), Some(Chosen::Shared(limited)) if limited.only_counts());
         if !(only_counts && self.enabled && self.warned_of_option.is_due()) {

@@ -12,33 +12,35 @@ use std::task::{Context, Waker};
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
-/// A limiter that several processes share. With the crate feature `shared` these are the limiters of `ratelimit-any`,
-/// `ratelimit-shared` and `ratelimit-host`.
+/// A limiter whose counters several processes share. With the `shared` feature, `ratelimit_any::Handle` implements it,
+/// as do the older limiters of `ratelimit-shared` and `ratelimit-host`.
+///
+/// Implementations handle store failures themselves: a check always produces a decision, and a refund reports no error.
 pub trait SharedLimiter: Send + Sync + 'static {
-    /// Returns the policies.
+    /// Returns the policies. A decision's `policy` is an index into them, and they must not change.
     fn policies(&self) -> &[Policy];
 
-    /// Decides about a request.
+    /// Takes `cost` permits for `key` if all are available, and returns the decision.
     fn check<'a>(&'a self, key: &'a RequestKey, cost: NonZeroU32) -> BoxFuture<'a, Decision>;
 
-    /// Gives back what a request took.
+    /// Refunds the permits of a decision that `check` returned for the same key.
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()>;
 
-    /// Gives back what a request took that an inner limit has refused. Unlike a refund it should not subtract what a
-    /// bucket has refilled since.
+    /// Rolls back a decision because an inner limit denied the request. Unlike a refund, it should not subtract what a
+    /// bucket has refilled since. The default calls `refund`.
     fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
         self.refund(key, decision)
     }
 
-    /// Returns a limiter with the same counts and other limits.
+    /// Returns a limiter that shares these counters but applies the given policy string.
     ///
     /// # Errors
-    /// If the limits do not fit the policies. By default no limits do.
+    /// If the policy string is incompatible with the policies. The default implementation always fails.
     fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
         Err(no_views(limits))
     }
 
-    /// Returns whether the store can only count requests: each takes one permit, and none is refunded.
+    /// Returns whether the store is increment-only: each request costs one permit and cannot be refunded.
     fn only_counts(&self) -> bool {
         false
     }
@@ -48,7 +50,8 @@ pub(crate) fn no_views(limits: &str) -> Error {
     Error::malformed(Field::Policies, limits, "in a limiter of its own, because this store has no views")
 }
 
-/// A shared limiter with its terms: how responses report it. Clones share the limiter.
+/// A store-backed limiter with its [`Terms`]: the policy names and headers that responses show. Clones share the
+/// limiter.
 #[derive(Clone)]
 pub struct SharedLimited(Arc<Inside>);
 
@@ -61,10 +64,10 @@ struct Inside {
 }
 
 impl SharedLimited {
-    /// Makes a limit from a shared limiter, the names of its policies and the fields that are sent.
+    /// Pairs a store-backed limiter with its policy names and header options. For a `Handle`, prefer `from_handle`.
     ///
     /// # Errors
-    /// If a name or the status for saturated requests is invalid. The error names it.
+    /// If a policy name or `saturated_status` is invalid. The error says which.
     pub fn new(limiter: Arc<impl SharedLimiter>, options: &TermsOptions) -> Result<SharedLimited, Error> {
         let terms = terms_of(limiter.policies(), options)?;
         Ok(SharedLimited(Arc::new(Inside {
@@ -76,10 +79,11 @@ impl SharedLimited {
         })))
     }
 
-    /// Does the same as [`Limited::with_limits`](crate::Limited::with_limits). It does not ask the store.
+    /// Returns a view with the same counters and policy names but different limits, without contacting the store.
     ///
     /// # Errors
-    /// If the text is invalid, or has other algorithms, windows or buckets; if the store has no views.
+    /// If the policy string is invalid or has different algorithms, windows or buckets, or the store does not support
+    /// views.
     pub fn with_limits(&self, limits: &str) -> Result<SharedLimited, Error> {
         let limiter = self.0.limiter.view(limits)?;
         Ok(SharedLimited(Arc::new(Inside {
@@ -91,7 +95,7 @@ impl SharedLimited {
         })))
     }
 
-    /// Returns the terms.
+    /// Returns the policy names and header options that responses use.
     #[must_use]
     pub fn terms(&self) -> &Terms {
         &self.0.terms
@@ -105,8 +109,8 @@ impl SharedLimited {
         self.0.only_counts
     }
 
-    /// Gives back permits. It begins at once, so that it comes before the client's next request, and ends in the
-    /// background, because the response is ready.
+    /// Refunds or rolls back permits. It starts immediately, so that it precedes the client's next request, and
+    /// finishes in the background, so that it does not delay the response.
     pub(crate) fn refund(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) {
         if self.only_counts() {
             return;

@@ -1,4 +1,4 @@
-//! Limits in the stores of this project.
+//! Adapters for the built-in stores.
 
 use crate::key::{BoxFuture, KeyFrom, RequestKey};
 use crate::layer::RateLimitLayer;
@@ -14,11 +14,14 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 impl RateLimitLayer {
-    /// Limits each key in the store at an address, such as `memory://`, `file:///run/app/limits` or
-    /// `redis://cache:6379`. Layers with the same limit, name and address count together. Clients see the name.
+    /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
+    /// `redis://cache:6379`. Layers with the same policy string, name and URL share counters. Clients see the name.
+    ///
+    /// It uses the default options, so it fails open when the store is down. To use the local fallback, open a
+    /// [`Handle`] with `on_store_error` and pass it to [`SharedLimited::from_handle`].
     ///
     /// # Errors
-    /// If the limit, the name or the address is invalid, or the store's crate feature is off.
+    /// If the policy string, the name or the URL is invalid, or the store's Cargo feature is disabled.
     pub fn open(limit: &str, name: &str, address: &str, key: KeyFrom) -> Result<RateLimitLayer, OpenError> {
         let handle = Handle::open(limit, name, address)?;
         Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
@@ -26,11 +29,11 @@ impl RateLimitLayer {
 }
 
 impl SharedLimited {
-    /// Makes a limit from a limiter in any store. If the options have no names, clients see that of the handle, with
-    /// several policies as `name-0`, `name-1` and so on.
+    /// Pairs a [`Handle`] with its policy names and header options. If `options` has no names, clients see the handle's
+    /// name, or `name-0`, `name-1` and so on for several policies.
     ///
     /// # Errors
-    /// If a name or the status for saturated requests is invalid. The error names it.
+    /// If a policy name or `saturated_status` is invalid. The error says which.
     pub fn from_handle(handle: Handle, options: &TermsOptions) -> Result<SharedLimited, Error> {
         let (name, mut options) = (handle.name(), options.clone());
         if options.names.is_empty() && !name.is_empty() {
@@ -45,7 +48,7 @@ impl SharedLimited {
 
 fn check(handle: &Handle, key: &RequestKey, cost: NonZeroU32) -> BoxFuture<'static, Decision> {
     let pending = handle.check_cost(key, if handle.only_counts() { 1 } else { cost.get().into() });
-    // It fails only for a cost that the store cannot take.
+    // Fails only for a cost that the store does not support.
     Box::pin(async { pending.await.unwrap_or_default() })
 }
 

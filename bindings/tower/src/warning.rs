@@ -4,7 +4,7 @@ use log::LevelFilter;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether a warning was written. A clone has not written its own yet.
+/// A warn-once flag. A clone starts unset.
 #[derive(Debug, Default)]
 pub(crate) struct Warned(AtomicBool);
 
@@ -19,7 +19,7 @@ impl Warned {
         !self.0.load(Ordering::Relaxed)
     }
 
-    /// Writes a warning to the log, the first time only. A program that has set up no logger gets it on standard error.
+    /// Logs a warning the first time only. Without a logger, it goes to standard error.
     #[cold]
     pub(crate) fn warn(&self, text: &str) {
         if !self.is_due() || self.0.swap(true, Ordering::Relaxed) {

@@ -22,14 +22,14 @@ fn limited(policy: &str, name: &str) -> Result<Limited, Error> {
 }
 
 fn app() -> Result<Router, Error> {
-    // With a proxy in front of the server: ClientOptions { trusted_proxies: TrustedProxies::Hops(1), .. }.
+    // Behind a proxy or load balancer: ClientOptions { trusted_proxies: TrustedProxies::Hops(1), .. }.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;
     let site = RateLimitLayer::new(limited("100/minute", "site")?, by_ip.clone());
     // Successful logins are refunded, so only failures count.
     let logins =
         RateLimitLayer::new(limited("sliding 5/hour", "login")?, by_ip).refund_if(|status| status.is_success());
     let login = post(login).route_layer(logins);
-    // CORS is outside the limit: so scripts on other sites can read refusals too.
+    // CORS goes outside the rate limit, so that scripts on other origins can read denials too.
     let readable = ["retry-after", "ratelimit", "ratelimit-policy"].map(HeaderName::from_static);
     let cors = CorsLayer::new().allow_origin(Any).allow_headers(Any).expose_headers(readable);
     Ok(Router::new().route("/login", login).route("/", get(|| async { "hello\n" })).layer(site).layer(cors))
@@ -49,7 +49,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let address = std::env::args().nth(1).unwrap_or_else(|| "127.0.0.1:3000".to_owned());
     let listener = TcpListener::bind(address).await?;
     println!("listening on {}", listener.local_addr()?);
-    // Connect info is the client's address.
+    // Connect info provides the client's address. Without it, all clients share one counter.
     axum::serve(listener, app()?.into_make_service_with_connect_info::<SocketAddr>()).await?;
     Ok(())
 }

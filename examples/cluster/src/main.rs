@@ -1,4 +1,4 @@
-//! A web service in three processes that share one limit, without a server for it.
+//! A web service whose three processes share one distributed limit through a cluster, with no separate server.
 //!
 //! ```console
 //! $ export RATELIMIT_SECRET=$(openssl rand -hex 32)
@@ -7,8 +7,8 @@
 //! $ curl -i localhost:3000/
 //! ```
 //!
-//! The first address is for visitors, the second one for the cluster. The others are those of other processes. Without
-//! addresses the program starts three services, restarts one after the other under load and counts: see `restart.rs`.
+//! The first address is for HTTP, the second is this process's cluster address, and the rest are its peers. Without
+//! arguments, the program starts three processes and does a rolling restart under load: see `restart.rs`.
 
 mod restart;
 
@@ -32,7 +32,7 @@ async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), B
     let limiter = Shared::new(&Policy::parse_stack("1000/day")?, "site", &cluster)?;
     let app = Router::new().route("/", get(hello)).with_state(Arc::new(limiter));
 
-    // A restart sends this signal. The service answers what it has begun, then it gives its counts to the others.
+    // On SIGTERM, finish the requests in flight, then hand the counters over to the remaining processes.
     let mut terminate = signal(SignalKind::terminate())?;
     let stopped = async move { _ = terminate.recv().await };
     axum::serve(TcpListener::bind(visitors).await?, app).with_graceful_shutdown(stopped).await?;

@@ -1,4 +1,4 @@
-//! Starts three services, restarts one after the other while visitors send requests, and counts the answers.
+//! Starts three processes, does a rolling restart under load, and counts the responses.
 
 use std::env;
 use std::error::Error;
@@ -12,7 +12,7 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// Requests that were allowed and refused.
+/// The number of requests allowed and denied.
 #[derive(Default)]
 struct Counts {
     allowed: AtomicU32,
@@ -23,7 +23,7 @@ struct Counts {
 pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     let mut ports = Vec::new();
     for _ in 0..6 {
-        // They stay bound until all are found, so that they differ.
+        // Keep each port bound until all are chosen, so that they are distinct.
         ports.push(TcpListener::bind("127.0.0.1:0").await?);
     }
     let addresses = ports.iter().map(|port| Ok(port.local_addr()?.to_string())).collect::<io::Result<Vec<_>>>()?;
@@ -46,7 +46,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
                 if is_over.load(Ordering::Relaxed) {
                     break;
                 }
-                // A service that restarts refuses the connection. The next one answers.
+                // A restarting process refuses the connection; the next request goes to another one.
                 match request(&visitors[turn % 3]).await {
                     Ok(200) => _ = counts.allowed.fetch_add(1, Ordering::Relaxed),
                     Ok(429) => _ = counts.refused.fetch_add(1, Ordering::Relaxed),
@@ -64,7 +64,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         *service = start(number)?;
         println!("restarted service {}: {} requests allowed", number + 1, counts.allowed.load(Ordering::Relaxed));
     }
-    // Until the limit is reached, and some more.
+    // Continue well past the limit, to show that no extra request is allowed.
     while counts.refused.load(Ordering::Relaxed) < 500 {
         sleep(Duration::from_millis(100)).await;
     }
@@ -75,7 +75,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     if allowed == 1_000 { Ok(()) } else { Err("the services did not keep the limit".into()) }
 }
 
-/// Sends a request and returns the status of the answer.
+/// Sends a request and returns the response status.
 async fn request(address: &str) -> Result<u16, Box<dyn Error + Send + Sync>> {
     let mut connection = TcpStream::connect(address).await?;
     connection.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await?;

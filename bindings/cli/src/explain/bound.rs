@@ -1,9 +1,9 @@
-//! Computes the most that a policy allows, in integers.
+//! Computes upper bounds on what a policy allows, in integer arithmetic.
 
 use ratelimit_core::Policy;
 use std::time::Duration;
 
-/// The numbers of a policy. Durations are in milliseconds.
+/// A policy's parameters, with durations in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Numbers {
     Fixed { limit: u64, window_ms: u64 },
@@ -73,7 +73,7 @@ impl Numbers {
         }
     }
 
-    /// Returns whether this policy allows everything that `other` in the same stack allows.
+    /// Returns whether `other` makes this policy redundant, because this one allows everything that `other` does.
     pub(super) fn is_idle_beside(self, other: Numbers) -> bool {
         match (self, other) {
             (Numbers::Fixed { limit, window_ms }, Numbers::Fixed { limit: theirs, window_ms: inner_ms })

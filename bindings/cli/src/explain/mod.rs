@@ -80,7 +80,7 @@ impl Explanation {
     }
 }
 
-/// Finds a policy that is always stricter than the one at `index`. Of two equal policies, only the later one has none.
+/// Finds a policy that makes the one at `index` redundant. Of two equal policies, only the later one is redundant.
 fn idle_beside(policies: &[Numbers], index: usize) -> Option<usize> {
     let policy = policies[index];
     (0..policies.len()).find(|&other| {

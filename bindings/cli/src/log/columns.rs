@@ -5,14 +5,14 @@ use super::request::Part;
 use super::{Fault, Record, time};
 use crate::field::Field;
 
-/// Where the asked fields are among the values of a line.
+/// Maps the requested fields to a line's columns.
 #[derive(Debug)]
 pub(super) struct Columns {
     /// Columns that can hold the time.
     times: Vec<usize>,
     /// Columns of the date and of the time of day, if these are separate.
     date_and_time: Option<(usize, usize)>,
-    /// For each asked field, the columns that can hold it, and whether it is the client's address.
+    /// For each requested field: its candidate columns, and whether it is the client's address.
     places: Vec<(Vec<(usize, Part)>, bool)>,
     /// The column of `X-Forwarded-For`.
     forwarded: Option<usize>,
@@ -82,7 +82,7 @@ impl Columns {
         Ok(())
     }
 
-    /// Adds the asked fields to a record that has its time.
+    /// Adds the requested fields to a record whose time is already set.
     pub(super) fn push_fields(&self, values: &[&[u8]], record: &mut Record) {
         for (places, is_client) in &self.places {
             let mut found = places.iter().filter_map(|&(column, part)| part.of(values[column]));

@@ -156,7 +156,7 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Fails with a rule that a line breaks. A `Fault` costs time when it is dropped, so only lines that fail create one.
+/// Fails with the format rule that a line breaks. Dropping a `Fault` is not free, so only failing lines create one.
 #[cold]
 fn rule<T>(rule: &'static str) -> Result<T, Fault> {
     Err(Fault::Rule(rule))

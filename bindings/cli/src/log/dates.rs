@@ -1,4 +1,4 @@
-//! Reads dates as people and spreadsheets spell them: `Mon, 04 Mar 2024 10:00:00 GMT`, `3/4/2024 10:00 AM`.
+//! Parses human and spreadsheet date formats: `Mon, 04 Mar 2024 10:00:00 GMT`, `3/4/2024 10:00 AM`.
 
 use super::Fault;
 use super::time::{self, decimals_and_zone, number};
@@ -7,7 +7,7 @@ use crate::text::printable;
 
 const MONTHS: &str = "january february march april may june july august september october november december";
 const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
-/// The number that spreadsheets have for 1970-01-01.
+/// The spreadsheet serial number of 1970-01-01.
 const DAY_OF_1970: u32 = 25_569;
 
 /// What the numbers of a date mean.
@@ -85,7 +85,7 @@ impl<'a> Spelled<'a> {
         let seconds = rest.strip_prefix(b":");
         let (second, rest) = seconds.map_or(Some((&b"0"[..], rest)), |rest| rest.split_at_checked(2))?;
         let mut hour = number(&text[end + 1..colon])?;
-        // Some systems put a narrow blank before AM and PM.
+        // Some systems put a narrow no-break space before AM and PM.
         let mut rest = std::str::from_utf8(rest).ok()?.replace(char::is_whitespace, "").to_ascii_uppercase();
         for (half, hours) in [("AM", 0), ("PM", 12)] {
             if rest.contains(half) && (1..=12).contains(&hour) {

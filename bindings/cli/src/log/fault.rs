@@ -2,14 +2,15 @@
 
 use std::fmt;
 
-/// What is wrong with a line. Most are cheap to create: their text is only written for the lines that are shown.
+/// Why a line could not be parsed. Most variants are cheap, because messages are formatted only for lines that are
+/// shown.
 #[derive(Debug)]
 pub(crate) enum Fault {
     /// The line breaks a rule of its format.
     Rule(&'static str),
-    /// The same, in words that name the place or the value.
+    /// The line breaks a rule of its format, and the message names the position or the value.
     Said(String),
-    /// Going on would give wrong figures, so the replay stops.
+    /// Continuing would give wrong results, so the replay stops.
     Fatal(String),
     /// The line begins like JSON but is not JSON.
     Json(serde_json::Error),

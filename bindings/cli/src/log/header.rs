@@ -1,10 +1,10 @@
-//! Text that other programs put before a line of a log: syslog, Docker, Kubernetes.
+//! Prefixes that syslog, Docker and Kubernetes add to a log line.
 
 use super::{json, time};
 use memchr::memchr;
 use std::borrow::Cow;
 
-/// A kind of text before the line.
+/// A kind of line prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Header {
@@ -24,7 +24,7 @@ pub(crate) enum Header {
     Words,
 }
 
-/// A line without the text before it.
+/// A line with its prefix removed.
 #[derive(Debug)]
 pub(super) struct Stripped<'a> {
     pub(super) line: Cow<'a, [u8]>,
@@ -33,7 +33,7 @@ pub(super) struct Stripped<'a> {
 }
 
 impl Header {
-    /// All kinds. A kind whose text can begin like that of another one comes first.
+    /// All kinds, in detection order: where two prefixes can look alike, the more specific comes first.
     pub(super) const ALL: [Header; 7] = [
         Header::Syslog,
         Header::DockerCompose,
@@ -57,7 +57,7 @@ impl Header {
         }
     }
 
-    /// Removes the text from the front of a line. Returns `None` if the line does not begin with it.
+    /// Strips the prefix, or returns `None` if the line does not have it.
     pub(super) fn strip(self, line: &[u8]) -> Option<Stripped<'_>> {
         let rest = match self {
             Header::Syslog => syslog(line),
@@ -82,7 +82,7 @@ impl Header {
     }
 }
 
-/// Splits at the first blank.
+/// Splits at the first space.
 fn word(text: &[u8]) -> Option<(&[u8], &[u8])> {
     memchr(b' ', text).map(|at| (&text[..at], &text[at + 1..]))
 }

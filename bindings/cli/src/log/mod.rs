@@ -28,9 +28,9 @@ pub(crate) use template::Template;
 use std::ops::Range;
 use std::str::FromStr;
 
-/// The time of one line, and the asked fields in the order in which they were asked.
+/// One line's timestamp and the requested fields, in the order requested.
 ///
-/// One record is used for all lines, so reading a line allocates nothing.
+/// One record is reused for all lines, so parsing a line does not allocate.
 #[derive(Debug, Default)]
 pub(crate) struct Record {
     pub(crate) time_ms: u64,

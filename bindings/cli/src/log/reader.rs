@@ -124,7 +124,7 @@ impl LineReader {
             self.layout = Some(Layout { headers, format, client_word });
             found
         };
-        // A JSON object without the asked values can be one that holds a line of another log.
+        // A JSON object without the requested fields may wrap a line of another log.
         let fits = |found: &Found| {
             found.client_word == client_word && (found.format != Format::JsonLines || record.is_complete())
         };

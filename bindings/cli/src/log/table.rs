@@ -62,7 +62,7 @@ impl Table {
         self.row_line
     }
 
-    /// Reads a line with the blanks at its ends. A row goes on in the next line while a quote is open.
+    /// Parses an untrimmed line. A row continues on the next line while a quote is open.
     pub(crate) fn read(&mut self, line: &[u8], number: u64, record: &mut Record) -> Result<Read, Fault> {
         if !self.cells.is_open {
             self.row_line = number;
@@ -83,7 +83,7 @@ impl Table {
         Ok(Read::Request(0))
     }
 
-    /// Fails if a quote is still open after this line. That is fatal if it took in the rows below it.
+    /// Fails if a quote is still open after this line. That is fatal if the quote swallowed later rows.
     pub(crate) fn end(&self, number: u64) -> Result<(), Fault> {
         match self.cells.is_open {
             false => Ok(()),
@@ -132,7 +132,7 @@ impl Cells {
         Cells { parser, text: Vec::new(), ends: Vec::new(), is_open: false }
     }
 
-    /// Begins a row with a line, or goes on with the open one.
+    /// Starts a row with this line, or continues the open row.
     fn add(&mut self, line: &[u8]) {
         if !self.is_open {
             self.text.clear();

@@ -24,7 +24,7 @@ pub(crate) struct Template {
     /// The text before the first variable.
     start: Vec<u8>,
     variables: Vec<Variable>,
-    /// Blanks around the values line them up.
+    /// Values are padded with spaces for alignment.
     is_padded: bool,
 }
 
@@ -173,7 +173,8 @@ impl TemplateReader {
     /// Reads a line, and returns how many bytes at its end begin with another request.
     pub(super) fn read(&self, line: &[u8], record: &mut Record) -> Result<usize, Fault> {
         let (values, rest) = self.template.split(line).map_err(|_| Fault::Rule(MISMATCH))?;
-        // Squid's template is little more than blanks, which other logs have too. Its duration and status are numbers.
+        // Squid's template is little more than spaces, which match other logs too, so require a numeric duration and
+        // status.
         if self.format == Format::Squid && !values[1].iter().chain(values[4]).all(u8::is_ascii_digit) {
             return Err(Fault::Rule(MISMATCH));
         }

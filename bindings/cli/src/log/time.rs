@@ -103,7 +103,7 @@ fn common(text: &[u8]) -> Option<u64> {
     DateTime { year, month, day, hour, minute, second, ms, zone }.unix_ms()
 }
 
-/// Reads `2015-05-17T10:05:03.5+02:00`. The date can have slashes, a blank can stand for the `T` and before the zone.
+/// Parses `2015-05-17T10:05:03.5+02:00`. The date may use slashes, and a space may replace the `T` or precede the zone.
 fn rfc3339(text: &[u8]) -> Option<u64> {
     let (text, rest) = text.split_first_chunk::<19>()?;
     if text[4] != text[7] || !b"Tt ".contains(&text[10]) || text[13] != b':' || text[16] != b':' {

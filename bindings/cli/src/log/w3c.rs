@@ -51,7 +51,7 @@ impl W3cReader {
     }
 }
 
-/// Splits a row at tabs, or at blanks if it has no tab. Values with blanks are between quotes.
+/// Splits a row at tabs, or at spaces if it has no tab. Values that contain spaces are quoted.
 fn values(mut line: &[u8]) -> Vec<&[u8]> {
     if memchr(b'\t', line).is_some() {
         return line.split(|&byte| byte == b'\t').collect();

@@ -1,4 +1,4 @@
-//! The time axis, with marks at round times and short labels.
+//! The time axis, with ticks at round times and short labels.
 
 use crate::calendar;
 use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
@@ -7,7 +7,7 @@ use std::ops::Range;
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
-/// Possible distances between marks in seconds.
+/// Candidate tick intervals, in seconds.
 const STEPS: [u64; 23] = [
     1,
     2,
@@ -33,7 +33,7 @@ const STEPS: [u64; 23] = [
     364 * DAY,
     3640 * DAY,
 ];
-/// The greatest number of marks.
+/// The maximum number of ticks.
 const MARKS: u64 = 9;
 
 /// The first and the last time of the axis in Unix seconds.

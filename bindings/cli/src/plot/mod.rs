@@ -1,4 +1,4 @@
-//! Draws requests over time, and below them the refusals, with one line for each limit.
+//! Plots requests over time and, below them, denials with one line per limit.
 
 mod axis;
 
@@ -70,7 +70,7 @@ pub(crate) fn draw(path: &Path, key: &str, replayed: &Replayed) -> Result<(), Fa
     fs::write(path, svg).map_err(Failure::at(path))
 }
 
-/// Returns a curve for the refusals of each limit.
+/// Returns each limit's curve of denials.
 fn refusals(replayed: &Replayed, slots: &Slots) -> Vec<Curve> {
     let total = replayed.tally.requests;
     let curve = |(outcome, color): (&crate::simulation::Outcome, RGBColor)| {

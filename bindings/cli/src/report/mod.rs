@@ -15,7 +15,7 @@ use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// How many identities are listed as the most refused.
+/// How many of the most denied identities are listed.
 const MOST_REFUSED: usize = 5;
 
 /// The figures of a replay. The JSON has its members in this order.
@@ -37,7 +37,7 @@ pub(crate) struct Report {
     backward_ms: u64,
     bad_lines: u64,
     first_bad_lines: Vec<BadLine>,
-    /// Signs that the figures are not what the user wants.
+    /// Hints that the results may be misleading.
     warnings: Vec<String>,
     spent_us: u64,
     requests_per_second: u64,
@@ -84,7 +84,7 @@ struct LimitReport {
     exceeds_limit: u64,
     /// The greatest number of identities with a row at one time.
     peak_tracked: u64,
-    /// Identities with at least one refusal.
+    /// Identities with at least one denial.
     identities_refused: usize,
     requests_per_second: u64,
     first_refusals: Vec<RefusalReport>,
@@ -112,7 +112,7 @@ struct RefusedKey {
     requests: u64,
 }
 
-/// A key as text, or as a list of texts if it has parts. Bytes that are not UTF-8 are replaced.
+/// A key as a string, or a list of strings if it is composite. Invalid UTF-8 is replaced.
 #[derive(Debug)]
 enum KeyText {
     Plain(Vec<u8>),
@@ -211,7 +211,7 @@ impl RefusalReport {
     }
 }
 
-/// Returns the identities with the most refusals. Of equal ones, the one whose first request is earlier comes first.
+/// Returns the identities with the most denials. Ties go to the one seen first.
 fn most_refused(outcome: &Outcome, keys: &KeySpec, replayed: &Replayed) -> Vec<RefusedKey> {
     let mut ranked: Vec<(usize, u64)> =
         outcome.refused.iter().copied().enumerate().filter(|&(_, refused)| refused > 0).collect();

@@ -1,4 +1,4 @@
-//! Signs that the figures of a replay are not what the user wants.
+//! Warnings that a replay's results may be misleading.
 
 use crate::address;
 use crate::args::ReplayArgs;
@@ -16,7 +16,7 @@ const SHOWN: usize = 3;
 /// Requests before this time, the start of 1980, have a wrong time.
 const FIRST_MS: u64 = 315_532_800_000;
 
-/// Returns a sentence for each sign that was found.
+/// Returns a message for each warning that applies.
 pub(super) fn find(args: &ReplayArgs, replayed: &Replayed) -> Vec<String> {
     [
         missing_value(args, replayed),

@@ -1,4 +1,4 @@
-//! `ratelimit key`: one key of a running service, in Redis or a folder.
+//! `ratelimit key`: inspects or changes one key of a running service, in Redis or the file store.
 
 #![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
 
@@ -57,7 +57,7 @@ pub(crate) struct KeyArgs {
     json: bool,
 }
 
-/// Reads a time as the window of a limit is written.
+/// Parses a duration with the syntax of a policy's window.
 fn milliseconds(text: &str) -> Result<u64, &'static str> {
     let window = format!("1/{text}").parse::<Policy>().map(|policy| policy.data().window_ms);
     window.map_err(|_| "must be from 1ms to 366d, such as 30s, 15m, 2h or 7d")

@@ -1,4 +1,4 @@
-//! Asks the store, and says what it answered. Nothing answers in the place of a store that fails.
+//! Runs the operation and formats the result. There is no fallback: a store failure is an error.
 
 use super::{KeyArgs, KeyCommand};
 use crate::address::write_key;
@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::io::{Write, stderr};
 use std::time::Duration;
 
-/// An operator can be far from the store.
+/// Generous, because an operator may have high latency to the store.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
@@ -70,7 +70,7 @@ fn ask(handle: &Handle, operation: Operation<KeyRef<'_>>) -> Result<Reply, Failu
     handle.start_strict(operation).wait().map_err(|error| Failure::Store(error.to_string()))
 }
 
-/// Says what to compare for a key without counts. A store cannot detect a wrong key.
+/// Suggests what to check when a key has no counters, since the store cannot detect a mistyped key.
 fn hint(args: &KeyArgs) -> String {
     let mut text = String::from("The key had no counts. The service may use another key or limit.\n");
     text += "Give all parts of the key. --limit must be the text that the service opens, not a plan.\n";

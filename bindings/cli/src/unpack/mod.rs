@@ -1,4 +1,4 @@
-//! Turns the bytes of a file into text: unpacks compressed logs and converts UTF-16.
+//! Decodes a file to text: decompresses it and converts UTF-16.
 
 mod utf16;
 mod zstd;
@@ -12,9 +12,9 @@ use zstd::Zstd;
 
 type Bytes = Box<dyn Read>;
 
-/// Bytes that tell what a file is. A tar archive has its name at 257.
+/// How many bytes are read to detect the file type. A tar archive's magic number is at offset 257.
 const HEAD: u64 = 262;
-/// How many layers of packing are removed. A log is sometimes packed twice.
+/// The maximum number of compression layers. Logs are sometimes compressed twice.
 const MOST_LAYERS: usize = 3;
 
 /// Files that are not read: their first bytes, where these are, and what the file is.
@@ -45,7 +45,7 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// Returns the text in these bytes. The first bytes decide how they are packed, the name of the file does not matter.
+/// Returns the decoded text. Compression is detected from magic bytes, not from the file name.
 pub(crate) fn text(mut bytes: Bytes) -> Result<Bytes, Unreadable> {
     for _ in 0..MOST_LAYERS {
         let mut head = Vec::new();

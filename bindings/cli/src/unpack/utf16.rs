@@ -14,7 +14,7 @@ pub(super) enum Order {
 pub(super) struct Utf16 {
     units: BufReader<Bytes>,
     order: Order,
-    /// The first half of a character outside the basic plane, whose second half was not read yet.
+    /// A high surrogate whose low surrogate has not been read yet.
     half: Option<u16>,
     /// UTF-8 that was not returned yet.
     text: io::Cursor<Vec<u8>>,

@@ -5,14 +5,14 @@ use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::io::{self, BufRead, BufReader, Read};
 
-/// Unpacks one frame after the other. A packed log that grew, or that was packed on several cores, has many.
+/// Decompresses consecutive frames. A log that was appended to, or compressed in parallel, has many.
 pub(super) struct Zstd {
     packed: BufReader<Bytes>,
     frame: FrameDecoder,
 }
 
 impl Zstd {
-    /// Returns whether a file that begins like this is packed with zstd. Its first frame can be one to skip.
+    /// Returns whether these leading bytes are zstd. The first frame may be a skippable one.
     pub(super) fn is_at(head: &[u8]) -> bool {
         matches!(head, [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
     }
