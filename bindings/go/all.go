@@ -34,7 +34,7 @@ type Decisions struct {
 }
 
 // allUndecided is returned beside an error.
-var allUndecided = Decisions{Refusal: undecided}
+var errorDecisions = Decisions{Refusal: errorDecision}
 
 // Allowed returns whether the permits of all requests were taken.
 func (d Decisions) Allowed() bool { return d.Index < 0 }
@@ -56,17 +56,17 @@ func ConsumeAll(ctx context.Context, requests ...Request) (Decisions, error) {
 }
 
 func decideAll(ctx context.Context, requests []Request, timeout C.uint64_t) (Decisions, error) {
-	var keys texts
+	var keys packedStrings
 	given, handles := make([]C.go_request, len(requests)), make([]*handle, len(requests))
 	defer runtime.KeepAlive(handles)
 	for i, request := range requests {
 		key := request.key
 		if key.limiter == nil {
 			message := fmt.Sprintf("request %d has no limiter, must come from Limiter.Request", i)
-			return allUndecided, &Error{ErrMalformed, "requests", -1, message}
+			return errorDecisions, &Error{ErrMalformed, "requests", -1, message}
 		}
 		if handles[i] = key.limiter.handle(); handles[i] == nil {
-			return allUndecided, newError(ErrClosed)
+			return errorDecisions, newError(ErrClosed)
 		}
 		keys.add(key.text)
 		given[i] = C.go_request{
@@ -74,10 +74,10 @@ func decideAll(ctx context.Context, requests []Request, timeout C.uint64_t) (Dec
 		}
 	}
 	if err := ctx.Err(); err != nil {
-		return allUndecided, err
+		return errorDecisions, err
 	}
-	answers := make(chan answer[Decisions], 1)
-	receiver := cgo.NewHandle(answers)
+	results := make(chan waitResult[Decisions], 1)
+	receiver := cgo.NewHandle(results)
 	defer receiver.Delete()
 	decisions := make([]Decision, len(requests))
 	started := C.go_all(first(given), C.size_t(len(given)), keys.start(), timeout, timeOf(requests), C.uintptr_t(receiver),
@@ -85,7 +85,7 @@ func decideAll(ctx context.Context, requests []Request, timeout C.uint64_t) (Dec
 	if started.ticket == 0 {
 		return decisionsOf(decisions, int(started.index), started.error)
 	}
-	return await(ctx, started.ticket, answers, allUndecided)
+	return await(ctx, started.ticket, results, errorDecisions)
 }
 
 // timeOf returns the time on which all limiters agree. Otherwise the library reads the clock of each.
@@ -104,7 +104,7 @@ func timeOf(requests []Request) C.uint64_t {
 func decisionsOf(decisions []Decision, index int, failed *C.go_error) (Decisions, error) {
 	switch {
 	case failed != nil:
-		return allUndecided, take(failed)
+		return errorDecisions, takeError(failed)
 	case index < len(decisions):
 		return Decisions{Refusal: decisions[index], Index: index}, nil
 	}
@@ -115,5 +115,5 @@ func decisionsOf(decisions []Decision, index int, failed *C.go_error) (Decisions
 func ratelimitGoAllDone(receiver C.uintptr_t, failed *C.go_error, decided *C.ratelimit_decision, count, index C.size_t) {
 	copied := append([]Decision(nil), unsafe.Slice(decisionOf(decided), count)...)
 	decisions, err := decisionsOf(copied, int(index), failed)
-	cgo.Handle(receiver).Value().(chan answer[Decisions]) <- answer[Decisions]{decisions, err}
+	cgo.Handle(receiver).Value().(chan waitResult[Decisions]) <- waitResult[Decisions]{decisions, err}
 }

@@ -68,14 +68,14 @@ func timeoutOf(ctx context.Context) C.uint64_t {
 }
 
 // answer is how a wait has ended.
-type answer[T any] struct {
+type waitResult[T any] struct {
 	result T
 	err    error
 }
 
-func answerOf(decision *C.ratelimit_decision, failed *C.go_error) (Decision, error) {
+func decisionOrError(decision *C.ratelimit_decision, failed *C.go_error) (Decision, error) {
 	if failed != nil {
-		return undecided, take(failed)
+		return errorDecision, takeError(failed)
 	}
 	return *decisionOf(decision), nil
 }
@@ -83,40 +83,40 @@ func answerOf(decision *C.ratelimit_decision, failed *C.go_error) (Decision, err
 func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Decision, error) {
 	h := k.limiter.handle()
 	if h == nil {
-		return undecided, newError(ErrClosed)
+		return errorDecision, newError(ErrClosed)
 	}
 	defer runtime.KeepAlive(h)
 	if err := ctx.Err(); err != nil {
-		return undecided, err
+		return errorDecision, err
 	}
-	answers := make(chan answer[Decision], 1)
-	receiver := cgo.NewHandle(answers)
+	results := make(chan waitResult[Decision], 1)
+	receiver := cgo.NewHandle(results)
 	defer receiver.Delete()
 	started := C.go_consume(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), timeout,
 		C.uintptr_t(receiver))
 	if started.ticket == 0 {
-		return answerOf(&started.decision, started.error)
+		return decisionOrError(&started.decision, started.error)
 	}
-	return await(ctx, started.ticket, answers, undecided)
+	return await(ctx, started.ticket, results, errorDecision)
 }
 
 // await returns the answer of a started call. If the context ends first, it cancels the call.
-func await[T any](ctx context.Context, ticket C.uint64_t, answers <-chan answer[T], ifCancelled T) (T, error) {
+func await[T any](ctx context.Context, ticket C.uint64_t, results <-chan waitResult[T], ifCancelled T) (T, error) {
 	select {
-	case got := <-answers:
+	case got := <-results:
 		return got.result, got.err
 	case <-ctx.Done():
 		if C.go_consume_cancel(ticket) {
 			return ifCancelled, ctx.Err()
 		}
 		// The answer came first.
-		got := <-answers
+		got := <-results
 		return got.result, got.err
 	}
 }
 
 //export ratelimitGoDone
 func ratelimitGoDone(receiver C.uintptr_t, failed *C.go_error, decided *C.ratelimit_decision) {
-	decision, err := answerOf(decided, failed)
-	cgo.Handle(receiver).Value().(chan answer[Decision]) <- answer[Decision]{decision, err}
+	decision, err := decisionOrError(decided, failed)
+	cgo.Handle(receiver).Value().(chan waitResult[Decision]) <- waitResult[Decision]{decision, err}
 }

@@ -63,7 +63,7 @@ type Decision struct {
 }
 
 // undecided is returned beside an error. The zero value would allow the request.
-var undecided = Decision{Kind: Denied}
+var errorDecision = Decision{Kind: Denied}
 
 // Decider is who made a decision.
 type Decider int32

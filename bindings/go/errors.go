@@ -67,7 +67,7 @@ func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.Code }
 
 // take converts an error and frees the C memory.
-func take(failed *C.go_error) error {
+func takeError(failed *C.go_error) error {
 	if failed == nil {
 		return nil
 	}

@@ -30,14 +30,14 @@ func DefaultClientOptions() ClientOptions {
 // address of the other end of the connection, with or without a port; lines are the values of the forwarding field. The
 // second result is true if the lines were ignored because the peer is not trusted.
 func (o ClientOptions) Client(peer string, lines []string) (key string, isUntrusted bool, err error) {
-	var all texts
+	var all packedStrings
 	all.add(o.ForwardingField, peer)
 	all.add(o.TrustedNetworks...)
 	all.add(lines...)
 	client := C.go_http_client(C.uint64_t(o.TrustedHops), C.uint64_t(o.IPv6Prefix), C.size_t(len(o.TrustedNetworks)),
 		C.size_t(len(lines)), all.start(), first(all.lengths))
 	if client.error != nil {
-		return "", false, take(client.error)
+		return "", false, takeError(client.error)
 	}
 	return C.GoStringN(&client.key[0], C.int(client.length)), bool(client.untrusted_field), nil
 }
@@ -49,7 +49,7 @@ func HeaderKey(lines []string) string {
 	buffer := make([]byte, len(all.bytes)+1)
 	key := C.go_http_header_key(all.start(), first(all.lengths), C.size_t(len(lines)), pointer(first(buffer)),
 		C.size_t(len(buffer)))
-	must(0, take(key.error))
+	must(0, takeError(key.error))
 	return string(buffer[:key.number])
 }
 
@@ -96,7 +96,7 @@ type Response struct {
 // Respond returns what a response contains for all limits of its route, outermost first. Accept are the values of the
 // request's Accept header. It is for middlewares of other frameworks; the package web is one for net/http.
 func Respond(limits []AttachedLimit, accept []string) (Response, error) {
-	var all texts
+	var all packedStrings
 	var policies []C.ratelimit_policy
 	given := make([]C.go_limit, len(limits))
 	for i, limit := range limits {
@@ -137,7 +137,7 @@ func respond(call func(buffer []byte) C.go_response, hasFields bool) (Response, 
 	for size := 1024; ; size *= 4 {
 		buffer := make([]byte, size)
 		made := call(buffer)
-		if err := take(made.error); errors.Is(err, errBufferTooSmall) {
+		if err := takeError(made.error); errors.Is(err, errBufferTooSmall) {
 			continue
 		} else if err != nil {
 			return Response{}, err
@@ -186,5 +186,5 @@ func Refunds(ranges []StatusRange, status uint32) (bool, error) {
 		converted[i] = C.ratelimit_http_statuses{first: C.uint32_t(r.First), last: C.uint32_t(r.Last)}
 	}
 	refunds := C.go_http_refunds(first(converted), C.size_t(len(converted)), C.uint32_t(status))
-	return refunds.number == 1, take(refunds.error)
+	return refunds.number == 1, takeError(refunds.error)
 }

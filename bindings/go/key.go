@@ -23,7 +23,7 @@ func (l *Limiter) Parts(parts ...string) Key {
 	buffer := make([]byte, len(all.bytes)+21*len(parts)+1)
 	joined := C.go_key_join(all.start(), first(all.lengths), C.size_t(len(parts)), pointer(first(buffer)),
 		C.size_t(len(buffer)))
-	must(0, take(joined.error))
+	must(0, takeError(joined.error))
 	return Key{l, string(buffer[:joined.number]), C.RATELIMIT_KEY_PARTS}
 }
 
@@ -41,12 +41,12 @@ func (k Key) Check() Decision {
 func (k Key) CheckCost(cost uint64) (Decision, error) {
 	h := k.limiter.handle()
 	if h == nil {
-		return undecided, newError(ErrClosed)
+		return errorDecision, newError(ErrClosed)
 	}
 	made := C.go_check(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
 	runtime.KeepAlive(h)
 	if made.error != nil {
-		return undecided, take(made.error)
+		return errorDecision, takeError(made.error)
 	}
 	return *decisionOf(&made.decision), nil
 }

@@ -101,7 +101,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	if made.error != nil {
 		// To free NULL does nothing.
 		owner.free()
-		return nil, take(made.error)
+		return nil, takeError(made.error)
 	}
 	runtime.SetFinalizer(owner, (*handle).free)
 	limiter := &Limiter{clock: set.clock, policies: append([]Policy(nil), policies...)}
@@ -165,18 +165,18 @@ func (l *Limiter) count(call func(C.go_limiter) C.go_counted) (uint64, error) {
 	}
 	result := call(h.limiter)
 	runtime.KeepAlive(h)
-	return uint64(result.number), take(result.error)
+	return uint64(result.number), takeError(result.error)
 }
 
 // decide calls a function that returns a decision.
 func (l *Limiter) decide(call func(C.go_limiter) C.go_decided) (Decision, error) {
 	h := l.handle()
 	if h == nil {
-		return undecided, newError(ErrClosed)
+		return errorDecision, newError(ErrClosed)
 	}
 	result := call(h.limiter)
 	runtime.KeepAlive(h)
-	return answerOf(&result.decision, result.error)
+	return decisionOrError(&result.decision, result.error)
 }
 
 func (l *Limiter) now() C.uint64_t {

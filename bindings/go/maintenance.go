@@ -21,7 +21,7 @@ func (l *Limiter) Stats() Stats {
 	}
 	result := C.go_get_stats(h.limiter)
 	runtime.KeepAlive(h)
-	must(0, take(result.error))
+	must(0, takeError(result.error))
 	s := result.stats
 	return Stats{uint64(s.allowed), uint64(s.denied), uint64(s.saturated), uint64(s.exceeds_limit)}
 }
@@ -59,7 +59,7 @@ func (l *Limiter) CheckMany(keys []string, cost uint64) ([]Decision, error) {
 		l.now(), first(decisions).c())
 	runtime.KeepAlive(h)
 	if failed != nil {
-		return nil, take(failed)
+		return nil, takeError(failed)
 	}
 	return decisions, nil
 }
@@ -105,5 +105,5 @@ func (l *Limiter) Restore(saved []byte) (Restored, error) {
 	}
 	result := C.go_restore(h.limiter, pointer(first(saved)), C.size_t(len(saved)), l.now())
 	runtime.KeepAlive(h)
-	return Restored{int(result.restored.keys), int(result.restored.changed_policies)}, take(result.error)
+	return Restored{int(result.restored.keys), int(result.restored.changed_policies)}, takeError(result.error)
 }

@@ -19,24 +19,24 @@ func first[T any](items []T) *T {
 func pointer[T any](to *T) unsafe.Pointer { return unsafe.Pointer(to) }
 
 // texts are several texts in one piece of memory: C must not get Go memory that has pointers to other Go memory.
-type texts struct {
+type packedStrings struct {
 	bytes   []byte
 	lengths []C.size_t
 }
 
-func flatten(list []string) texts {
+func flatten(list []string) packedStrings {
 	size := 0
 	for _, item := range list {
 		size += len(item)
 	}
-	all := texts{make([]byte, 0, size), make([]C.size_t, 0, len(list))}
+	all := packedStrings{make([]byte, 0, size), make([]C.size_t, 0, len(list))}
 	all.add(list...)
 	return all
 }
 
-func (t *texts) start() *C.char { return (*C.char)(pointer(first(t.bytes))) }
+func (t *packedStrings) start() *C.char { return (*C.char)(pointer(first(t.bytes))) }
 
-func (t *texts) add(list ...string) {
+func (t *packedStrings) add(list ...string) {
 	for _, item := range list {
 		t.bytes = append(t.bytes, item...)
 		t.lengths = append(t.lengths, C.size_t(len(item)))

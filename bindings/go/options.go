@@ -13,7 +13,7 @@ type Option func(*settings) error
 
 type settings struct {
 	config    C.ratelimit_config
-	named     texts // the name and the value of each Set
+	named     packedStrings // the name and the value of each Set
 	clock     func() uint64
 	onWarning func(message string)
 	// hasNamedStore is whether Set has chosen the store.
@@ -73,8 +73,8 @@ func Clock(now func() time.Time) Option {
 // part of the folder's path is created if it is missing. Only Linux has such limits.
 func Shared(folder, name string) Option {
 	return func(s *settings) error {
-		s.config.path, s.config.path_length = given(folder)
-		s.config.name, s.config.name_length = given(name)
+		s.config.path, s.config.path_length = nonNullString(folder)
+		s.config.name, s.config.name_length = nonNullString(name)
 		return nil
 	}
 }
@@ -90,14 +90,14 @@ func SharedByServer(address, name string) Option { return Store(address, name) }
 //	cluster://a:7946,b:7946   processes that connect to each other; options follow after "?"
 func Store(address, name string) Option {
 	return func(s *settings) error {
-		s.config.store, s.config.store_length = given(address)
-		s.config.name, s.config.name_length = given(name)
+		s.config.store, s.config.store_length = nonNullString(address)
+		s.config.name, s.config.name_length = nonNullString(name)
 		return nil
 	}
 }
 
 // given returns a text that is not NULL, even if it is empty. NULL would mean that the option is not set.
-func given(s string) (*C.char, C.size_t) { return text(s + "\x00"), C.size_t(len(s)) }
+func nonNullString(s string) (*C.char, C.size_t) { return text(s + "\x00"), C.size_t(len(s)) }
 
 // StoreErrorAnswer is what a shared limiter answers if it cannot use its file or server.
 type StoreErrorAnswer int32

@@ -40,7 +40,7 @@ func SlidingWindow(limit uint64, window time.Duration) Policy {
 func ParsePolicies(limits string) ([]Policy, error) {
 	made := C.go_policies_from_text(text(limits), C.size_t(len(limits)))
 	if made.error != nil {
-		return nil, take(made.error)
+		return nil, takeError(made.error)
 	}
 	policies := make([]Policy, made.count)
 	for i := range policies {
@@ -57,7 +57,7 @@ func (p Policy) String() string {
 	}
 	written := C.go_policy_to_text(p.c())
 	if written.error != nil {
-		return "invalid policy: " + take(written.error).Error()
+		return "invalid policy: " + takeError(written.error).Error()
 	}
 	return C.GoString(&written.text[0])
 }

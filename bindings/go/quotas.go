@@ -37,7 +37,7 @@ func (l *Limiter) WithPolicies(policies []Policy) (*Limiter, error) {
 	}
 	made := C.go_with_policies(h.limiter, first(converted), C.size_t(len(converted)))
 	if made.error != nil {
-		return nil, take(made.error)
+		return nil, takeError(made.error)
 	}
 	owner := &handle{limiter: made.limiter, original: h}
 	runtime.SetFinalizer(owner, (*handle).free)
@@ -89,7 +89,7 @@ func (k Key) Undo(decision Decision) uint32 {
 // Block does the same as [Limiter.Block].
 func (k Key) Block(duration time.Duration) (Decision, error) {
 	if duration < 0 {
-		return undecided, &Error{ErrMalformed, "ms", -1, fmt.Sprintf("ms is %s, must be from 1 ms to 366 days", duration)}
+		return errorDecision, &Error{ErrMalformed, "ms", -1, fmt.Sprintf("ms is %s, must be from 1 ms to 366 days", duration)}
 	}
 	ms := (uint64(duration) + uint64(time.Millisecond-1)) / uint64(time.Millisecond)
 	return k.limiter.decide(func(limiter C.go_limiter) C.go_decided {

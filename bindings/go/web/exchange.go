@@ -19,8 +19,8 @@ type exchange struct {
 	limits     []ratelimit.AttachedLimit
 	charges    []*charge
 	innermost  *Limit
-	refusal    *ratelimit.Response
-	isAnswered bool
+	denial     *ratelimit.Response
+	isFinished bool
 }
 
 // charge is what a limit decided about the request.
@@ -34,7 +34,7 @@ type charge struct {
 
 // refundIf gives back what the request took if a test passes. Neither a panic of the test nor a limiter that was closed
 // meanwhile harms the response.
-func (c *charge) refundIf(test func(status int) bool, status int, giveBack func(ratelimit.Decision) uint32) {
+func (c *charge) refundIf(test func(status int) bool, status int, release func(ratelimit.Decision) uint32) {
 	if c.isRefunded || !c.decision.Allowed() {
 		return
 	}
@@ -46,20 +46,20 @@ func (c *charge) refundIf(test func(status int) bool, status int, giveBack func(
 	}()
 	if test(status) {
 		c.isRefunded = true
-		giveBack(c.decision)
+		release(c.decision)
 	}
 }
 
-type place struct{}
+type exchangeKey struct{}
 
 func withExchange(outer context.Context, e *exchange) context.Context {
-	return context.WithValue(outer, place{}, e)
+	return context.WithValue(outer, exchangeKey{}, e)
 }
 
 // Decisions returns what the limits around a handler decided about its request, outermost first, also in a dry run. A
 // limit that was not asked has no decision: the request was skipped, was free, or had no key.
 func Decisions(r *http.Request) []ratelimit.Decision {
-	e, isLimited := r.Context().Value(place{}).(*exchange)
+	e, isLimited := r.Context().Value(exchangeKey{}).(*exchange)
 	if !isLimited {
 		return nil
 	}
@@ -91,27 +91,27 @@ func (e *exchange) add(l *Limit, decided *charge) {
 }
 
 // refuse refunds what the outer limits took, and returns the response.
-func (e *exchange) refuse(accept []string) ratelimit.Response {
+func (e *exchange) deny(accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	for _, charge := range e.charges {
 		charge.refundIf(func(int) bool { return true }, 0, charge.key.Undo)
 	}
 	response := e.respond(accept)
-	e.refusal = &response
+	e.denial = &response
 	return response
 }
 
 // answer adds the fields to a response with this status, and refunds what the request does not cost.
-func (e *exchange) answer(header http.Header, status int) {
+func (e *exchange) finish(header http.Header, status int) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	if e.isAnswered {
+	if e.isFinished {
 		return
 	}
-	e.isAnswered = true
-	if e.refusal != nil {
-		merge(header, e.refusal.Fields, true)
+	e.isFinished = true
+	if e.denial != nil {
+		merge(header, e.denial.Fields, true)
 		return
 	}
 	for _, charge := range e.charges {
@@ -127,7 +127,7 @@ func (e *exchange) answer(header http.Header, status int) {
 func (e *exchange) hijack() {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	e.isAnswered = true
+	e.isFinished = true
 }
 
 func (e *exchange) respond(accept []string) ratelimit.Response {
@@ -144,14 +144,14 @@ func (e *exchange) respond(accept []string) ratelimit.Response {
 }
 
 // older are fields that belong together.
-var older = []string{"X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset"}
+var legacyHeaders = []string{"X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset"}
 
 // merge adds the fields to those of the application, which can have passed on the response of another server. Items of
 // that server stay, after ours. Its older fields replace ours, except in a refusal.
-func merge(header http.Header, fields []ratelimit.Field, isRefusal bool) {
-	hasOlder := false
-	for _, name := range older {
-		hasOlder = hasOlder || header[name] != nil
+func merge(header http.Header, fields []ratelimit.Field, isDenial bool) {
+	hasLegacy := false
+	for _, name := range legacyHeaders {
+		hasLegacy = hasLegacy || header[name] != nil
 	}
 	for _, field := range fields {
 		switch {
@@ -163,7 +163,7 @@ func merge(header http.Header, fields []ratelimit.Field, isRefusal bool) {
 				}
 			}
 			header.Set(field.Name, value)
-		case isRefusal || !hasOlder || !strings.HasPrefix(field.Name, "x-ratelimit"):
+		case isDenial || !hasLegacy || !strings.HasPrefix(field.Name, "x-ratelimit"):
 			header.Set(field.Name, field.Value)
 		}
 	}

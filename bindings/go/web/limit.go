@@ -113,7 +113,7 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e, isInner := r.Context().Value(place{}).(*exchange)
+		e, isInner := r.Context().Value(exchangeKey{}).(*exchange)
 		if !isInner {
 			e = &exchange{request: r.Context()}
 			r = r.WithContext(withExchange(r.Context(), e))
@@ -124,7 +124,7 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 		}
 		if !isInner {
 			// A handler that writes nothing sends 200. After a panic there is no response.
-			e.answer(w.Header(), http.StatusOK)
+			e.finish(w.Header(), http.StatusOK)
 		}
 	})
 }
@@ -178,7 +178,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		log.Printf("ratelimit: dry_run: a request would have been refused: %s, policy %d", decision.Kind, decision.Policy)
 		return true
 	}
-	response := e.refuse(r.Header.Values("Accept"))
+	response := e.deny(r.Header.Values("Accept"))
 	if l.options.OnDenied != nil {
 		own := &writer{ResponseWriter: w, exchange: e, pending: response.Status}
 		l.options.OnDenied(wrap(own), r, decision)
@@ -202,7 +202,7 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 // fail answers a request about which nothing can be decided, and returns false.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
-	e.refuse(nil)
+	e.deny(nil)
 	http.Error(w, http.StatusText(status), status)
 	return false
 }
@@ -223,7 +223,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 		return true
 	}
 	accept := r.Header.Values("Accept")
-	e.refuse(accept)
+	e.deny(accept)
 	send(w, r, ratelimit.RespondMissingKey(accept))
 	return false
 }

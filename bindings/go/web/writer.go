@@ -20,7 +20,7 @@ func (w *writer) begin() {
 	if w.pending != 0 {
 		w.WriteHeader(w.pending)
 	} else {
-		w.exchange.answer(w.Header(), http.StatusOK)
+		w.exchange.finish(w.Header(), http.StatusOK)
 	}
 }
 
@@ -28,7 +28,7 @@ func (w *writer) WriteHeader(status int) {
 	// After a response such as 103 Early Hints the real one follows.
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
 		w.pending = 0
-		w.exchange.answer(w.Header(), status)
+		w.exchange.finish(w.Header(), status)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
