@@ -7,33 +7,33 @@ use std::sync::Arc;
 
 const EXAMPLES: &str = "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946";
 
-pub(crate) enum Address {
+pub(crate) enum StoreUrl {
     Memory,
     Folder(PathBuf),
     Redis,
     Cluster,
 }
 
-impl Address {
+impl StoreUrl {
     /// The message of an error shows nothing that could be a password.
-    pub(crate) fn parse(text: &str) -> Result<Address, OpenError> {
-        let wrong = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
+    pub(crate) fn parse(text: &str) -> Result<StoreUrl, OpenError> {
+        let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
             |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
         let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
-            return wrong(if text.is_empty() { "is empty" } else { "has no scheme" });
+            return invalid(if text.is_empty() { "is empty" } else { "has no scheme" });
         };
         match scheme.to_ascii_lowercase().as_str() {
-            "memory" if rest.is_empty() => Ok(Address::Memory),
-            "memory" => wrong("has text after memory://"),
+            "memory" if rest.is_empty() => Ok(StoreUrl::Memory),
+            "memory" => invalid("has text after memory://"),
             "file" => match percent_decode_str(rest.strip_prefix("localhost").unwrap_or(rest)).decode_utf8() {
-                Ok(_) if rest.contains('?') => wrong(&format!("is {text:?}, but a folder has no options")),
-                Ok(path) if path.starts_with('/') => Ok(Address::Folder(PathBuf::from(&*path))),
-                _ => wrong(&format!("is {text:?}, but a folder needs its whole path, after three slashes")),
+                Ok(_) if rest.contains('?') => invalid(&format!("is {text:?}, but a folder has no options")),
+                Ok(path) if path.starts_with('/') => Ok(StoreUrl::Folder(PathBuf::from(&*path))),
+                _ => invalid(&format!("is {text:?}, but a folder needs its whole path, after three slashes")),
             },
-            "cluster" => Ok(Address::Cluster),
-            scheme if ["redis", "valkey", "unix"].iter().any(|known| scheme.starts_with(known)) => Ok(Address::Redis),
-            _ => wrong(&format!("begins with {scheme}://, which is unknown")),
+            "cluster" => Ok(StoreUrl::Cluster),
+            scheme if ["redis", "valkey", "unix"].iter().any(|known| scheme.starts_with(known)) => Ok(StoreUrl::Redis),
+            _ => invalid(&format!("begins with {scheme}://, which is unknown")),
         }
     }
 
@@ -42,13 +42,13 @@ impl Address {
     pub(crate) fn connect(&self, text: &str) -> Result<Arc<dyn Store>, OpenError> {
         match self {
             #[cfg(feature = "redis")]
-            Address::Redis => Ok(Arc::new(ratelimit_redis::Redis::new(text)?)),
+            StoreUrl::Redis => Ok(Arc::new(ratelimit_redis::Redis::new(text)?)),
             #[cfg(feature = "cluster")]
-            Address::Cluster => {
+            StoreUrl::Cluster => {
                 let config = ratelimit_cluster::ClusterConfig::from_address(text)?;
                 Ok(Arc::new(ratelimit_cluster::Cluster::join(config)?))
             }
-            _ => Err(missing_feature(if matches!(self, Address::Cluster) { "cluster" } else { "redis" })),
+            _ => Err(missing_feature(if matches!(self, StoreUrl::Cluster) { "cluster" } else { "redis" })),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A handle in WebAssembly without an operating system. It has `memory://`, and the stores that its binding brings.
 
 use crate::options::Options;
-use crate::source::{OpenBackend, Request, Source};
+use crate::source::{OpenBackend, OpenRequest, Source};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -45,7 +45,7 @@ impl fmt::Debug for Entry {
 
 impl Host {
     /// There is no thread for this, so each new limit visits three others. That outpaces the growth of the list.
-    fn forget_unused(&self, limits: &mut Vec<Entry>) {
+    fn evict_unused(&self, limits: &mut Vec<Entry>) {
         for _ in 0..3 {
             let index = self.cursor.get();
             match limits.get(index).map(Entry::is_needed) {
@@ -70,10 +70,10 @@ impl Options {
 }
 
 /// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
-pub(crate) fn open_address(
+pub(crate) fn open_url(
     text: &str,
     own: Option<&dyn OpenBackend>,
-    request: &Request<'_>,
+    request: &OpenRequest<'_>,
 ) -> Result<Supervisor, OpenError> {
     if own.is_none() && !text.eq_ignore_ascii_case("memory://") {
         return Err(OpenError::Unsupported("the only address in WebAssembly is memory://".into()));
@@ -93,7 +93,7 @@ pub(crate) fn open_address(
     let Entry { limit, backend, .. } = &limits[place];
     let supervisor = Supervisor::new(Arc::clone(limit), Arc::clone(backend), request.settings.clone());
     if is_new {
-        request.host.forget_unused(&mut limits);
+        request.host.evict_unused(&mut limits);
     }
     Ok(supervisor)
 }

@@ -1,7 +1,7 @@
 //! The options of a limiter in every language: their names, ranges and messages.
 
 use crate::handle::Handle;
-use crate::source::{Request, Source};
+use crate::source::{OpenRequest, Source};
 use crate::system::{Host, OnStoreError, OpenError, Stored, default_settings, validate};
 use alloc::borrow::ToOwned;
 use alloc::format;
@@ -78,7 +78,7 @@ impl Options {
 
     /// Sets the store by its address: `memory://`, `file://`, `redis://` or `cluster://`.
     pub fn address(self, address: &str) -> Options {
-        self.source(Source::Address(address.trim().to_owned()))
+        self.source(Source::Url(address.trim().to_owned()))
     }
 
     /// Sets a folder as the store. Unlike with `file://`, the file is closed as soon as the handle is dropped.
@@ -178,10 +178,11 @@ impl Options {
         match setter(name)? {
             Setter::Text(set) => set(self, value),
             Setter::Integer(greatest, set) => {
-                let wrong = || OpenError::Option(format!("{name} is {value}, must be an integer from 0 to {greatest}"));
+                let invalid =
+                    || OpenError::Option(format!("{name} is {value}, must be an integer from 0 to {greatest}"));
                 set(
                     &mut self.settings,
-                    value.trim().parse().ok().filter(|number| *number <= greatest).ok_or_else(wrong)?,
+                    value.trim().parse().ok().filter(|number| *number <= greatest).ok_or_else(invalid)?,
                 );
                 Ok(self)
             }
@@ -202,7 +203,7 @@ impl Options {
     /// # Errors
     /// If a policy, the name or the address is wrong, or a folder cannot be used.
     pub fn open(&self, policies: &[Policy]) -> Result<Handle, OpenError> {
-        let request = Request {
+        let request = OpenRequest {
             name: &self.name,
             policies,
             settings: &self.settings,
@@ -228,7 +229,7 @@ impl Options {
 
 /// Warns of options of the limiter in the address of a server, which ignores those that it does not know.
 #[cfg(not(target_os = "unknown"))]
-pub(crate) fn warn_of_misplaced(address: &str, request: &Request<'_>) {
+pub(crate) fn warn_of_misplaced_options(address: &str, request: &OpenRequest<'_>) {
     let query = address.rsplit_once('?').map_or("", |(_, query)| query);
     for (name, _) in query.split('&').filter_map(|pair| pair.split_once('=')).filter(|(name, _)| setter(name).is_ok()) {
         let limit = request.name;

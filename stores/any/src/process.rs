@@ -1,15 +1,15 @@
 //! A handle in a process of an operating system, which can fork.
 
-use crate::address::Address;
+use crate::address::StoreUrl;
 use crate::handle::{Handle, Kind};
-use crate::source::{Request, Source};
+use crate::source::{OpenRequest, Source};
 use ratelimit_core::driver::{Broken, CallError, Supervisor};
 use ratelimit_core::{Clock, Policy};
 use ratelimit_shared::{PerProcess, Shared};
 use std::mem;
 use std::sync::Arc;
 
-pub(crate) use crate::registry::open as open_address;
+pub(crate) use crate::registry::open as open_url;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 pub(crate) use ratelimit_shared::{default_settings, process_id, validate};
 
@@ -34,13 +34,13 @@ pub(crate) struct Stored {
     /// Replaces the supervisor after a fork. Other threads may have held its locks, and its connections are the parent's.
     in_child: PerProcess<Supervisor>,
     /// A pointer, so that the linker can leave the stores out of a program that opens none.
-    open_again: fn(&Stored, &Source) -> Supervisor,
+    reopen: fn(&Stored, &Source) -> Supervisor,
 }
 
 impl Stored {
     pub(crate) fn new(supervisor: Arc<Supervisor>, source: Option<Source>) -> Stored {
         let (process, in_child) = (process_id(), PerProcess::new());
-        Stored { supervisor, original: None, process, source, in_child, open_again: Stored::open_again }
+        Stored { supervisor, original: None, process, source, in_child, reopen: Stored::reopen }
     }
 
     pub(crate) fn view(self: &Arc<Stored>, policies: &[Policy]) -> Result<Stored, CallError> {
@@ -51,26 +51,27 @@ impl Stored {
             process: process_id(),
             source: original.source.clone(),
             in_child: PerProcess::new(),
-            open_again: original.open_again,
+            reopen: original.reopen,
         })
     }
 
     #[inline]
     pub(crate) fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
         match &self.source {
-            Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.open_again)(self, source))),
+            Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.reopen)(self, source))),
             _ => run(&self.supervisor),
         }
     }
 
     #[cold]
-    fn open_again(&self, source: &Source) -> Supervisor {
+    fn reopen(&self, source: &Source) -> Supervisor {
         let parent = &self.supervisor;
         if let Some(original) = &self.original {
             return original.with(|original| original.with_policies(parent.policies())).expect("it was a view before");
         }
         let (name, policies, settings) = (parent.name(), parent.policies(), parent.settings());
-        let opened = source.open(&Request { name, policies, settings, host: &Host, inherited: Some(parent.backend()) });
+        let opened =
+            source.open(&OpenRequest { name, policies, settings, host: &Host, inherited: Some(parent.backend()) });
         let child = opened.unwrap_or_else(|error| {
             let broken = Broken { store: parent.backend().describe(), cause: error.to_string() };
             Supervisor::alone(name, policies, Arc::new(broken), settings.clone())
@@ -81,7 +82,7 @@ impl Stored {
     }
 
     fn is_shared(&self) -> bool {
-        !matches!(&self.source, Some(Source::Address(text)) if matches!(Address::parse(text), Ok(Address::Memory)))
+        !matches!(&self.source, Some(Source::Url(text)) if matches!(StoreUrl::parse(text), Ok(StoreUrl::Memory)))
     }
 }
 
@@ -110,10 +111,10 @@ impl Handle {
         let Kind::Stored(stored) = &self.0 else { return in_memory };
         match &stored.source {
             Some(Source::Folder(_)) => None,
-            Some(Source::Address(text)) => match Address::parse(text).ok()? {
-                Address::Memory => in_memory,
-                Address::Folder(_) | Address::Redis => None,
-                Address::Cluster => Some("each process joins a cluster by itself"),
+            Some(Source::Url(text)) => match StoreUrl::parse(text).ok()? {
+                StoreUrl::Memory => in_memory,
+                StoreUrl::Folder(_) | StoreUrl::Redis => None,
+                StoreUrl::Cluster => Some("each process joins a cluster by itself"),
             },
             Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),
             Some(Source::Function | Source::Backend(..)) => Some("its store is a function of this process"),

@@ -1,9 +1,9 @@
 //! The limits that this process has opened by address. Opening one again is a look-up, so a program can do it for each
 //! call.
 
-use crate::address::Address;
-use crate::options::warn_of_misplaced;
-use crate::source::{OpenBackend, Request};
+use crate::address::StoreUrl;
+use crate::options::warn_of_misplaced_options;
+use crate::source::{OpenBackend, OpenRequest};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
 use ratelimit_core::{Limiter, Policy};
@@ -15,7 +15,7 @@ use std::thread;
 use std::time::Duration;
 
 /// How often unused limits are looked for.
-const ROUND_MS: u64 = 1_000;
+const CLEANUP_INTERVAL_MS: u64 = 1_000;
 /// How long a connection or a file stays open after it was found unused. With one round this is 10 s.
 const UNUSED_MS: u64 = 9_000;
 
@@ -33,7 +33,7 @@ static HAS_DROPPED: AtomicBool = AtomicBool::new(false);
 struct Registry {
     limits: HashMap<Arc<LimitId>, Entry>,
     servers: Stores,
-    needs_round: bool,
+    needs_cleanup: bool,
     has_thread: bool,
 }
 
@@ -48,7 +48,7 @@ struct Entry {
 #[derive(Clone)]
 enum Counts {
     Memory(Arc<Limiter>),
-    Outside { backend: Arc<dyn Backend>, _store: Option<Arc<dyn Store>> },
+    External { backend: Arc<dyn Backend>, _store: Option<Arc<dyn Store>> },
 }
 
 fn with<T>(run: impl FnOnce(&mut Registry) -> T) -> T {
@@ -56,15 +56,19 @@ fn with<T>(run: impl FnOnce(&mut Registry) -> T) -> T {
 }
 
 /// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
-pub(crate) fn open(text: &str, own: Option<&dyn OpenBackend>, request: &Request<'_>) -> Result<Supervisor, OpenError> {
+pub(crate) fn open(
+    text: &str,
+    own: Option<&dyn OpenBackend>,
+    request: &OpenRequest<'_>,
+) -> Result<Supervisor, OpenError> {
     let key = (text.to_owned(), request.name.to_owned(), request.policies.to_vec());
     if let Some(supervisor) = with(|registry| registry.limits.get_mut(&key)?.handle(request)) {
         return Ok(supervisor);
     }
     // Without the lock, because opening can take long and can run the user's code for a warning.
     let counts = match own {
-        Some(open) => Counts::Outside { backend: open(request.name, request.policies)?, _store: None },
-        None => counts_at(text, request)?,
+        Some(open) => Counts::External { backend: open(request.name, request.policies)?, _store: None },
+        None => open_counts(text, request)?,
     };
     let limit = request.limit(&*counts.backend())?;
     if HAS_DROPPED.load(Ordering::Relaxed) {
@@ -77,23 +81,23 @@ pub(crate) fn open(text: &str, own: Option<&dyn OpenBackend>, request: &Request<
     }))
 }
 
-fn counts_at(text: &str, request: &Request<'_>) -> Result<Counts, OpenError> {
-    Ok(match Address::parse(text)? {
-        Address::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
-        Address::Folder(path) => Counts::Outside { backend: request.in_folder(&path)?, _store: None },
+fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenError> {
+    Ok(match StoreUrl::parse(text)? {
+        StoreUrl::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
+        StoreUrl::Folder(path) => Counts::External { backend: request.open_file_store(&path)?, _store: None },
         address => {
-            if let Address::Redis = address {
-                warn_of_misplaced(text, request);
+            if let StoreUrl::Redis = address {
+                warn_of_misplaced_options(text, request);
             }
             let store = store(&address, text)?;
-            Counts::Outside { backend: request.in_store(&*store)?, _store: Some(store) }
+            Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
         }
     })
 }
 
 /// Returns the one server or cluster of an address.
-fn store(address: &Address, text: &str) -> Result<Arc<dyn Store>, OpenError> {
-    if let Address::Cluster = address {
+fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
+    if let StoreUrl::Cluster = address {
         // With the lock, because a process must not join twice.
         return with(|_| {
             if let Some(known) = CLUSTERS.load().get(text) {
@@ -113,19 +117,19 @@ fn store(address: &Address, text: &str) -> Result<Arc<dyn Store>, OpenError> {
 fn close_later() {
     let close = || {
         loop {
-            thread::sleep(Duration::from_millis(ROUND_MS));
+            thread::sleep(Duration::from_millis(CLEANUP_INTERVAL_MS));
             close_unused(now_ms());
-            let goes_on = with(|registry| {
-                registry.has_thread = registry.needs_round;
+            let keeps_running = with(|registry| {
+                registry.has_thread = registry.needs_cleanup;
                 registry.has_thread
             });
-            if !goes_on {
+            if !keeps_running {
                 return;
             }
         }
     };
     with(|registry| {
-        registry.needs_round = true;
+        registry.needs_cleanup = true;
         registry.has_thread =
             registry.has_thread || thread::Builder::new().name("ratelimit".into()).spawn(close).is_ok();
     });
@@ -157,13 +161,13 @@ impl Registry {
     /// Returns the limits that may be forgotten, and moves their connections and files out of the registry.
     fn take_unused(&mut self, now_ms: u64) -> Vec<(Arc<LimitId>, Arc<Limit>, Option<Counts>)> {
         let mut unused = Vec::new();
-        self.needs_round = false;
+        self.needs_cleanup = false;
         for (id, entry) in self.limits.iter_mut().filter(|(_, entry)| Arc::strong_count(&entry.limit) == 1) {
             let closes_ms = *entry.unused_since_ms.get_or_insert(now_ms) + UNUSED_MS;
             let counts = match entry.counts {
                 Some(Counts::Memory(_)) => entry.counts.clone(),
-                Some(Counts::Outside { .. }) if now_ms < closes_ms => {
-                    self.needs_round = true;
+                Some(Counts::External { .. }) if now_ms < closes_ms => {
+                    self.needs_cleanup = true;
                     continue;
                 }
                 _ => entry.counts.take(),
@@ -175,18 +179,18 @@ impl Registry {
 }
 
 impl Entry {
-    fn handle(&mut self, request: &Request<'_>) -> Option<Supervisor> {
+    fn handle(&mut self, request: &OpenRequest<'_>) -> Option<Supervisor> {
         self.unused_since_ms = None;
         Some(self.counts.as_ref()?.handle(&self.limit, request))
     }
 }
 
 impl Counts {
-    fn handle(&self, limit: &Arc<Limit>, request: &Request<'_>) -> Supervisor {
+    fn handle(&self, limit: &Arc<Limit>, request: &OpenRequest<'_>) -> Supervisor {
         let mut supervisor = Supervisor::new(Arc::clone(limit), self.backend(), request.settings.clone());
         supervisor.on_drop = Some(match self {
             Counts::Memory(_) => || HAS_DROPPED.store(true, Ordering::Relaxed),
-            Counts::Outside { .. } => close_later,
+            Counts::External { .. } => close_later,
         });
         supervisor
     }
@@ -194,7 +198,7 @@ impl Counts {
     fn backend(&self) -> Arc<dyn Backend> {
         match self {
             Counts::Memory(limiter) => Arc::<Limiter>::clone(limiter),
-            Counts::Outside { backend, .. } => Arc::clone(backend),
+            Counts::External { backend, .. } => Arc::clone(backend),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Where the counts of a handle are, and how they are opened: at first, and again in the child of a fork.
 
-use crate::system::{Host, OpenError, open_address};
+use crate::system::{Host, OpenError, open_url};
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
@@ -16,7 +16,7 @@ use {
 #[derive(Clone)]
 pub(crate) enum Source {
     /// The handles of a process with equal address, name and policies share their state.
-    Address(String),
+    Url(String),
     #[cfg(not(target_os = "unknown"))]
     Folder(PathBuf),
     #[cfg(not(target_os = "unknown"))]
@@ -34,7 +34,7 @@ pub(crate) trait OpenBackend: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, Op
 impl<F: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared> OpenBackend for F {}
 
 /// The limit that is opened.
-pub(crate) struct Request<'a> {
+pub(crate) struct OpenRequest<'a> {
     pub(crate) name: &'a str,
     pub(crate) policies: &'a [Policy],
     pub(crate) settings: &'a Settings,
@@ -45,24 +45,24 @@ pub(crate) struct Request<'a> {
 }
 
 impl Source {
-    pub(crate) fn open(&self, request: &Request<'_>) -> Result<Supervisor, OpenError> {
+    pub(crate) fn open(&self, request: &OpenRequest<'_>) -> Result<Supervisor, OpenError> {
         match self {
-            Source::Address(address) => open_address(address, None, request),
-            Source::Backend(open, identity) => open_address(identity, Some(&**open), request),
+            Source::Url(address) => open_url(address, None, request),
+            Source::Backend(open, identity) => open_url(identity, Some(&**open), request),
             #[cfg(not(target_os = "unknown"))]
-            Source::Folder(path) => request.only_handle(request.in_folder(path)?),
+            Source::Folder(path) => request.unregistered_handle(request.open_file_store(path)?),
             #[cfg(not(target_os = "unknown"))]
-            Source::Store(store) => request.only_handle(request.in_store(&**store)?),
+            Source::Store(store) => request.unregistered_handle(request.open_remote_store(&**store)?),
             #[cfg(not(target_os = "unknown"))]
             Source::Function => {
                 let increments = Arc::new(Increments::new(request.name, request.policies)?);
-                request.only_handle(Arc::new(Function(increments, request.host.clock())))
+                request.unregistered_handle(Arc::new(Function(increments, request.host.clock())))
             }
         }
     }
 }
 
-impl Request<'_> {
+impl OpenRequest<'_> {
     /// Returns the table of `memory://`. Its handles have their own clock and lockout.
     pub(crate) fn config(&self) -> Config {
         let Settings { max_identities, max_waiters, .. } = self.settings;
@@ -84,13 +84,13 @@ impl Request<'_> {
 }
 
 #[cfg(not(target_os = "unknown"))]
-impl Request<'_> {
-    fn only_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
+impl OpenRequest<'_> {
+    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
         Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
     }
 
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
-    pub(crate) fn in_folder(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
+    pub(crate) fn open_file_store(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {
             // A child may have given up the rights to open the file again.
             Some(inherited) => Ok(Arc::clone(inherited)),
@@ -101,7 +101,7 @@ impl Request<'_> {
         }
     }
 
-    pub(crate) fn in_store(&self, store: &dyn Store) -> Result<Arc<dyn Backend>, OpenError> {
+    pub(crate) fn open_remote_store(&self, store: &dyn Store) -> Result<Arc<dyn Backend>, OpenError> {
         Remote::open(store, self.name, self.policies, Some(runtime))
     }
 }

@@ -40,14 +40,14 @@ impl StoredKey {
 
 /// One operation on the counts of a limiter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Call {
+pub(crate) struct ClusterCall {
     pub(crate) limit: Limit,
     /// Replaces the time of the process that decides. Only tests set it.
     pub(crate) now_ms: Option<u64>,
     pub(crate) operation: Operation,
 }
 
-impl Call {
+impl ClusterCall {
     pub(crate) fn key(&self) -> Option<&StoredKey> {
         match &self.operation {
             Operation::Take { key, .. }

@@ -126,24 +126,24 @@ impl ClusterConfig {
 
     /// Checks all values. Returns the address to listen on, the one to announce, and the settings of TLS.
     pub(crate) fn check(&self) -> Result<(SocketAddr, Option<SocketAddr>, Option<Tls>), OpenError> {
-        let wrong = |text: String| Err(OpenError::Address(text));
+        let invalid = |text: String| Err(OpenError::Address(text));
         Field::MaxIdentities.judge(self.max_identities)?;
         let (listen, announce) = (ip("listen", &self.listen)?, self.announce.as_deref());
         let announce = announce.map(|address| ip("announce", address)).transpose()?;
         if self.name.is_empty() || self.name.len() > 256 {
-            return wrong(format!("name has {} bytes; write 1 to 256, such as \"shop\"", self.name.len()));
+            return invalid(format!("name has {} bytes; write 1 to 256, such as \"shop\"", self.name.len()));
         }
         for address in &self.addresses {
             let port =
                 address.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port.parse::<u16>());
             if !matches!(port, Some(Ok(1..))) {
-                return wrong(format!(
+                return invalid(format!(
                     "addresses contains {address:?}; write a name or an IP address with a port, such as \"app-0.internal:7946\""
                 ));
             }
         }
         let tls = match (&self.secret, &self.certificates) {
-            (Some(_), Some(_)) => return wrong("secret and certificates are both set; use one of them".into()),
+            (Some(_), Some(_)) => return invalid("secret and certificates are both set; use one of them".into()),
             (Some(secret), None) => Some(Tls::with_secret(secret)?),
             (None, Some(files)) => Some(Tls::with_certificates(files)?),
             (None, None) => None,
@@ -154,14 +154,14 @@ impl ClusterConfig {
         let help = "without a secret only addresses of this machine are allowed, such as 127.0.0.1:7946; \
                     set a secret of at least 32 random bytes";
         if !listen.ip().is_loopback() {
-            return wrong(format!("listen is {listen}, but {help}"));
+            return invalid(format!("listen is {listen}, but {help}"));
         }
         // Names are checked when they are resolved.
         let far = self.addresses.iter().find(|address| {
             address.parse::<SocketAddr>().is_ok_and(|address| !address.ip().to_canonical().is_loopback())
         });
         match far {
-            Some(address) => wrong(format!("addresses contains {address}, but {help}")),
+            Some(address) => invalid(format!("addresses contains {address}, but {help}")),
             None => Ok((listen, announce, tls)),
         }
     }

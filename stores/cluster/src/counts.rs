@@ -1,6 +1,6 @@
 //! The counts of one limiter: its operations become calls of the cluster.
 
-use crate::call::{Action, Call, Limit, Operation, Reply, StoredKey};
+use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
@@ -67,7 +67,11 @@ impl ClusterCounts {
             // The decider sweeps by itself, and does not tell how many keys it has.
             driver::Operation::Sweep | driver::Operation::Len => return Box::pin(ready(Ok(driver::Reply::Count(0)))),
         };
-        let waiting = Waiting::start(hub, Call { limit: self.limit.clone(), now_ms: times.at_ms, operation }, wait_ms);
+        let waiting = InFlightCall::start(
+            hub,
+            ClusterCall { limit: self.limit.clone(), now_ms: times.at_ms, operation },
+            wait_ms,
+        );
         Box::pin(async move {
             let reply = waiting.reply().await?;
             Ok(if wants_count { driver::Reply::Count(reply.count()) } else { reply })
@@ -116,7 +120,7 @@ impl Backend for ClusterCounts {
 }
 
 /// A call under way. If it is dropped, permits that it took or will take are given back. Other operations go on.
-struct Waiting {
+struct InFlightCall {
     hub: Arc<Hub>,
     id: CallId,
     receiver: oneshot::Receiver<Reply>,
@@ -124,8 +128,8 @@ struct Waiting {
     taken: Option<(Limit, Option<u64>, StoredKey, Vec<u64>)>,
 }
 
-impl Waiting {
-    fn start(hub: Arc<Hub>, call: Call, wait_ms: u64) -> Waiting {
+impl InFlightCall {
+    fn start(hub: Arc<Hub>, call: ClusterCall, wait_ms: u64) -> InFlightCall {
         let taken = match &call.operation {
             Operation::Take { key, .. } => Some((call.limit.clone(), call.now_ms, key.clone(), Vec::new())),
             Operation::Quota { key, limits, action: Action::Take { .. } } => {
@@ -134,7 +138,7 @@ impl Waiting {
             _ => None,
         };
         let (id, receiver) = hub.call(call, wait_ms);
-        Waiting { hub, id, receiver, taken }
+        InFlightCall { hub, id, receiver, taken }
     }
 
     async fn reply(mut self) -> Result<driver::Reply, StoreError> {
@@ -151,10 +155,10 @@ impl Waiting {
     }
 }
 
-impl Drop for Waiting {
+impl Drop for InFlightCall {
     fn drop(&mut self) {
         let Some((limit, now_ms, key, limits)) = self.taken.take() else { return };
-        if self.hub.is_inherited() || self.hub.gone(self.id) {
+        if self.hub.is_inherited() || self.hub.cancel(self.id) {
             return;
         }
         // The answer had arrived, but the caller did not take it.
@@ -166,7 +170,7 @@ impl Drop for Waiting {
             let rollback =
                 if self.hub.has_quotas() { Action::Release { cost, at_ms } } else { Action::Refund { cost, at_ms } };
             let operation = Operation::new(key, &limits, rollback);
-            drop(self.hub.call(Call { limit, now_ms, operation }, u64::MAX));
+            drop(self.hub.call(ClusterCall { limit, now_ms, operation }, u64::MAX));
         }
     }
 }

@@ -80,7 +80,7 @@ pub fn leave_all(deadline: Duration) -> bool {
     }
     drop(sender);
     let results = std::iter::from_fn(|| results.recv_timeout(deadline.saturating_add(CLOSING)).ok());
-    results.filter(|in_order| *in_order).count() == services.len()
+    results.filter(|is_graceful| *is_graceful).count() == services.len()
 }
 
 /// Listens on the address, or on a free port if another process has it. Returns whether that is so.

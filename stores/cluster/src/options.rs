@@ -15,24 +15,24 @@ impl ClusterConfig {
     /// # Errors
     /// If the address has another form, or `set` fails. The message does not show a secret.
     pub fn from_address(address: &str) -> Result<ClusterConfig, OpenError> {
-        let wrong = |what: &str| OpenError::Address(format!("the address of the cluster {what}; write {EXAMPLE:?}"));
+        let invalid = |what: &str| OpenError::Address(format!("the address of the cluster {what}; write {EXAMPLE:?}"));
         let parts = address.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("cluster"));
-        let (_, rest) = parts.ok_or_else(|| wrong("does not start with cluster://"))?;
+        let (_, rest) = parts.ok_or_else(|| invalid("does not start with cluster://"))?;
         let (hosts, options) = rest.split_once('?').unwrap_or((rest, ""));
         let hosts = percent_decode_str(hosts.trim_end_matches('/')).decode_utf8_lossy();
         if hosts.contains(['@', '=', '&', '/', '#']) {
-            return Err(wrong("has more than names and ports before the ?"));
+            return Err(invalid("has more than names and ports before the ?"));
         }
         let mut config = ClusterConfig::new(hosts.split(',').map(str::trim).filter(|host| !host.is_empty()));
         let mut follows_secret = false;
         for option in options.split('&').filter(|option| !option.is_empty()) {
-            let (name, value) = option.split_once('=').ok_or_else(|| wrong("has an option without = and a value"))?;
+            let (name, value) = option.split_once('=').ok_or_else(|| invalid("has an option without = and a value"))?;
             // It can be the rest of a secret that contains an &.
             if follows_secret && !NAMES.split([',', ' ']).any(|known| known == name) {
                 return Err(unknown("an option after the secret"));
             }
             if ["secret=", "key="].iter().any(|secret| value.contains(secret)) {
-                return Err(wrong("has options without an & between them"));
+                return Err(invalid("has options without an & between them"));
             }
             config.set(name, &percent_decode_str(value).collect::<Vec<_>>())?;
             follows_secret = matches!(name, "secret" | "key");
@@ -47,9 +47,9 @@ impl ClusterConfig {
     /// # Errors
     /// If the name is unknown, the value has the wrong form or a file cannot be read. `join` checks the rest.
     pub fn set(&mut self, name: &str, value: &[u8]) -> Result<(), OpenError> {
-        let wrong =
+        let invalid =
             |right: &str| OpenError::Address(format!("{name} is {:?}; write {right}", String::from_utf8_lossy(value)));
-        let text = || std::str::from_utf8(value).map_err(|_| wrong("text in UTF-8"));
+        let text = || std::str::from_utf8(value).map_err(|_| invalid("text in UTF-8"));
         match name {
             "listen" => self.listen = text()?.into(),
             "name" => self.name = text()?.into(),
@@ -60,7 +60,7 @@ impl ClusterConfig {
             "ca" => self.certificates.get_or_insert_default().ca = value.into(),
             "secret_file" | "cert_file" | "key_file" | "ca_file" => {
                 let mut content = std::fs::read(text()?)
-                    .map_err(|error| wrong(&format!("the path of a file that this process can read: {error}")))?;
+                    .map_err(|error| invalid(&format!("the path of a file that this process can read: {error}")))?;
                 while matches!(content.last(), Some(b'\n' | b'\r')) {
                     content.pop();
                 }
@@ -70,11 +70,11 @@ impl ClusterConfig {
                 self.insecure = match &value.to_ascii_lowercase()[..] {
                     b"true" | b"1" => true,
                     b"false" | b"0" => false,
-                    _ => return Err(wrong("true or false")),
+                    _ => return Err(invalid("true or false")),
                 };
             }
             "max_identities" => {
-                self.max_identities = text()?.parse().map_err(|_| wrong("a whole number, such as 100000"))?;
+                self.max_identities = text()?.parse().map_err(|_| invalid("a whole number, such as 100000"))?;
             }
             _ => return Err(unknown(&format!("the option {name:?}"))),
         }

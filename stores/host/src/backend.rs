@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-struct Folder {
+struct FileBackend {
     store: Arc<Store>,
     /// The limits of a view.
     view: Option<Records>,
@@ -30,10 +30,14 @@ pub fn open_backend(
     let records = validate(name, policies, settings.max_identities)?;
     let max_identities = u32::try_from(settings.max_identities).unwrap_or(u32::MAX);
     let store = Store::open(path, name, records, max_identities, &OpenOptions { settings: settings.clone() })?;
-    Ok(Arc::new(Folder { store: Arc::new(store), view: None, address: format!("file://{}", path.display()).into() }))
+    Ok(Arc::new(FileBackend {
+        store: Arc::new(store),
+        view: None,
+        address: format!("file://{}", path.display()).into(),
+    }))
 }
 
-impl Backend for Folder {
+impl Backend for FileBackend {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Direct { max_identities: self.store.max_identities().into() }
     }
@@ -49,7 +53,7 @@ impl Backend for Folder {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         let view = Some(self.store.records().with_policies(policies).ok()?);
-        Some(Arc::new(Folder { store: Arc::clone(&self.store), view, address: Arc::clone(&self.address) }))
+        Some(Arc::new(FileBackend { store: Arc::clone(&self.store), view, address: Arc::clone(&self.address) }))
     }
 
     fn time_ms(&self) -> Option<u64> {

@@ -17,7 +17,7 @@ use std::ops::Range;
 const SHORT: usize = 2 * LEAF;
 
 /// What the logs of one key share.
-pub(crate) struct Place<'a> {
+pub(crate) struct LogContext<'a> {
     pub(crate) table: RefCell<Table<'a>>,
     /// The slot of the key, 0 for a new one.
     pub(crate) at: usize,
@@ -28,7 +28,7 @@ pub(crate) struct Place<'a> {
 
 #[derive(Default)]
 pub(crate) struct Grants<'a> {
-    place: Option<&'a Place<'a>>,
+    place: Option<&'a LogContext<'a>>,
     pub(crate) tree: Tree,
     /// The positions of the tree that still belong to the log.
     kept: Range<u64>,
@@ -39,7 +39,7 @@ pub(crate) struct Grants<'a> {
 }
 
 impl<'a> Grants<'a> {
-    pub(crate) fn begin_with(&mut self, place: &'a Place<'a>, tree: Tree) {
+    pub(crate) fn begin_with(&mut self, place: &'a LogContext<'a>, tree: Tree) {
         (self.place, self.kept, self.tree) = (Some(place), tree.positions.clone(), tree);
     }
 
@@ -52,7 +52,7 @@ impl<'a> Grants<'a> {
     }
 
     /// Does something with an older grant's position, and notes if the tree is damaged.
-    fn in_tree<T>(&self, index: usize, action: impl FnOnce(&Place<'a>, u64) -> Option<T>) -> Option<T> {
+    fn in_tree<T>(&self, index: usize, action: impl FnOnce(&LogContext<'a>, u64) -> Option<T>) -> Option<T> {
         let place = self.place?;
         let result = action(place, self.kept.start + index as u64);
         if result.is_none() {
@@ -106,7 +106,7 @@ impl<'a> Grants<'a> {
     }
 
     /// Frees the nodes that the key's new record does not refer to.
-    pub(crate) fn free_the_rest(&self, table: &mut Table<'_>, key: usize) -> Option<()> {
+    pub(crate) fn free_unused_nodes(&self, table: &mut Table<'_>, key: usize) -> Option<()> {
         self.tree.each_node_outside(table, key, &self.kept, Table::free_part)
     }
 }

@@ -30,14 +30,14 @@ mod grants;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod layout;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod lock_wait;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 #[allow(unsafe_code, reason = "it maps a file and uses a lock of the C library")]
 mod map;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod names;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod open;
-#[cfg(all(target_os = "linux", target_endian = "little"))]
-mod patience;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod prepare;
 #[cfg(all(target_os = "linux", target_endian = "little"))]

@@ -4,7 +4,7 @@
 //! not used, because it waits by the wall clock, which can be set back.
 
 use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
-use crate::patience::Patience;
+use crate::lock_wait::LockWait;
 use crate::room;
 use crate::table::Table;
 use ratelimit_core::driver::Failure;
@@ -107,10 +107,10 @@ impl Map {
     ///
     /// # Errors
     /// If the patience ends, or the system reports one.
-    pub(crate) fn lock(&self, patience: &mut Patience) -> Result<Locked<'_>, Failure> {
+    pub(crate) fn lock(&self, lock_wait: &mut LockWait) -> Result<Locked<'_>, Failure> {
         // Without this a process that checks in a loop takes the lock again before any sleeper sees it free.
         let urgent = self.word::<URGENT_AT>();
-        if urgent.load(Ordering::Relaxed) != 0 && patience.give_way() {
+        if urgent.load(Ordering::Relaxed) != 0 && lock_wait.yield_to_urgent() {
             urgent.store(0, Ordering::Relaxed);
         }
         loop {
@@ -123,17 +123,17 @@ impl Map {
             match code {
                 0 | libc::EOWNERDEAD => {
                     self.count_turn();
-                    patience.note_new_owner();
+                    lock_wait.note_new_owner();
                     return Ok(Locked(self));
                 }
                 libc::EBUSY => {
                     let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
                     let owner = u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed));
-                    if patience.is_urgent() {
+                    if lock_wait.is_urgent() {
                         urgent.store(1, Ordering::Relaxed);
                     }
-                    patience.recall(self.last_owner.load(Ordering::Relaxed));
-                    patience.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed))?;
+                    lock_wait.set_previous_owner(self.last_owner.load(Ordering::Relaxed));
+                    lock_wait.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed))?;
                 }
                 code => return Err(Failure::Error(io::Error::from_raw_os_error(code).to_string())),
             }

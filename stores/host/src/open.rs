@@ -21,7 +21,7 @@ const RELEASING: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// What is opened.
-pub(crate) struct Request<'a> {
+pub(crate) struct OpenRequest<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) name: &'a str,
     pub(crate) records: &'a Records,
@@ -31,7 +31,7 @@ pub(crate) struct Request<'a> {
 }
 
 /// Opens the file, or one of its own for this container if processes of another one use it.
-pub(crate) fn open(request: &Request<'_>) -> Result<Map, OpenError> {
+pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
     let folder = request.folder;
     match request.creates.then(|| DirBuilder::new().mode(0o700).create(folder)) {
         Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => {
@@ -66,7 +66,7 @@ pub(crate) fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) 
 }
 
 /// Returns what the file says while this process uses it.
-fn this_process(request: &Request<'_>) -> io::Result<Start> {
+fn this_process(request: &OpenRequest<'_>) -> io::Result<Start> {
     let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
     let boot_id = u128::from_str_radix(&boot_id.trim().replace('-', ""), 16).map_err(io::Error::other)?;
     Ok(Start {
@@ -78,7 +78,7 @@ fn this_process(request: &Request<'_>) -> io::Result<Start> {
     })
 }
 
-fn open_file(path: &Path, this: Start, request: &Request<'_>) -> Result<Map, OpenError> {
+fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map, OpenError> {
     let began = Instant::now();
     let options = OpenOptions::new().read(true).write(true).create(request.creates).truncate(false).mode(0o600).clone();
     loop {

@@ -3,11 +3,11 @@
 
 use crate::clock::{boot_ms, unix_ms};
 use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
+use crate::lock_wait::LockWait;
 use crate::map::{Locked, Map};
-use crate::open::{Request, io_error};
-use crate::patience::Patience;
+use crate::open::{OpenRequest, io_error};
 use crate::room::{self, FIRST_SLOTS};
-use crate::row::{Whose, end_if_whole, with_row};
+use crate::row::{RowSource, expiry_if_intact, with_row};
 use crate::table::{RESERVE, Table, narrow};
 use ratelimit_core::Records;
 use ratelimit_shared::OpenError;
@@ -25,7 +25,7 @@ pub(crate) fn prepare(
     file: File,
     found: Option<Start>,
     this: Start,
-    request: &Request<'_>,
+    request: &OpenRequest<'_>,
 ) -> Result<Map, OpenError> {
     let length = file.metadata().map_err(io_error("read", path))?.len();
     let stored = u32::try_from(length.saturating_sub(SLOTS_AT as u64) / SLOT_BYTES as u64).unwrap_or(u32::MAX);
@@ -44,17 +44,17 @@ fn prepare_content(
     slots: u32,
     found: Option<Start>,
     this: Start,
-    request: &Request<'_>,
+    request: &OpenRequest<'_>,
 ) -> io::Result<Map> {
     file.write_all_at(&slots.to_le_bytes(), (STATE_AT + offset_of!(State, slots)) as u64)?;
     let map = Map::new(file, this.version)?;
     map.create_lock()?;
     let mut locked =
-        map.lock(&mut Patience::new(Duration::ZERO)).map_err(|failure| io::Error::other(failure.cause()))?;
+        map.lock(&mut LockWait::new(Duration::ZERO)).map_err(|failure| io::Error::other(failure.cause()))?;
     let (mut table, now_ms) = (locked.table()?, unix_ms());
     table.state.unix_at_boot_ms = now_ms.saturating_sub(boot_ms());
     let sweep_time = table.state.sweep_time.min(now_ms);
-    table.forget_times();
+    table.reset_sweep_times();
     table.state.sweep_time = sweep_time;
     if found.is_none() {
         let random = RandomState::new();
@@ -63,7 +63,7 @@ fn prepare_content(
     }
     // When a machine stops, only some pages of the file may have reached the disk.
     let is_current = found.is_none_or(|found| (found.version, found.boot_id) == (this.version, this.boot_id));
-    if is_current && is_in_order(&table, now_ms) && table.state.keys <= request.max_identities {
+    if is_current && is_consistent(&table, now_ms) && table.state.keys <= request.max_identities {
         table.state.max_identities = request.max_identities;
     } else {
         // If this process dies from here on, the next one starts again, and none takes the file for version 1.
@@ -76,15 +76,15 @@ fn prepare_content(
 }
 
 /// Returns whether no change is unfinished, the state is whole, the file was not cut and the clock was not set back.
-fn is_in_order(table: &Table<'_>, now_ms: u64) -> bool {
+fn is_consistent(table: &Table<'_>, now_ms: u64) -> bool {
     let state = &*table.state;
-    let is_whole = state.checksum == state.sum() && state.used <= state.slots && state.chains < state.slots;
+    let is_intact = state.checksum == state.sum() && state.used <= state.slots && state.chains < state.slots;
     // The file's clock is a sum of rounded times, so it can be a millisecond ahead.
-    !table.needs_repair() && is_whole && state.latest_ms <= now_ms + 1
+    !table.needs_repair() && is_intact && state.latest_ms <= now_ms + 1
 }
 
 /// Keeps the keys that are whole, brings them up to date, and gives back the room behind the last one.
-fn check_keys(locked: &mut Locked<'_>, request: &Request<'_>, now_ms: u64) -> io::Result<()> {
+fn check_keys(locked: &mut Locked<'_>, request: &OpenRequest<'_>, now_ms: u64) -> io::Result<()> {
     let mut table = locked.table()?;
     let keys = || table.slots.iter().filter(|slot| slot.content == KEY);
     let current_keys = keys().filter(|slot| slot.ends_at > now_ms).count();
@@ -92,10 +92,10 @@ fn check_keys(locked: &mut Locked<'_>, request: &Request<'_>, now_ms: u64) -> io
     let has_room = keys().count() <= max_identities as usize;
     table.begin_relinking();
     table.state.max_identities = max_identities;
-    table.repair(|table, at| end_if_whole(table, request.records, at).filter(|end| has_room || *end > now_ms));
+    table.repair(|table, at| expiry_if_intact(table, request.records, at).filter(|end| has_room || *end > now_ms));
     for at in 1..table.state.used as usize {
         // A key for which there is no room stays as it is, and can still be read.
-        while let Some(Err(slots)) = renew(&mut locked.table()?, request.records, at, now_ms)
+        while let Some(Err(slots)) = upgrade_key(&mut locked.table()?, request.records, at, now_ms)
             && locked.grow(slots).is_ok()
         {}
     }
@@ -106,26 +106,26 @@ fn check_keys(locked: &mut Locked<'_>, request: &Request<'_>, now_ms: u64) -> io
 }
 
 /// Returns the new value of `max_identities`, or the file's if there are more keys.
-fn choose_max_identities(request: &Request<'_>, stored: u32, keys: u32) -> u32 {
-    let asked = request.max_identities;
-    if keys <= asked {
-        return asked;
+fn choose_max_identities(request: &OpenRequest<'_>, stored: u32, keys: u32) -> u32 {
+    let requested = request.max_identities;
+    if keys <= requested {
+        return requested;
     }
     let (kept, name) = (stored.max(keys), request.name);
-    request
-        .warner
-        .warn(&format!("max_identities of {name:?} stays {kept}, because there are {keys} keys, more than {asked}"));
+    request.warner.warn(&format!(
+        "max_identities of {name:?} stays {kept}, because there are {keys} keys, more than {requested}"
+    ));
     kept
 }
 
 /// Gives the long logs of a key their trees, and replaces times in the future, which are there if the machine's clock
 /// was set back. Returns nothing if the slot has no key, and as an error the slots that the file must have first.
-fn renew(table: &mut Table<'_>, records: &Records, at: usize, now_ms: u64) -> Option<Result<(), u64>> {
+fn upgrade_key(table: &mut Table<'_>, records: &Records, at: usize, now_ms: u64) -> Option<Result<(), u64>> {
     table.slots.get(at).filter(|slot| slot.content == KEY)?;
-    if !with_row(table, records, Whose::At(at), |row| Some(row.plan_moves() || row.state.past_ms() > now_ms))? {
+    if !with_row(table, records, RowSource::At(at), |row| Some(row.plan_moves() || row.state.past_ms() > now_ms))? {
         return Some(Ok(()));
     }
-    with_row(table, records, Whose::AtUntil(at, now_ms), |row| {
+    with_row(table, records, RowSource::AtUntil(at, now_ms), |row| {
         row.plan_moves();
         row.pack();
         match row.has_room() {

@@ -1,6 +1,6 @@
 //! The state of one key on its way from the table to a decision and back.
 
-use crate::grants::{Grants, Place};
+use crate::grants::{Grants, LogContext};
 use crate::table::{Record, Table, parts_for};
 use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
 use ratelimit_core::Records;
@@ -10,7 +10,7 @@ use std::cell::{Cell, RefCell};
 
 pub(crate) struct Row<'r, 'a> {
     pub(crate) state: &'r mut Unpacked<'a, Grants<'a>>,
-    place: &'a Place<'a>,
+    place: &'a LogContext<'a>,
     record: &'r mut Record,
     /// The key, if it has no slot yet.
     new_key: Option<&'r StoredKey>,
@@ -21,7 +21,7 @@ pub(crate) struct Row<'r, 'a> {
 
 /// Whose row is used.
 #[derive(Clone, Copy)]
-pub(crate) enum Whose<'a> {
+pub(crate) enum RowSource<'a> {
     New(&'a StoredKey),
     /// The key in this slot.
     At(usize),
@@ -33,16 +33,16 @@ pub(crate) enum Whose<'a> {
 pub(crate) fn with_row<T>(
     table: &mut Table<'_>,
     records: &Records,
-    whose: Whose<'_>,
+    source: RowSource<'_>,
     action: impl FnOnce(&mut Row<'_, '_>) -> Option<T>,
 ) -> Option<T> {
-    let (new_key, at, until_ms) = match whose {
-        Whose::New(key) => (Some(key), 0, None),
-        Whose::At(at) => (None, at, None),
-        Whose::AtUntil(at, until_ms) => (None, at, Some(until_ms)),
+    let (new_key, at, until_ms) = match source {
+        RowSource::New(key) => (Some(key), 0, None),
+        RowSource::At(at) => (None, at, None),
+        RowSource::AtUntil(at, until_ms) => (None, at, Some(until_ms)),
     };
     let table = RefCell::new(Table { state: table.state, slots: table.slots, version: table.version });
-    let place = Place { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
+    let place = LogContext { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
     let mut row = Row {
         state: &mut Unpacked::new(records),
         place: &place,
@@ -58,14 +58,14 @@ pub(crate) fn with_row<T>(
 }
 
 /// Returns when the key in a slot ends; nothing if any part of it is damaged.
-pub(crate) fn end_if_whole(table: &mut Table<'_>, records: &Records, at: usize) -> Option<u64> {
-    with_row(table, records, Whose::At(at), |row| {
-        let is_in_order = row.state.logs().all(|log| {
+pub(crate) fn expiry_if_intact(table: &mut Table<'_>, records: &Records, at: usize) -> Option<u64> {
+    with_row(table, records, RowSource::At(at), |row| {
+        let is_sorted = row.state.logs().all(|log| {
             let grants = (0..).map_while(|index| log.grants.get(index));
             let grants = grants.map(|grant| (grant.time, log.total.wrapping_sub(grant.before)));
             grants.is_sorted_by(|(time, permits), (later, fewer)| time <= later && permits >= fewer)
         });
-        is_in_order.then(|| row.state.ends_at())
+        is_sorted.then(|| row.state.ends_at())
     })
 }
 
@@ -149,7 +149,7 @@ impl Row<'_, '_> {
             table.begin_relinking();
         }
         table.update(at, self.record, ends_at)?;
-        self.state.logs().try_for_each(|log| log.grants.free_the_rest(table, at))?;
+        self.state.logs().try_for_each(|log| log.grants.free_unused_nodes(table, at))?;
         table.end_relinking();
         Some(())
     }

@@ -5,11 +5,11 @@ mod tests;
 
 use crate::clock::boot_ms;
 use crate::layout::State;
+use crate::lock_wait::LockWait;
 use crate::map::Map;
-use crate::open::{self, Request};
+use crate::open::{self, OpenRequest};
 use crate::options::OpenOptions;
-use crate::patience::Patience;
-use crate::row::{Whose, end_if_whole, with_row};
+use crate::row::{RowSource, expiry_if_intact, with_row};
 use crate::sweep::{FEW, MANY, MIN_INTERVAL_MS};
 use crate::table::{Table, parts_for};
 use ratelimit_core::driver::{Failure, Operation, Reply};
@@ -49,7 +49,7 @@ enum Next<T> {
     Grow {
         slots: u64,
         now_ms: u64,
-        without_room: T,
+        without_space: T,
     },
 }
 
@@ -62,7 +62,8 @@ impl Store {
         options: &OpenOptions,
     ) -> Result<Store, OpenError> {
         let (warner, creates) = (Warner::from(&options.settings), options.settings.creates);
-        let map = open::open(&Request { folder, name, records: &records, max_identities, creates, warner: &warner })?;
+        let map =
+            open::open(&OpenRequest { folder, name, records: &records, max_identities, creates, warner: &warner })?;
         let unreadable = open::io_error("read", folder);
         Ok(Store {
             period_ms: records.period_ms(),
@@ -126,33 +127,33 @@ impl Store {
         wait: Duration,
         mut operation: impl FnMut(&mut Table<'_>) -> Option<Next<T>>,
     ) -> Result<T, Failure> {
-        let mut patience = Patience::new(wait);
+        let mut lock_wait = LockWait::new(wait);
         let mut is_repaired = false;
         loop {
-            let mut locked = self.map.lock(&mut patience)?;
+            let mut locked = self.map.lock(&mut lock_wait)?;
             let mut table = locked.table().map_err(error)?;
             if table.needs_repair() {
                 table.repair(|table, at| {
                     self.map.count_turn();
-                    end_if_whole(table, &self.records, at)
+                    expiry_if_intact(table, &self.records, at)
                 });
             }
-            let is_whole = match operation(&mut table) {
+            let is_intact = match operation(&mut table) {
                 Some(Next::Return(result)) => return Ok(result),
                 Some(Next::Continue) => true,
-                Some(Next::Grow { slots, now_ms, without_room }) => {
+                Some(Next::Grow { slots, now_ms, without_space }) => {
                     let Err(cause) = locked.grow(slots) else { continue };
                     let has_swept = locked.table().map_err(error)?.sweep_for_room(now_ms);
                     if has_swept == Some(false) {
                         drop(locked);
-                        self.warn_of_no_room(&cause);
-                        return Ok(without_room);
+                        self.warn_of_no_space(&cause);
+                        return Ok(without_space);
                     }
                     has_swept.is_some()
                 }
                 None => false,
             };
-            if !is_whole {
+            if !is_intact {
                 if std::mem::replace(&mut is_repaired, true) {
                     return Err(error("the file is damaged"));
                 }
@@ -161,7 +162,7 @@ impl Store {
         }
     }
 
-    fn warn_of_no_room(&self, cause: &io::Error) {
+    fn warn_of_no_space(&self, cause: &io::Error) {
         let now_ms = boot_ms();
         let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + WARNING_MS);
         if self.warn_at_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
@@ -190,7 +191,7 @@ impl Store {
         self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.now_ms());
             if std::mem::take(&mut is_first) {
-                table.attend(now_ms, self.period_ms);
+                table.begin_sweep_if_due(now_ms, self.period_ms);
             }
             table.sweep_slice(FEW)?;
             let at = table.find(&key)?;
@@ -201,7 +202,7 @@ impl Store {
                 return Some(Next::Continue);
             }
             let sweep_time = table.state.sweep_time;
-            with_row(table, records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, |row| {
+            with_row(table, records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, |row| {
                 let decision = row.state.act(action, now_ms, sweep_time);
                 if !action.has_changed(&decision) {
                     // Only a log that is out of order denies without a wait.
@@ -210,8 +211,8 @@ impl Store {
                 row.plan_moves();
                 row.pack();
                 if let Err(slots) = row.has_room() {
-                    let without_room = saturated(records, now_ms + MIN_INTERVAL_MS, now_ms, cost);
-                    return Some(Next::Grow { slots, now_ms, without_room });
+                    let without_space = saturated(records, now_ms + MIN_INTERVAL_MS, now_ms, cost);
+                    return Some(Next::Grow { slots, now_ms, without_space });
                 }
                 if stores {
                     row.store()?;
@@ -232,17 +233,17 @@ impl Store {
     ) -> Result<u32, Failure> {
         let key = StoredKey::new(key);
         self.run(wait, |table| {
-            table.forget_first_end();
+            table.invalidate_first_end();
             let Some(at) = table.find_current(&key)?.filter(|_| decision.is_allowed()) else {
                 return Some(Next::Return(0));
             };
             let now_ms = now_ms.unwrap_or_else(|| self.now_ms()).max(table.state.sweep_time);
             let parts = parts_for(key.length(), (table.slots[at].length as usize).saturating_add(REFUND_BYTES));
             let room = table.has_room(0, parts, parts);
-            with_row(table, records, Whose::At(at), |row| {
+            with_row(table, records, RowSource::At(at), |row| {
                 // Asked first, because a refund writes to a tree at once.
                 if let Err(slots) = room {
-                    return Some(Next::Grow { slots, now_ms, without_room: 0 });
+                    return Some(Next::Grow { slots, now_ms, without_space: 0 });
                 }
                 let permits = row.state.give_back(decision, now_ms, back);
                 row.pack();
@@ -255,7 +256,7 @@ impl Store {
     fn reset(&self, key: KeyRef<'_>, wait: Duration) -> Result<bool, Failure> {
         let key = StoredKey::new(key);
         self.run(wait, |table| {
-            table.forget_first_end();
+            table.invalidate_first_end();
             let at = table.find_current(&key)?;
             if let Some(at) = at {
                 table.remove(at)?;
@@ -292,7 +293,7 @@ impl Store {
     fn clear(&self, wait: Duration) -> Result<(), Failure> {
         self.run(wait, |table| {
             table.clear();
-            table.forget_times();
+            table.reset_sweep_times();
             Some(Next::Return(()))
         })
     }

@@ -21,7 +21,7 @@ pub(crate) fn next_sweep_after(now_ms: u64, period_ms: u64) -> u64 {
 
 impl Table<'_> {
     /// Begins a sweep if one is due.
-    pub(crate) fn attend(&mut self, now_ms: u64, period_ms: u64) {
+    pub(crate) fn begin_sweep_if_due(&mut self, now_ms: u64, period_ms: u64) {
         if now_ms >= self.state.next_sweep {
             if self.state.next_sweep > 0 {
                 self.begin_sweep(now_ms);
@@ -41,7 +41,7 @@ impl Table<'_> {
     }
 
     /// Returns whether the current sweep removes this key.
-    fn has_ended(&self, at: usize) -> bool {
+    fn has_expired(&self, at: usize) -> bool {
         let slot = &self.slots[at];
         slot.content == KEY && slot.sweep != self.state.sweep && slot.ends_at <= self.state.sweep_time
     }
@@ -49,7 +49,7 @@ impl Table<'_> {
     /// Returns the slot of a key, if it has one. A key that the current sweep has not reached yet is removed first.
     pub(crate) fn find_current(&mut self, key: &StoredKey) -> Option<Option<usize>> {
         let at = self.find(key)?;
-        if at == 0 || !self.has_ended(at) {
+        if at == 0 || !self.has_expired(at) {
             return Some(Some(at).filter(|at| *at != 0));
         }
         self.remove(at)?;
@@ -65,7 +65,7 @@ impl Table<'_> {
         while self.state.hand < end {
             let at = self.state.hand as usize;
             if self.slots.get(at)?.content == KEY {
-                if self.has_ended(at) {
+                if self.has_expired(at) {
                     self.remove(at)?;
                     self.state.removed += 1;
                 } else {
@@ -105,12 +105,12 @@ impl Table<'_> {
     }
 
     /// Notes that a key may end earlier than the last sweep saw.
-    pub(crate) fn forget_first_end(&mut self) {
+    pub(crate) fn invalidate_first_end(&mut self) {
         (self.state.full_until, self.state.first_end) = (0, 0);
     }
 
     /// Forgets the times of all sweeps.
-    pub(crate) fn forget_times(&mut self) {
+    pub(crate) fn reset_sweep_times(&mut self) {
         let state = &mut *self.state;
         (state.next_sweep, state.sweep_time, state.full_until, state.full_pause_until) = (0, 0, 0, 0);
         (state.hand, state.for_room) = (0, 0);

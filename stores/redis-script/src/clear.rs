@@ -2,7 +2,7 @@
 //!
 //! A command reaches a node by the tag of its key. Each node that is cleared says which tags lead to other nodes.
 
-use crate::errors::FOREIGN_ANSWER;
+use crate::errors::UNEXPECTED_REPLY;
 use crate::through::{Client, command, failure};
 use alloc::format;
 use alloc::string::String;
@@ -10,10 +10,10 @@ use alloc::sync::Arc;
 use ratelimit_core::driver::{Failure, Reply};
 
 pub(crate) async fn clear(client: Arc<dyn Client>, prefix: Arc<str>) -> Result<Reply, Failure> {
-    let mut answer = String::from("next 0 0 ");
-    while let Some((tag, argument)) = answer.strip_prefix("next ").and_then(|rest| rest.split_once(' ')) {
+    let mut response = String::from("next 0 0 ");
+    while let Some((tag, argument)) = response.strip_prefix("next ").and_then(|rest| rest.split_once(' ')) {
         let step = command("EVAL", lua!("clear"), &format!("{prefix}node{{{tag}}}"), &format!("at {argument}"));
-        answer = client.send(step).await.map_err(failure)?;
+        response = client.send(step).await.map_err(failure)?;
     }
-    if answer == "ok" { Ok(Reply::Done) } else { Err(failure(FOREIGN_ANSWER.into())) }
+    if response == "ok" { Ok(Reply::Done) } else { Err(failure(UNEXPECTED_REPLY.into())) }
 }

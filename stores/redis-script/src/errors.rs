@@ -2,7 +2,7 @@
 //! wrap them, and so does Redis 6 for the commands of a script.
 
 /// The answer has another form than the script gives it.
-pub const FOREIGN_ANSWER: &str = "the answer is none of the script";
+pub const UNEXPECTED_REPLY: &str = "the answer is none of the script";
 
 /// A client has not sent a command, because all its connections were in use. That says nothing about the server.
 pub const NOT_SENT: &str = "the client has not answered earlier commands";

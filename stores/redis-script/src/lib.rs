@@ -24,6 +24,6 @@ mod script;
 mod through;
 
 #[doc(hidden)]
-pub use script::{DECISION_BYTES, Plan, Question, Script, Verb};
+pub use script::{DECISION_BYTES, Plan, Script, ScriptRequest, Verb};
 #[doc(hidden)]
 pub use through::{Client, through};

@@ -22,7 +22,7 @@ const LARGEST: u64 = (1 << 53) - 1;
 #[derive(Debug)]
 pub enum Plan<'a> {
     /// One run of the script.
-    Ask(KeyRef<'a>, Question),
+    Run(KeyRef<'a>, ScriptRequest),
     /// All keys of the limiter are deleted.
     Clear,
     /// Nothing: it counts 0.
@@ -31,7 +31,7 @@ pub enum Plan<'a> {
 
 /// What is asked for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Question {
+pub struct ScriptRequest {
     /// The operation.
     pub verb: Verb,
     cost: u32,
@@ -132,26 +132,30 @@ impl Script {
                 return Plan::Nothing;
             }
         };
-        Plan::Ask(key, Question { verb, cost, given_ms, now_ms })
+        Plan::Run(key, ScriptRequest { verb, cost, given_ms, now_ms })
     }
 
     /// Returns the argument that asks `times` times for each key.
-    pub fn binary_argument(&self, question: Question, times: u8) -> Vec<u8> {
+    pub fn binary_argument(&self, request: ScriptRequest, times: u8) -> Vec<u8> {
         let mut argument = Vec::with_capacity(64);
-        argument.push(question.verb as u8);
-        self.numbers(question, times).for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
+        argument.push(request.verb as u8);
+        self.numbers(request, times).for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
         argument
     }
 
-    pub(crate) fn plain_argument(&self, question: Question) -> String {
-        let mut argument = String::from(char::from(question.verb as u8));
-        for number in self.numbers(question, 1) {
+    pub(crate) fn plain_argument(&self, request: ScriptRequest) -> String {
+        let mut argument = String::from(char::from(request.verb as u8));
+        for number in self.numbers(request, 1) {
             let _ = write!(argument, " {number}");
         }
         argument
     }
 
-    fn numbers(&self, Question { cost, given_ms, now_ms, .. }: Question, times: u8) -> impl Iterator<Item = u64> {
+    fn numbers(
+        &self,
+        ScriptRequest { cost, given_ms, now_ms, .. }: ScriptRequest,
+        times: u8,
+    ) -> impl Iterator<Item = u64> {
         let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(0), cost.into(), given_ms];
         let policy =
             |policy: &PolicyData| [policy.number.into(), policy.limit, policy.window_ms, policy.refill.unwrap_or(0)];
@@ -159,29 +163,29 @@ impl Script {
     }
 
     /// Returns the replies for so many calls, or nothing if the answer is none of the script.
-    pub fn binary_replies(&self, question: Question, calls: usize, answer: &[u8]) -> Option<Vec<Reply>> {
+    pub fn binary_replies(&self, request: ScriptRequest, calls: usize, response: &[u8]) -> Option<Vec<Reply>> {
         let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
-        let mut numbers = answer.chunks_exact(NUMBER_BYTES).map(number);
-        let replies = (0..calls).map(|_| self.reply(question, || numbers.next())).collect::<Option<_>>();
+        let mut numbers = response.chunks_exact(NUMBER_BYTES).map(number);
+        let replies = (0..calls).map(|_| self.reply(request, || numbers.next())).collect::<Option<_>>();
         replies.filter(|_| numbers.next().is_none())
     }
 
-    pub(crate) fn plain_reply(&self, question: Question, answer: &str) -> Option<Reply> {
-        let mut words = answer.strip_prefix("ok ")?.split(' ');
-        self.reply(question, || words.next()?.parse().ok()).filter(|_| words.next().is_none())
+    pub(crate) fn plain_reply(&self, request: ScriptRequest, response: &str) -> Option<Reply> {
+        let mut words = response.strip_prefix("ok ")?.split(' ');
+        self.reply(request, || words.next()?.parse().ok()).filter(|_| words.next().is_none())
     }
 
-    fn reply(&self, question: Question, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
-        if let Verb::Refund | Verb::Release | Verb::Reset = question.verb {
+    fn reply(&self, request: ScriptRequest, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
+        if let Verb::Refund | Verb::Release | Verb::Reset = request.verb {
             return next().map(Reply::Count);
         }
         let flags = next()?;
         let kind = if flags & 1 == 1 { Kind::Allowed } else { Kind::Denied };
-        let mut decision = self.decision(kind, next()?.try_into().ok()?, question.cost)?;
+        let mut decision = self.decision(kind, next()?.try_into().ok()?, request.cost)?;
         (decision.blocked, decision.remaining) = (flags & 2 == 2, next()?.try_into().ok()?);
         (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms) = (next()?, Some(next()?), next()?);
         let reply = Reply::Decision(decision);
-        Some(if question.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })
+        Some(if request.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })
     }
 
     fn decision(&self, kind: Kind, policy: u8, cost: u32) -> Option<Decision> {

@@ -3,9 +3,9 @@
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
 use crate::clear::clear;
-use crate::errors::{FOREIGN_ANSWER, NOT_SENT, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
+use crate::errors::{NOT_SENT, UNEXPECTED_REPLY, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
 use crate::key;
-use crate::script::{Plan, Question, Script};
+use crate::script::{Plan, Script, ScriptRequest};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -49,22 +49,22 @@ struct Server {
 }
 
 impl Through {
-    fn ask(self, key: String, question: Question) -> Task<Result<Reply, Failure>> {
+    fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
         // The first call brings the text, so that a burst behind it is not sent twice.
         let with_text = !self.server.has_text.swap(true, Relaxed) || self.server.forbids_hashes.load(Relaxed);
-        let answer = self.run(with_text, &key, question);
+        let response = self.run(with_text, &key, request);
         Box::pin(async move {
-            let mut answer = answer.await.map_err(failure);
-            if answer.as_ref().is_err_and(|failure| !with_text && self.needs_text(failure.cause())) {
-                answer = self.run(true, &key, question).await.map_err(failure);
+            let mut response = response.await.map_err(failure);
+            if response.as_ref().is_err_and(|failure| !with_text && self.needs_text(failure.cause())) {
+                response = self.run(true, &key, request).await.map_err(failure);
             }
-            self.script.plain_reply(question, &answer?).ok_or_else(|| failure(FOREIGN_ANSWER.into()))
+            self.script.plain_reply(request, &response?).ok_or_else(|| failure(UNEXPECTED_REPLY.into()))
         })
     }
 
-    fn run(&self, with_text: bool, key: &str, question: Question) -> Task<Result<String, String>> {
+    fn run(&self, with_text: bool, key: &str, request: ScriptRequest) -> Task<Result<String, String>> {
         let (name, script) = if with_text { ("EVAL", &self.script.text) } else { ("EVALSHA", &self.script.hash) };
-        self.client.send(command(name, script, key, &self.script.plain_argument(question)))
+        self.client.send(command(name, script, key, &self.script.plain_argument(request)))
     }
 
     /// Returns whether an error shows that the script did not run. After any other one the call may have been counted.
@@ -91,7 +91,7 @@ impl Backend for Through {
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
         let prefix = &self.script.prefix;
         match self.script.plan(operation, times.at_ms) {
-            Plan::Ask(key, question) => Sent::Later(self.clone().ask(key::plain_name(prefix, key), question)),
+            Plan::Run(key, request) => Sent::Later(self.clone().query(key::plain_name(prefix, key), request)),
             Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
             Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
         }

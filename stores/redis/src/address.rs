@@ -64,7 +64,7 @@ impl Address {
     /// Reads an address. No error shows a part that can contain the password.
     pub(crate) fn parse(url: &str) -> Result<Address, OpenError> {
         let (scheme, rest) =
-            url.trim().split_once("://").ok_or_else(|| wrong(&format!("has no scheme; write {FORMS}")))?;
+            url.trim().split_once("://").ok_or_else(|| invalid(&format!("has no scheme; write {FORMS}")))?;
         let scheme = scheme.to_ascii_lowercase().replace("valkeys", "rediss").replace("valkey", "redis");
         let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -86,7 +86,7 @@ impl Address {
             "redis" | "rediss" => Kind::Server,
             "redis+sentinel" | "rediss+sentinel" => Kind::Sentinel(String::new()),
             "redis+cluster" | "rediss+cluster" => Kind::Cluster,
-            _ => return Err(wrong(&format!("has an unknown scheme; write {FORMS}"))),
+            _ => return Err(invalid(&format!("has an unknown scheme; write {FORMS}"))),
         };
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let (userinfo, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
@@ -94,7 +94,7 @@ impl Address {
             Kind::Sentinel(_) => {
                 let (service, database) = path.split_once('/').unwrap_or((path, ""));
                 if service.is_empty() {
-                    return Err(wrong("has no service; write redis+sentinel://host:26379/service"));
+                    return Err(invalid("has no service; write redis+sentinel://host:26379/service"));
                 }
                 (Kind::Sentinel(decode(service)?), database)
             }
@@ -103,16 +103,16 @@ impl Address {
         let default_port = if matches!(kind, Kind::Sentinel(_)) { 26379 } else { 6379 };
         let nodes = hosts.split(',').map(|host| node(host, default_port)).collect::<Result<Vec<_>, _>>()?;
         if kind == Kind::Server && nodes.len() > 1 {
-            return Err(wrong(
+            return Err(invalid(
                 "has several hosts; write redis+cluster://host,host2 or redis+sentinel://host,host2/service",
             ));
         }
         let address = Address::new(kind, nodes, userinfo, database, options)?;
         if address.kind == Kind::Cluster && address.database != 0 {
-            return Err(wrong("has a database, but a cluster has only database 0"));
+            return Err(invalid("has a database, but a cluster has only database 0"));
         }
         if address.kind == Kind::Cluster && address.joins_keys {
-            return Err(wrong("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
+            return Err(invalid("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
         }
         let is_tls = scheme.starts_with("rediss") || options.flag("ssl")?;
         Ok(Address { tls: is_tls.then(|| options.tls(fragment)).transpose()?, ..address })
@@ -124,7 +124,7 @@ impl Address {
             _ => ("", path),
         };
         if !path.starts_with('/') {
-            return Err(wrong("has no absolute path; write unix:///path/to/redis.sock"));
+            return Err(invalid("has no absolute path; write unix:///path/to/redis.sock"));
         }
         Address::new(Kind::Server, vec![Node::Unix(decode(path)?)], userinfo, "", options)
     }
@@ -179,7 +179,7 @@ impl Options {
         match self.get(name) {
             Some(_) if self.is(name, &["true", "1", "yes", "on"]) => Ok(true),
             Some(value) if !self.is(name, &["false", "0", "no", "off", "none", ""]) => {
-                Err(wrong(&format!("has {value:?} as {name}; write true or false")))
+                Err(invalid(&format!("has {value:?} as {name}; write true or false")))
             }
             _ => Ok(false),
         }
@@ -201,9 +201,9 @@ impl Options {
         let (user, text) = (or_option(user, "username"), or_option(password, "password"));
         let file = self.file(&format!("{prefix}password_file"))?;
         match (&user, &text, &file) {
-            (_, Some(_), Some(_)) => Err(wrong(&format!("has a password and {prefix}password_file; leave out one"))),
+            (_, Some(_), Some(_)) => Err(invalid(&format!("has a password and {prefix}password_file; leave out one"))),
             (Some(_), None, None) => {
-                Err(wrong("has a user without a password; write user:password@host or :password@host"))
+                Err(invalid("has a user without a password; write user:password@host or :password@host"))
             }
             _ => Ok(Login { user, text, file }),
         }
@@ -212,13 +212,14 @@ impl Options {
     fn database(&self, path: &str) -> Result<u16, OpenError> {
         let text = if path.is_empty() { self.get("db").or(self.get("virtual_host")).unwrap_or("0") } else { path };
         let number = text.trim_matches('/').parse();
-        number.map_err(|_| wrong("has no valid database; write its number after the host, such as redis://host:6379/0"))
+        number
+            .map_err(|_| invalid("has no valid database; write its number after the host, such as redis://host:6379/0"))
     }
 
     fn tls(&self, fragment: &str) -> Result<Tls, OpenError> {
         let (certificate, key) = (self.file("ssl_certfile")?, self.file("ssl_keyfile")?);
         if certificate.is_some() != key.is_some() {
-            return Err(wrong("needs both ssl_certfile and ssl_keyfile, or none"));
+            return Err(invalid("needs both ssl_certfile and ssl_keyfile, or none"));
         }
         Ok(Tls {
             is_insecure: fragment == "insecure" || self.is("ssl_cert_reqs", &["none", "cert_none"]),
@@ -236,17 +237,17 @@ fn node(host: &str, default_port: u16) -> Result<Node, OpenError> {
     let port = port.map_or(Ok(default_port), str::parse).ok().filter(|port| *port > 0);
     // The text can be a part of the password, so the error does not show it.
     let port = port.ok_or_else(|| {
-        wrong("has a port that is no number from 1 to 65535; in a password, write / as %2F, ? as %3F and # as %23")
+        invalid("has a port that is no number from 1 to 65535; in a password, write / as %2F, ? as %3F and # as %23")
     })?;
     Ok(Node::Tcp(if host.is_empty() { "localhost".to_owned() } else { host.to_owned() }, port))
 }
 
 fn decode(text: &str) -> Result<String, OpenError> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded.map(String::from).map_err(|_| wrong("has an escape such as %FF that is no UTF-8"))
+    decoded.map(String::from).map_err(|_| invalid("has an escape such as %FF that is no UTF-8"))
 }
 
-fn wrong(what: &str) -> OpenError {
+fn invalid(what: &str) -> OpenError {
     OpenError::Address(format!("the address of the Redis server {what}"))
 }
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 const HEAD_START: Duration = Duration::from_millis(200);
 
 /// Returns after how long a silence a new connection is made. A very short deadline must not cause one for each call.
-pub(crate) fn patience_ms(deadline_ms: u64) -> u64 {
+pub(crate) fn reconnect_after_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(500)
 }
 
@@ -22,12 +22,12 @@ pub(crate) fn lifetime_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(10_000)
 }
 
-pub(crate) fn silence(time_ms: u64) -> io::Error {
+pub(crate) fn timeout_error(time_ms: u64) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, format!("no answer after {time_ms} ms"))
 }
 
 pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    timeout(Duration::from_millis(time_ms), work).await.unwrap_or_else(|_| Err(silence(time_ms)))
+    timeout(Duration::from_millis(time_ms), work).await.unwrap_or_else(|_| Err(timeout_error(time_ms)))
 }
 
 /// Starts each try when the one before has failed or is slow. Returns the first success, or the most telling error.
@@ -61,7 +61,8 @@ impl<T: 'static> Attempts<T> {
 
     /// Returns whether none runs and the last one began `pause_ms` ago, or the last one has been silent for too long.
     pub(crate) fn is_due(&self, pause_ms: u64, deadline_ms: u64) -> bool {
-        now_ms().saturating_sub(self.began_ms) >= if self.is_running() { patience_ms(deadline_ms) } else { pause_ms }
+        now_ms().saturating_sub(self.began_ms)
+            >= if self.is_running() { reconnect_after_ms(deadline_ms) } else { pause_ms }
     }
 
     pub(crate) fn start(&mut self, deadline_ms: u64, attempt: impl Future<Output = io::Result<T>> + Send + 'static) {

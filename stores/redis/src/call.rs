@@ -2,21 +2,21 @@
 
 use crate::address::Node;
 use ratelimit_core::driver::Reply;
-use ratelimit_redis_script::{Question, Script};
+use ratelimit_redis_script::{Script, ScriptRequest};
 use ratelimit_shared::StoreError;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-pub(crate) struct Call {
+pub(crate) struct RedisCall {
     pub(crate) script: Arc<Script>,
     /// The name of the key in the server.
     pub(crate) key: Arc<[u8]>,
-    pub(crate) question: Question,
+    pub(crate) request: ScriptRequest,
     pub(crate) deadline_ms: u64,
     pub(crate) send_until_ms: u64,
     /// How often it came back without having been executed.
-    pub(crate) returns: u8,
+    pub(crate) retries: u8,
     pub(crate) redirect: Option<Box<Redirect>>,
     pub(crate) reply: oneshot::Sender<Result<Reply, StoreError>>,
 }
@@ -29,18 +29,18 @@ pub(crate) struct Redirect {
     pub(crate) is_asking: bool,
 }
 
-impl Call {
+impl RedisCall {
     pub(crate) fn end(self, result: Result<Reply, StoreError>) {
         // The caller may have gone.
         let _ = self.reply.send(result);
     }
 
-    pub(crate) fn returned(self, redirect: Option<Box<Redirect>>) -> Call {
-        Call { returns: self.returns.saturating_add(1), redirect, ..self }
+    pub(crate) fn returned(self, redirect: Option<Box<Redirect>>) -> RedisCall {
+        RedisCall { retries: self.retries.saturating_add(1), redirect, ..self }
     }
 
     /// Returns the call if it may still be sent, and ends it otherwise.
-    pub(crate) fn in_time(self, now_ms: u64) -> Option<Call> {
+    pub(crate) fn unless_expired(self, now_ms: u64) -> Option<RedisCall> {
         if now_ms <= self.send_until_ms {
             return Some(self);
         }
@@ -49,13 +49,13 @@ impl Call {
     }
 }
 
-pub(crate) fn fail(calls: impl IntoIterator<Item = Call>, error: &StoreError) {
+pub(crate) fn fail(calls: impl IntoIterator<Item = RedisCall>, error: &StoreError) {
     for call in calls {
         call.end(Err(error.clone()));
     }
 }
 
 /// Ends the calls that may no longer be sent.
-pub(crate) fn end_overdue(calls: &mut VecDeque<Call>, now_ms: u64) {
-    *calls = calls.drain(..).filter_map(|call| call.in_time(now_ms)).collect();
+pub(crate) fn fail_expired(calls: &mut VecDeque<RedisCall>, now_ms: u64) {
+    *calls = calls.drain(..).filter_map(|call| call.unless_expired(now_ms)).collect();
 }

@@ -25,7 +25,7 @@ use tokio_rustls::TlsConnector;
 
 pub(crate) struct Connection {
     pub(crate) writer: Pin<Box<dyn AsyncWrite + Send>>,
-    answers: BoxStream<'static, io::Result<Value>>,
+    responses: BoxStream<'static, io::Result<Value>>,
 }
 
 impl Connection {
@@ -39,7 +39,7 @@ impl Connection {
             commands.push(cmd("ROLE"));
         }
         let mut connection = Connection::open(address, node).await?;
-        if let Some(Value::Array(role)) = connection.ask_all(&commands).await?.last()
+        if let Some(Value::Array(role)) = connection.query_all(&commands).await?.last()
             && !matches!(role.first(), Some(Value::BulkString(name)) if name == b"master")
         {
             return Err(io::Error::other("the server that the Sentinels name is no primary"));
@@ -49,7 +49,7 @@ impl Connection {
 
     pub(crate) async fn to_sentinel(address: &Address, node: &Node) -> io::Result<Connection> {
         let mut connection = Connection::open(address, node).await?;
-        connection.ask_all(address.sentinel_login.command()?.as_slice()).await?;
+        connection.query_all(address.sentinel_login.command()?.as_slice()).await?;
         Ok(connection)
     }
 
@@ -74,40 +74,40 @@ impl Connection {
 
     fn over(socket: impl AsyncRead + AsyncWrite + Send + 'static) -> Connection {
         let (reader, writer) = tokio::io::split(socket);
-        let answers = unfold((Default::default(), reader), |(mut decoder, mut reader)| async move {
-            let answer = parse_redis_value_async(&mut decoder, &mut reader).await;
+        let responses = unfold((Default::default(), reader), |(mut decoder, mut reader)| async move {
+            let response = parse_redis_value_async(&mut decoder, &mut reader).await;
             let lost = |error| io::Error::other(format!("the connection was lost: {error}"));
-            Some((answer.map_err(lost), (decoder, reader)))
+            Some((response.map_err(lost), (decoder, reader)))
         });
-        Connection { writer: Box::pin(writer), answers: answers.boxed() }
+        Connection { writer: Box::pin(writer), responses: responses.boxed() }
     }
 
-    pub(crate) fn poll_answer(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Value>> {
-        self.answers.poll_next_unpin(context).map(|answer| answer.expect("the stream has no end"))
+    pub(crate) fn poll_response(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Value>> {
+        self.responses.poll_next_unpin(context).map(|response| response.expect("the stream has no end"))
     }
 
     /// Returns the next answer. An error that the server answers is an error here.
-    pub(crate) async fn answer(&mut self) -> io::Result<Value> {
-        match std::future::poll_fn(|context| self.poll_answer(context)).await? {
+    pub(crate) async fn response(&mut self) -> io::Result<Value> {
+        match std::future::poll_fn(|context| self.poll_response(context)).await? {
             Value::ServerError(error) => Err(io::Error::other(error_text(&error))),
-            answer => Ok(answer),
+            response => Ok(response),
         }
     }
 
-    pub(crate) async fn ask<T: FromRedisValue>(&mut self, command: Cmd) -> io::Result<T> {
-        from_redis_value(self.ask_all(&[command]).await?.remove(0)).map_err(io::Error::other)
+    pub(crate) async fn query<T: FromRedisValue>(&mut self, command: Cmd) -> io::Result<T> {
+        from_redis_value(self.query_all(&[command]).await?.remove(0)).map_err(io::Error::other)
     }
 
     /// Sends commands in one round trip. After an error the connection is of no further use.
-    pub(crate) async fn ask_all(&mut self, commands: &[Cmd]) -> io::Result<Vec<Value>> {
+    pub(crate) async fn query_all(&mut self, commands: &[Cmd]) -> io::Result<Vec<Value>> {
         let bytes: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
         self.writer.write_all(&bytes).await?;
         self.writer.flush().await?;
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for _ in commands {
-            answers.push(self.answer().await?);
+            responses.push(self.response().await?);
         }
-        Ok(answers)
+        Ok(responses)
     }
 }
 

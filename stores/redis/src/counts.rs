@@ -1,13 +1,13 @@
 //! The counts of one limiter.
 
 use crate::attempts::lifetime_ms;
-use crate::call::Call;
+use crate::call::RedisCall;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task, Transport};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
-use ratelimit_redis_script::{Plan, Question, Script, key};
+use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, now_ms};
 use std::future::ready;
 use std::sync::Arc;
@@ -31,31 +31,31 @@ impl RedisCounts {
     fn start(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
         let plan = self.script.plan(operation, times.at_ms);
         if let Operation::Decide { cost, take, .. } = operation
-            && let Some(mut refusal) = self.script.exceeds_limit(cost)
+            && let Some(mut denial) = self.script.exceeds_limit(cost)
         {
             // A failed server is tried with peeks, also by a limit of 0. Its views have to learn that it is back.
-            if let (Plan::Ask(key, question), 1, false) = (plan, cost, take) {
-                drop(self.ask(key, question, times));
+            if let (Plan::Run(key, request), 1, false) = (plan, cost, take) {
+                drop(self.query(key, request, times));
             }
-            refusal.at_ms = times.at_ms.unwrap_or_else(now_ms);
-            return ready(Ok(Reply::Decision(refusal))).boxed();
+            denial.at_ms = times.at_ms.unwrap_or_else(now_ms);
+            return ready(Ok(Reply::Decision(denial))).boxed();
         }
         match plan {
-            Plan::Ask(key, question) => self.ask(key, question, times),
+            Plan::Run(key, request) => self.query(key, request, times),
             Plan::Clear => self.clear(times.deadline_ms),
             Plan::Nothing => ready(Ok(Reply::Count(0))).boxed(),
         }
     }
 
-    fn ask(&self, key: KeyRef<'_>, question: Question, times: Times) -> Answer<Reply> {
+    fn query(&self, key: KeyRef<'_>, request: ScriptRequest, times: Times) -> Answer<Reply> {
         let (reply, replied) = oneshot::channel();
-        self.link.send(Call {
+        self.link.send(RedisCall {
             script: self.script.clone(),
             key: key::name(&self.script.prefix, key).into(),
-            question,
+            request,
             deadline_ms: times.deadline_ms,
             send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
-            returns: 0,
+            retries: 0,
             redirect: None,
             reply,
         });
@@ -65,7 +65,7 @@ impl RedisCounts {
     /// It goes on without its caller, because half of it would be of no use.
     fn clear(&self, deadline_ms: u64) -> Answer<Reply> {
         let pattern = format!("{}*", self.script.prefix);
-        let task = tokio::spawn(clear(self.link.address.clone(), self.link.informants(), pattern, deadline_ms));
+        let task = tokio::spawn(clear(self.link.address.clone(), self.link.discovery_nodes(), pattern, deadline_ms));
         async { task.await?.map(|()| Reply::Done) }.map_err(StoreError::new).boxed()
     }
 }

@@ -1,7 +1,7 @@
 //! What the limiters of a store hold: the way to the task that talks to the servers.
 
 use crate::address::{Address, Node};
-use crate::call::Call;
+use crate::call::RedisCall;
 use crate::router::{Router, Routes};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
@@ -16,7 +16,7 @@ pub(crate) struct Link {
 
 struct Process {
     /// When it is dropped, the task finishes its calls and closes its sockets.
-    inbox: Mutex<Option<UnboundedSender<Call>>>,
+    inbox: Mutex<Option<UnboundedSender<RedisCall>>>,
     routes: Arc<ArcSwap<Routes>>,
 }
 
@@ -26,7 +26,7 @@ impl Link {
     }
 
     /// Queues a call. The task starts with the first one, and again if its runtime was shut down.
-    pub(crate) fn send(&self, call: Call) {
+    pub(crate) fn send(&self, call: RedisCall) {
         let process = self.process();
         let mut inbox = process.inbox.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.take_if(|inbox| inbox.is_closed());
@@ -46,8 +46,8 @@ impl Link {
     }
 
     /// Returns the nodes that know the servers.
-    pub(crate) fn informants(&self) -> Vec<Node> {
-        self.process().routes.load().informants.clone()
+    pub(crate) fn discovery_nodes(&self) -> Vec<Node> {
+        self.process().routes.load().discovery_nodes.clone()
     }
 
     fn process(&self) -> Arc<Process> {

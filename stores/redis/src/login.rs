@@ -29,10 +29,10 @@ pub(crate) struct File {
 
 impl File {
     pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
-        fs::read(&self.path).map_err(|error| self.wrong(&format!("cannot be read: {error}")))
+        fs::read(&self.path).map_err(|error| self.invalid(&format!("cannot be read: {error}")))
     }
 
-    pub(crate) fn wrong(&self, what: &str) -> io::Error {
+    pub(crate) fn invalid(&self, what: &str) -> io::Error {
         let File { option, path } = self;
         io::Error::other(format!("the address of the Redis server names {path:?} as {option}, which {what}"))
     }

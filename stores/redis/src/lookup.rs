@@ -10,62 +10,62 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::sleep;
 
-pub(crate) struct Layout {
+pub(crate) struct Topology {
     /// The first slot of each range, in order, and its server. It is never empty.
     pub(crate) primaries: Vec<(u16, Node)>,
     /// The nodes that can be asked the next time.
-    pub(crate) informants: Vec<Node>,
+    pub(crate) discovery_nodes: Vec<Node>,
 }
 
-impl Layout {
-    fn of_one(address: &Address, primary: Node) -> Layout {
-        Layout { primaries: vec![(0, primary)], informants: address.nodes.clone() }
+impl Topology {
+    fn of_one(address: &Address, primary: Node) -> Topology {
+        Topology { primaries: vec![(0, primary)], discovery_nodes: address.nodes.clone() }
     }
 }
 
 /// Returns the layout from the first of the nodes that knows it.
-pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>) -> io::Result<Layout> {
-    first_success(nodes.iter().map(|node| ask(&address, node)).collect()).await
+pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>) -> io::Result<Topology> {
+    first_success(nodes.iter().map(|node| query(&address, node)).collect()).await
 }
 
-async fn ask(address: &Address, node: &Node) -> io::Result<Layout> {
-    let layout = match &address.kind {
-        Kind::Server => Ok(Layout::of_one(address, node.clone())),
-        Kind::Sentinel(service) => ask_sentinel(address, node, service).await,
-        Kind::Cluster => ask_cluster(address, node).await,
+async fn query(address: &Address, node: &Node) -> io::Result<Topology> {
+    let topology = match &address.kind {
+        Kind::Server => Ok(Topology::of_one(address, node.clone())),
+        Kind::Sentinel(service) => query_sentinel(address, node, service).await,
+        Kind::Cluster => query_cluster(address, node).await,
     };
-    layout.map_err(|error| io::Error::new(error.kind(), format!("{node}: {error}")))
+    topology.map_err(|error| io::Error::new(error.kind(), format!("{node}: {error}")))
 }
 
-async fn ask_sentinel(address: &Address, node: &Node, service: &str) -> io::Result<Layout> {
-    let question = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(service).take();
-    let primary: Option<(String, u16)> = Connection::to_sentinel(address, node).await?.ask(question).await?;
+async fn query_sentinel(address: &Address, node: &Node, service: &str) -> io::Result<Topology> {
+    let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(service).take();
+    let primary: Option<(String, u16)> = Connection::to_sentinel(address, node).await?.query(request).await?;
     let (host, port) = primary.ok_or_else(|| io::Error::other(format!("the Sentinel knows no service {service:?}")))?;
-    Ok(Layout::of_one(address, Node::Tcp(host, port)))
+    Ok(Topology::of_one(address, Node::Tcp(host, port)))
 }
 
-async fn ask_cluster(address: &Address, node: &Node) -> io::Result<Layout> {
-    let question = cmd("CLUSTER").arg("SLOTS").take();
-    let ranges: Vec<Value> = Connection::to_server(address, node).await?.ask(question).await?;
+async fn query_cluster(address: &Address, node: &Node) -> io::Result<Topology> {
+    let request = cmd("CLUSTER").arg("SLOTS").take();
+    let ranges: Vec<Value> = Connection::to_server(address, node).await?.query(request).await?;
     let named = |entry: &Value| {
         let [host, port, ..] = entry.as_sequence()? else { return None };
         let host: Option<String> = from_redis_value_ref(host).ok()?;
         Some(node.neighbor(&host.unwrap_or_default(), from_redis_value_ref(port).ok()?))
     };
-    let mut layout = Layout { primaries: Vec::new(), informants: address.nodes.clone() };
+    let mut topology = Topology { primaries: Vec::new(), discovery_nodes: address.nodes.clone() };
     for range in &ranges {
         let Some([first, _, servers @ ..]) = range.as_sequence() else { continue };
-        layout.primaries.extend(from_redis_value_ref(first).ok().zip(servers.first().and_then(named)));
-        layout.informants.extend(servers.iter().filter_map(named));
+        topology.primaries.extend(from_redis_value_ref(first).ok().zip(servers.first().and_then(named)));
+        topology.discovery_nodes.extend(servers.iter().filter_map(named));
     }
-    layout.primaries.sort();
-    layout.informants.sort();
-    layout.informants.dedup();
-    if layout.primaries.is_empty() { Err(io::Error::other("no node of the cluster has slots")) } else { Ok(layout) }
+    topology.primaries.sort();
+    topology.discovery_nodes.sort();
+    topology.discovery_nodes.dedup();
+    if topology.primaries.is_empty() { Err(io::Error::other("no node of the cluster has slots")) } else { Ok(topology) }
 }
 
 /// A reason to ask the Sentinels again.
-pub(crate) enum News {
+pub(crate) enum SentinelEvent {
     /// The Sentinel with this index has a new primary. The others may not know it yet.
     Failover(usize),
     /// A Sentinel was not listened to for a while.
@@ -74,20 +74,26 @@ pub(crate) enum News {
 
 /// Listens to a Sentinel for ever. After a planned failover the old primary takes writes for some seconds, and loses
 /// them, so no error would show it.
-pub(crate) async fn watch(address: Arc<Address>, index: usize, service: String, news: UnboundedSender<News>) {
+pub(crate) async fn watch(
+    address: Arc<Address>,
+    index: usize,
+    service: String,
+    events: UnboundedSender<SentinelEvent>,
+) {
     loop {
         let connected = within(lifetime_ms(0), Connection::to_sentinel(&address, &address.nodes[index])).await;
         if let Ok(mut sentinel) = connected {
-            let mut answer = sentinel.ask(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
+            let mut response =
+                sentinel.query(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
             // Also after an error: a user without the right to subscribe asks once a second.
-            let _ = news.send(News::Gap);
-            while let Ok(message) = answer {
+            let _ = events.send(SentinelEvent::Gap);
+            while let Ok(message) = response {
                 if let Ok((_, _, text)) = from_redis_value_ref::<(String, String, String)>(&message)
                     && text.split(' ').any(|word| word == service)
                 {
-                    let _ = news.send(News::Failover(index));
+                    let _ = events.send(SentinelEvent::Failover(index));
                 }
-                answer = sentinel.answer().await;
+                response = sentinel.response().await;
             }
         }
         sleep(Duration::from_secs(1)).await;

@@ -3,11 +3,11 @@
 //! A call is sent again only if it was not written, or the server has said that it did not execute it.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::patience_ms;
-use crate::call::{Call, Redirect, fail};
+use crate::attempts::reconnect_after_ms;
+use crate::call::{Redirect, RedisCall, fail};
 use crate::connection::{Connection, error_text};
 use ratelimit_core::driver::Health;
-use ratelimit_redis_script::errors::{FOREIGN_ANSWER, is_forbidden, is_out_of_memory, is_unknown_script};
+use ratelimit_redis_script::errors::{UNEXPECTED_REPLY, is_forbidden, is_out_of_memory, is_unknown_script};
 use ratelimit_redis_script::{DECISION_BYTES, Verb};
 use ratelimit_shared::{StoreError, now_ms};
 use redis::{Cmd, Value, cmd};
@@ -20,17 +20,17 @@ use std::task::{Context, Poll};
 /// wait in the process, where their deadline can still end them.
 const MAX_BYTES: usize = 1 << 20;
 /// Most calls in one command. The server does nothing else in the meantime, about a millisecond.
-const MAX_JOINED: usize = 128;
+const MAX_COALESCED: usize = 128;
 /// Most calls that are written at once. Then answers are read.
 const BATCH: usize = 512;
 /// How often a call is sent again.
-const MAX_RETURNS: u8 = 6;
+const MAX_RETRIES: u8 = 6;
 /// Errors replace a connection at most once in this time.
 const ERRORS_MS: u64 = 1_000;
 
 /// A command without an answer.
 struct Sent {
-    calls: Vec<Call>,
+    calls: Vec<RedisCall>,
     bytes: usize,
     /// How many bytes the connection has written when this command is complete.
     end: u64,
@@ -57,13 +57,13 @@ pub(crate) struct Pipeline {
     sent: VecDeque<Sent>,
     bytes: usize,
     /// Calls to send again. To keep the order, nothing is written until those behind them are answered too.
-    returned: Vec<Call>,
+    returned: Vec<RedisCall>,
     /// The hashes of the scripts whose text was sent.
     loaded: HashSet<Arc<str>>,
     may_use_hashes: bool,
     opened_ms: u64,
-    has_answered: bool,
-    silent_since_ms: u64,
+    has_responded: bool,
+    stalled_since_ms: u64,
     errors_since_ms: Option<u64>,
     /// Errors call for a new connection.
     is_stale: bool,
@@ -82,8 +82,8 @@ impl Pipeline {
             loaded: HashSet::new(),
             may_use_hashes: true,
             opened_ms: now_ms(),
-            has_answered: false,
-            silent_since_ms: 0,
+            has_responded: false,
+            stalled_since_ms: 0,
             errors_since_ms: None,
             is_stale: false,
         }
@@ -97,14 +97,14 @@ impl Pipeline {
         self.is_stale && self.is_idle()
     }
 
-    pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
-        let silence_ms = now_ms.saturating_sub(self.silent_since_ms);
-        self.deadlines().any(|deadline_ms| silence_ms >= patience_ms(deadline_ms))
+    pub(crate) fn is_stalled(&self, now_ms: u64) -> bool {
+        let stalled_ms = now_ms.saturating_sub(self.stalled_since_ms);
+        self.deadlines().any(|deadline_ms| stalled_ms >= reconnect_after_ms(deadline_ms))
     }
 
     /// Returns whether a loss now means that the server did not accept the connection.
     pub(crate) fn is_unproven(&self) -> bool {
-        !self.has_answered && self.is_young()
+        !self.has_responded && self.is_young()
     }
 
     fn is_young(&self) -> bool {
@@ -117,7 +117,7 @@ impl Pipeline {
 
     /// Puts the calls that the server has not executed before the waiting ones. If that cuts a command, nothing more
     /// may be written.
-    pub(crate) fn hand_back(&mut self, waiting: &mut VecDeque<Call>) {
+    pub(crate) fn requeue_unexecuted(&mut self, waiting: &mut VecDeque<RedisCall>) {
         let complete = self.sent.partition_point(|sent| sent.end <= self.written);
         let unwritten = self.sent.drain(complete..).flat_map(|sent| sent.calls);
         for call in self.returned.drain(..).chain(unwritten).rev() {
@@ -130,9 +130,9 @@ impl Pipeline {
         fail(self.sent.drain(..).flat_map(|sent| sent.calls), error);
     }
 
-    pub(crate) fn write(&mut self, context: &mut Context<'_>, waiting: &mut VecDeque<Call>) -> io::Result<()> {
+    pub(crate) fn write(&mut self, context: &mut Context<'_>, waiting: &mut VecDeque<RedisCall>) -> io::Result<()> {
         if self.is_idle() {
-            self.hand_back(waiting);
+            self.requeue_unexecuted(waiting);
         }
         if !waiting.is_empty() && self.has_room() {
             for calls in join(waiting, self.peer.address.joins_keys) {
@@ -159,13 +159,13 @@ impl Pipeline {
         self.unwritten.is_empty() && self.bytes < MAX_BYTES && self.returned.is_empty() && !self.is_stale
     }
 
-    fn add_calls(&mut self, calls: Vec<Call>) {
-        let Call { script, question, redirect, returns, key, .. } = &calls[0];
+    fn add_calls(&mut self, calls: Vec<RedisCall>) {
+        let RedisCall { script, request, redirect, retries, key, .. } = &calls[0];
         if redirect.as_ref().is_some_and(|redirect| redirect.is_asking) {
             self.add(&cmd("ASKING"), Vec::new());
         }
         // Behind a proxy the text may have gone to another server, so a call that came back twice brings its own.
-        let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *returns >= 2;
+        let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *retries >= 2;
         let (named, times) = match u8::try_from(calls.len()) {
             Ok(times) if calls.iter().all(|call| call.key == *key) => (&calls[..1], times),
             _ => (&calls[..], 1),
@@ -175,13 +175,13 @@ impl Pipeline {
         for call in named {
             command.arg(&*call.key);
         }
-        command.arg(script.binary_argument(*question, times));
+        command.arg(script.binary_argument(*request, times));
         self.add(&command, calls);
     }
 
-    fn add(&mut self, command: &Cmd, calls: Vec<Call>) {
+    fn add(&mut self, command: &Cmd, calls: Vec<RedisCall>) {
         if self.is_idle() {
-            self.silent_since_ms = now_ms();
+            self.stalled_since_ms = now_ms();
         }
         let before = self.unwritten.len();
         command.write_packed_command(&mut self.unwritten);
@@ -191,38 +191,38 @@ impl Pipeline {
     }
 
     /// Passes on the answers that have arrived. Calls that belong to another node go to `redirected`.
-    pub(crate) fn read(&mut self, context: &mut Context<'_>, redirected: &mut Vec<Call>) -> io::Result<()> {
-        while let Poll::Ready(answer) = self.connection.poll_answer(context)? {
-            let error = if let Value::ServerError(error) = &answer { Some(error_text(error)) } else { None };
+    pub(crate) fn read(&mut self, context: &mut Context<'_>, redirected: &mut Vec<RedisCall>) -> io::Result<()> {
+        while let Poll::Ready(response) = self.connection.poll_response(context)? {
+            let error = if let Value::ServerError(error) = &response { Some(error_text(error)) } else { None };
             let Some(Sent { calls, bytes, .. }) = self.sent.pop_front() else {
                 return Err(io::Error::other(error.unwrap_or_else(|| "an answer came without a command".to_owned())));
             };
-            (self.bytes, self.has_answered, self.silent_since_ms) = (self.bytes - bytes, true, now_ms());
-            self.peer.health.answered(self.silent_since_ms, !self.is_idle());
+            (self.bytes, self.has_responded, self.stalled_since_ms) = (self.bytes - bytes, true, now_ms());
+            self.peer.health.answered(self.stalled_since_ms, !self.is_idle());
             let Some(first) = calls.first() else { continue };
             if let Some(error) = error {
-                self.refused(calls, &error, redirected);
-            } else if let Value::BulkString(answer) = answer
-                && let Some(replies) = first.script.binary_replies(first.question, calls.len(), &answer)
+                self.handle_error_reply(calls, &error, redirected);
+            } else if let Value::BulkString(response) = response
+                && let Some(replies) = first.script.binary_replies(first.request, calls.len(), &response)
             {
                 // A server that cannot write still answers peeks and refusals, so only a grant ends the errors.
-                if matches!(first.question.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
+                if matches!(first.request.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
             } else {
-                self.end_with_error(calls, FOREIGN_ANSWER);
+                self.end_with_error(calls, UNEXPECTED_REPLY);
             }
         }
         Ok(())
     }
 
     /// Acts on an error that the server answered. Redis 6 wraps those of a script's commands in a text of its own.
-    fn refused(&mut self, calls: Vec<Call>, error: &str, redirected: &mut Vec<Call>) {
-        let Call { script, returns, .. } = &calls[0];
+    fn handle_error_reply(&mut self, calls: Vec<RedisCall>, error: &str, redirected: &mut Vec<RedisCall>) {
+        let RedisCall { script, retries, .. } = &calls[0];
         if is_out_of_memory(error) {
             return fail(calls, &StoreError::busy(error));
-        } else if *returns >= MAX_RETURNS {
+        } else if *retries >= MAX_RETRIES {
             return self.end_with_error(calls, error);
         } else if let Some(redirect) = redirect(error, &self.peer.node) {
             if self.peer.address.kind != Kind::Cluster {
@@ -234,7 +234,7 @@ impl Pipeline {
             self.loaded.remove(&script.hash);
         } else if is_forbidden(error, "'evalsha'") {
             self.may_use_hashes = false;
-        } else if is_forbidden(error, "'eval'") && *returns == 0 {
+        } else if is_forbidden(error, "'eval'") && *retries == 0 {
             // Another user may have loaded the script.
         } else if (error.contains("READONLY ") || error.starts_with("NOAUTH")) && !self.is_young() {
             self.is_stale = true;
@@ -247,7 +247,7 @@ impl Pipeline {
         }));
     }
 
-    fn end_with_error(&mut self, calls: Vec<Call>, error: &str) {
+    fn end_with_error(&mut self, calls: Vec<RedisCall>, error: &str) {
         let now_ms = now_ms();
         self.is_stale |= now_ms >= *self.errors_since_ms.get_or_insert(now_ms) + ERRORS_MS;
         fail(calls, &StoreError::new(error));
@@ -256,20 +256,18 @@ impl Pipeline {
 
 /// Takes the next calls, as one list for each command. A call joins only the last command for its key, which keeps the
 /// order.
-fn join(waiting: &mut VecDeque<Call>, joins_keys: bool) -> Vec<Vec<Call>> {
+fn join(waiting: &mut VecDeque<RedisCall>, joins_keys: bool) -> Vec<Vec<RedisCall>> {
     let (count, now_ms) = (waiting.len().min(BATCH), now_ms());
-    let mut commands: Vec<Vec<Call>> = Vec::new();
+    let mut commands: Vec<Vec<RedisCall>> = Vec::new();
     let mut last: HashMap<Arc<[u8]>, usize> = HashMap::with_capacity(count);
-    for call in waiting.drain(..count).filter_map(|call| call.in_time(now_ms)) {
+    for call in waiting.drain(..count).filter_map(|call| call.unless_expired(now_ms)) {
         let group = if joins_keys { call.script.prefix.clone().into() } else { call.key.clone() };
         let index = last.entry(group).or_insert(commands.len());
-        let is_alike = |first: &Call| {
-            first.question == call.question
-                && first.redirect == call.redirect
-                && first.script.has_limits_of(&call.script)
+        let is_alike = |first: &RedisCall| {
+            first.request == call.request && first.redirect == call.redirect && first.script.has_limits_of(&call.script)
         };
         match commands.get_mut(*index) {
-            Some(calls) if calls.len() < MAX_JOINED && is_alike(&calls[0]) => calls.push(call),
+            Some(calls) if calls.len() < MAX_COALESCED && is_alike(&calls[0]) => calls.push(call),
             _ => {
                 *index = commands.len();
                 commands.push(vec![call]);

@@ -2,10 +2,10 @@
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::Attempts;
-use crate::call::{Call, end_overdue, fail};
-use crate::lookup::{Layout, News, look_up, watch};
+use crate::call::{RedisCall, fail, fail_expired};
+use crate::lookup::{SentinelEvent, Topology, look_up, watch};
 use crate::pipeline::Peer;
-use crate::server::{Doubts, Server};
+use crate::server::{RoutingHints, Server};
 use crate::tls::HEALTH;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
@@ -29,7 +29,7 @@ const LOOKUP_PAUSE_MS: u64 = 100;
 pub(crate) struct Routes {
     /// The first slot of each range, in order. It is empty until the servers are known.
     ranges: Vec<(u16, Arc<Peer>)>,
-    pub(crate) informants: Vec<Node>,
+    pub(crate) discovery_nodes: Vec<Node>,
     /// The state of the lookups.
     pub(crate) search: Arc<Health>,
 }
@@ -38,7 +38,7 @@ impl Routes {
     /// Returns what the address alone says.
     pub(crate) fn first(address: &Arc<Address>) -> Routes {
         let server = (address.kind == Kind::Server).then(|| (0, Peer::new(address, &address.nodes[0])));
-        Routes { ranges: Vec::from_iter(server), informants: address.nodes.clone(), search: Arc::default() }
+        Routes { ranges: Vec::from_iter(server), discovery_nodes: address.nodes.clone(), search: Arc::default() }
     }
 
     /// Returns the server of a slot. For a slot that has none it is a neighbor, whose error says so.
@@ -52,24 +52,28 @@ impl Routes {
 pub(crate) struct Router {
     address: Arc<Address>,
     routes: Arc<ArcSwap<Routes>>,
-    inbox: UnboundedReceiver<Call>,
+    inbox: UnboundedReceiver<RedisCall>,
     servers: Vec<Server>,
-    doubts: Doubts,
-    lookups: Attempts<Layout>,
+    hints: RoutingHints,
+    lookups: Attempts<Topology>,
     needs_lookup: bool,
     /// The index of the informant that is asked first.
-    informant: usize,
-    news: UnboundedReceiver<News>,
+    discovery_index: usize,
+    events: UnboundedReceiver<SentinelEvent>,
     _watchers: JoinSet<()>,
     ticks: Interval,
 }
 
 impl Router {
-    pub(crate) fn new(address: Arc<Address>, routes: Arc<ArcSwap<Routes>>, inbox: UnboundedReceiver<Call>) -> Router {
-        let ((tell, news), mut watchers) = (unbounded_channel(), JoinSet::new());
+    pub(crate) fn new(
+        address: Arc<Address>,
+        routes: Arc<ArcSwap<Routes>>,
+        inbox: UnboundedReceiver<RedisCall>,
+    ) -> Router {
+        let ((sender, events), mut watchers) = (unbounded_channel(), JoinSet::new());
         if let Kind::Sentinel(service) = &address.kind {
             for index in 0..address.nodes.len() {
-                watchers.spawn(watch(address.clone(), index, service.clone(), tell.clone()));
+                watchers.spawn(watch(address.clone(), index, service.clone(), sender.clone()));
             }
         }
         let mut ticks = interval(TICK);
@@ -79,11 +83,11 @@ impl Router {
             routes,
             inbox,
             servers: Vec::new(),
-            doubts: Doubts::default(),
+            hints: RoutingHints::default(),
             lookups: Attempts::new(),
             needs_lookup: false,
-            informant: 0,
-            news,
+            discovery_index: 0,
+            events,
             _watchers: watchers,
             ticks,
         }
@@ -101,14 +105,14 @@ impl Router {
     }
 
     /// Works until there are new calls; returns false at the end.
-    fn poll(&mut self, context: &mut Context<'_>, calls: &mut Vec<Call>) -> Poll<bool> {
+    fn poll(&mut self, context: &mut Context<'_>, calls: &mut Vec<RedisCall>) -> Poll<bool> {
         for server in &mut self.servers {
-            server.poll(context, &mut self.doubts);
+            server.poll(context, &mut self.hints);
         }
         if self.address.kind != Kind::Server {
             self.follow_servers(context);
         }
-        let is_idle = self.doubts.unrouted.is_empty() && self.servers.iter().all(Server::is_idle);
+        let is_idle = self.hints.unrouted.is_empty() && self.servers.iter().all(Server::is_idle);
         if (!is_idle || self.needs_lookup) && self.ticks.poll_tick(context).is_ready() {
             self.tick();
             context.waker().wake_by_ref();
@@ -121,19 +125,19 @@ impl Router {
 
     fn tick(&mut self) {
         let now_ms = now_ms();
-        end_overdue(&mut self.doubts.unrouted, now_ms);
+        fail_expired(&mut self.hints.unrouted, now_ms);
         for server in &mut self.servers {
-            server.tick(now_ms, &mut self.doubts);
+            server.tick(now_ms, &mut self.hints);
         }
     }
 
-    fn route(&mut self, calls: impl IntoIterator<Item = Call>) {
+    fn route(&mut self, calls: impl IntoIterator<Item = RedisCall>) {
         let routes = self.routes.load();
         for call in calls {
             let redirected = call.redirect.as_ref().map(|redirect| self.peer(&redirect.node));
             match redirected.as_ref().or_else(|| routes.find(|| key::slot(&call.key))) {
                 Some(peer) => self.server(peer).waiting.push_back(call),
-                None => self.doubts.unrouted.push_back(call),
+                None => self.hints.unrouted.push_back(call),
             }
         }
     }
@@ -155,29 +159,29 @@ impl Router {
 
     /// Looks up the servers whenever there is a sign that they have changed.
     fn follow_servers(&mut self, context: &mut Context<'_>) {
-        let redirected = mem::take(&mut self.doubts.redirected);
+        let redirected = mem::take(&mut self.hints.redirected);
         let has_moved = redirected.iter().flat_map(|call| &call.redirect).any(|redirect| !redirect.is_asking);
-        if (mem::take(&mut self.doubts.is_troubled) || has_moved) && !self.needs_lookup {
+        if (mem::take(&mut self.hints.has_connection_fault) || has_moved) && !self.needs_lookup {
             // The last informant may be cut off from the others.
-            (self.needs_lookup, self.informant) = (true, self.informant.wrapping_add(1));
+            (self.needs_lookup, self.discovery_index) = (true, self.discovery_index.wrapping_add(1));
         }
         if !redirected.is_empty() {
             self.route(redirected);
             context.waker().wake_by_ref();
         }
-        while let Poll::Ready(Some(news)) = self.news.poll_recv(context) {
+        while let Poll::Ready(Some(events)) = self.events.poll_recv(context) {
             self.needs_lookup = true;
-            if let News::Failover(index) = news {
-                (self.informant, self.lookups) = (index, Attempts::new());
+            if let SentinelEvent::Failover(index) = events {
+                (self.discovery_index, self.lookups) = (index, Attempts::new());
             }
         }
-        if self.needs_lookup || !self.doubts.unrouted.is_empty() {
+        if self.needs_lookup || !self.hints.unrouted.is_empty() {
             self.start_lookup();
         }
         if let Some(result) = self.lookups.poll(context) {
             match result {
-                Ok(layout) => self.adopt(layout),
-                Err(error) => self.not_found(&error),
+                Ok(topology) => self.adopt(topology),
+                Err(error) => self.lookup_failed(&error),
             }
             context.waker().wake_by_ref();
         }
@@ -185,22 +189,22 @@ impl Router {
 
     fn start_lookup(&mut self) {
         let routes = self.routes.load();
-        let deadline_ms = self.doubts.unrouted.back().map_or(0, |call| call.deadline_ms);
+        let deadline_ms = self.hints.unrouted.back().map_or(0, |call| call.deadline_ms);
         if self.lookups.is_due(if routes.ranges.is_empty() { 0 } else { LOOKUP_PAUSE_MS }, deadline_ms) {
-            let mut nodes = routes.informants.clone();
-            nodes.rotate_left(self.informant % routes.informants.len());
+            let mut nodes = routes.discovery_nodes.clone();
+            nodes.rotate_left(self.discovery_index % routes.discovery_nodes.len());
             routes.search.asked(now_ms());
             self.lookups.start(deadline_ms, HEALTH.scope(routes.search.clone(), look_up(self.address.clone(), nodes)));
             self.needs_lookup = false;
         }
     }
 
-    fn adopt(&mut self, Layout { primaries, informants }: Layout) {
+    fn adopt(&mut self, Topology { primaries, discovery_nodes }: Topology) {
         let search = self.routes.load().search.clone();
         search.answered(now_ms(), false);
         let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
-        self.routes.store(Arc::new(Routes { ranges, informants, search }));
-        let mut calls = mem::take(&mut self.doubts.unrouted);
+        self.routes.store(Arc::new(Routes { ranges, discovery_nodes, search }));
+        let mut calls = mem::take(&mut self.hints.unrouted);
         self.servers.retain_mut(|server| {
             calls.append(&mut server.waiting);
             !server.is_idle() || primaries.iter().any(|(_, node)| *node == server.peer.node)
@@ -209,10 +213,10 @@ impl Router {
     }
 
     /// The known servers stay in use.
-    fn not_found(&mut self, error: &io::Error) {
+    fn lookup_failed(&mut self, error: &io::Error) {
         self.routes.load().search.failed(now_ms(), error);
         if error.kind() != io::ErrorKind::TimedOut {
-            fail(self.doubts.unrouted.drain(..), &StoreError::new(error));
+            fail(self.hints.unrouted.drain(..), &StoreError::new(error));
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The calls for one server. Its connection is made at the first call, and replaced when it is lost or silent.
 
 use crate::address::Kind;
-use crate::attempts::{Attempts, lifetime_ms, silence};
-use crate::call::{Call, end_overdue};
+use crate::attempts::{Attempts, lifetime_ms, timeout_error};
+use crate::call::{RedisCall, fail_expired};
 use crate::connection::Connection;
 use crate::pipeline::{Peer, Pipeline};
 use crate::tls::HEALTH;
@@ -14,13 +14,13 @@ use std::task::Context;
 
 /// Signs that keys may be on another server now.
 #[derive(Default)]
-pub(crate) struct Doubts {
+pub(crate) struct RoutingHints {
     /// A connection has failed or was replaced.
-    pub(crate) is_troubled: bool,
+    pub(crate) has_connection_fault: bool,
     /// Calls that name their next node.
-    pub(crate) redirected: Vec<Call>,
+    pub(crate) redirected: Vec<RedisCall>,
     /// Calls that wait until the servers are looked up.
-    pub(crate) unrouted: VecDeque<Call>,
+    pub(crate) unrouted: VecDeque<RedisCall>,
 }
 
 /// A connection that was silent. It is still read, so that the limiter learns what late answers took.
@@ -31,7 +31,7 @@ struct Retired {
 
 pub(crate) struct Server {
     pub(crate) peer: Arc<Peer>,
-    pub(crate) waiting: VecDeque<Call>,
+    pub(crate) waiting: VecDeque<RedisCall>,
     connecting: Attempts<Connection>,
     current: Option<Pipeline>,
     retired: Vec<Retired>,
@@ -47,56 +47,56 @@ impl Server {
     }
 
     /// Does all that can be done without waiting.
-    pub(crate) fn poll(&mut self, context: &mut Context<'_>, doubts: &mut Doubts) {
+    pub(crate) fn poll(&mut self, context: &mut Context<'_>, hints: &mut RoutingHints) {
         self.retired.retain_mut(|Retired { pipeline, .. }| {
-            if let Err(error) = pipeline.read(context, &mut doubts.redirected) {
+            if let Err(error) = pipeline.read(context, &mut hints.redirected) {
                 pipeline.fail(&StoreError::new(error));
             }
             if pipeline.is_idle() {
-                pipeline.hand_back(&mut self.waiting);
+                pipeline.requeue_unexecuted(&mut self.waiting);
             }
             !pipeline.is_idle()
         });
         if self.current.is_none() {
-            self.connect(context, doubts);
+            self.connect(context, hints);
         }
         let Some(pipeline) = &mut self.current else { return };
         // Reading comes first, so that nothing is written to a socket that the server has closed.
-        let result = pipeline.read(context, &mut doubts.redirected);
+        let result = pipeline.read(context, &mut hints.redirected);
         let result = result.and_then(|()| pipeline.write(context, &mut self.waiting));
         let Some(mut pipeline) = self.current.take_if(|pipeline| result.is_err() || pipeline.is_stale()) else {
             return;
         };
-        pipeline.hand_back(&mut self.waiting);
+        pipeline.requeue_unexecuted(&mut self.waiting);
         match result {
-            Ok(()) => doubts.is_troubled = true,
-            Err(error) if pipeline.is_unproven() => pipeline.fail(&self.not_connected(&error, doubts)),
+            Ok(()) => hints.has_connection_fault = true,
+            Err(error) if pipeline.is_unproven() => pipeline.fail(&self.not_connected(&error, hints)),
             // Servers close idle connections. That is no failure.
             Err(_) if pipeline.is_idle() => {}
-            Err(error) => pipeline.fail(&self.report(&error, doubts)),
+            Err(error) => pipeline.fail(&self.report(&error, hints)),
         }
         context.waker().wake_by_ref();
     }
 
     /// Acts on the time that has passed.
-    pub(crate) fn tick(&mut self, now_ms: u64, doubts: &mut Doubts) {
-        if let Some(mut pipeline) = self.current.take_if(|pipeline| pipeline.is_silent(now_ms)) {
-            pipeline.hand_back(&mut self.waiting);
+    pub(crate) fn tick(&mut self, now_ms: u64, hints: &mut RoutingHints) {
+        if let Some(mut pipeline) = self.current.take_if(|pipeline| pipeline.is_stalled(now_ms)) {
+            pipeline.requeue_unexecuted(&mut self.waiting);
             self.retired.push(Retired { pipeline, since_ms: now_ms });
-            doubts.is_troubled = true;
+            hints.has_connection_fault = true;
         }
         for Retired { pipeline, since_ms } in &mut self.retired {
             let lifetime_ms = lifetime_ms(pipeline.deadlines().max().unwrap_or(0));
             if now_ms.saturating_sub(*since_ms) >= lifetime_ms {
-                pipeline.fail(&StoreError::new(silence(lifetime_ms)));
+                pipeline.fail(&StoreError::new(timeout_error(lifetime_ms)));
             }
         }
-        end_overdue(&mut self.waiting, now_ms);
+        fail_expired(&mut self.waiting, now_ms);
     }
 
-    fn connect(&mut self, context: &mut Context<'_>, doubts: &mut Doubts) {
+    fn connect(&mut self, context: &mut Context<'_>, hints: &mut RoutingHints) {
         if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
-            doubts.is_troubled |= self.connecting.is_running();
+            hints.has_connection_fault |= self.connecting.is_running();
             self.peer.health.asked(now_ms());
             let peer = self.peer.clone();
             let connect = async move { Connection::to_server(&peer.address, &peer.node).await };
@@ -105,18 +105,18 @@ impl Server {
         while let Some(result) = self.connecting.poll(context) {
             match result {
                 Ok(connection) => self.current = Some(Pipeline::new(self.peer.clone(), connection)),
-                Err(error) => drop(self.not_connected(&error, doubts)),
+                Err(error) => drop(self.not_connected(&error, hints)),
             }
         }
     }
 
-    fn not_connected(&mut self, cause: &io::Error, doubts: &mut Doubts) -> StoreError {
-        let error = self.report(cause, doubts);
+    fn not_connected(&mut self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
+        let error = self.report(cause, hints);
         // After a timeout the waiting calls are younger than the try, and have their own deadlines.
         if cause.kind() != io::ErrorKind::TimedOut {
             for call in self.waiting.drain(..) {
-                if self.peer.address.kind != Kind::Server && call.returns == 0 {
-                    doubts.unrouted.push_back(call.returned(None));
+                if self.peer.address.kind != Kind::Server && call.retries == 0 {
+                    hints.unrouted.push_back(call.returned(None));
                 } else {
                     call.end(Err(error.clone()));
                 }
@@ -125,13 +125,13 @@ impl Server {
         error
     }
 
-    fn report(&self, cause: &io::Error, doubts: &mut Doubts) -> StoreError {
+    fn report(&self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
         let error = match self.peer.address.kind {
             Kind::Server => StoreError::new(cause),
             Kind::Sentinel(_) | Kind::Cluster => StoreError::new(format!("{}: {cause}", self.peer.node)),
         };
         self.peer.health.failed(now_ms(), &error);
-        doubts.is_troubled = true;
+        hints.has_connection_fault = true;
         error
     }
 }

@@ -66,9 +66,9 @@ pub(crate) fn configure(tls: &Tls) -> io::Result<ClientConfig> {
         builder.with_root_certificates(roots)
     };
     let Some((certificate, key)) = &tls.client else { return Ok(builder.with_no_client_auth()) };
-    let private = PrivateKeyDer::from_pem_slice(&key.read()?).map_err(|_| key.wrong("has no private key as PEM"))?;
+    let private = PrivateKeyDer::from_pem_slice(&key.read()?).map_err(|_| key.invalid("has no private key as PEM"))?;
     let config = builder.with_client_auth_cert(certificates(certificate)?, private);
-    config.map_err(|error| key.wrong(&format!("cannot be used with the certificate: {error}")))
+    config.map_err(|error| key.invalid(&format!("cannot be used with the certificate: {error}")))
 }
 
 /// Returns the program's provider of cryptography, if it has chosen one.
@@ -79,7 +79,7 @@ fn provider() -> Arc<CryptoProvider> {
 
 fn certificates(file: &File) -> io::Result<Vec<CertificateDer<'static>>> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file.read()?).collect();
-    found.ok().filter(|found| !found.is_empty()).ok_or_else(|| file.wrong("has no certificate as PEM"))
+    found.ok().filter(|found| !found.is_empty()).ok_or_else(|| file.invalid("has no certificate as PEM"))
 }
 
 /// For `ssl_cert_reqs=none`. It does not even read the certificate, because rustls refuses those of X.509 version 1.

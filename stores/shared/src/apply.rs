@@ -56,7 +56,12 @@ impl Apply for Arc<dyn Apply> {
 pub struct Applied<A>(pub A);
 
 impl<A: Apply> Applied<A> {
-    fn ask<T: 'static>(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>, read: fn(Reply) -> T) -> Answer<T> {
+    fn query<T: 'static>(
+        &self,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+        read: fn(Reply) -> T,
+    ) -> Answer<T> {
         Box::pin(
             self.0
                 .apply(operation, Times { at_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX })
@@ -71,19 +76,19 @@ impl<A: Apply> Counts for Applied<A> {
     }
 
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
-        self.ask(Operation::Decide { key, cost, take }, now_ms, Reply::decision)
+        self.query(Operation::Decide { key, cost, take }, now_ms, Reply::decision)
     }
 
     fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> Answer<u32> {
-        self.ask(Operation::Refund { key, decision: *decision }, now_ms, Reply::permits)
+        self.query(Operation::Refund { key, decision: *decision }, now_ms, Reply::permits)
     }
 
     fn reset(&self, key: KeyRef<'_>) -> Answer<bool> {
-        self.ask(Operation::Reset(key), None, |reply| reply.count() > 0)
+        self.query(Operation::Reset(key), None, |reply| reply.count() > 0)
     }
 
     fn clear(&self) -> Answer<()> {
-        self.ask(Operation::Clear, None, |_| ())
+        self.query(Operation::Clear, None, |_| ())
     }
 
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {

@@ -47,8 +47,8 @@ impl Increment {
         E: fmt::Display,
     {
         Increment(Arc::new(move |hit| {
-            let answer = increment(hit);
-            Box::pin(async { answer.await.map_err(StoreError::new) })
+            let count = increment(hit);
+            Box::pin(async { count.await.map_err(StoreError::new) })
         }))
     }
 
@@ -72,7 +72,7 @@ impl Increment {
 impl Store for Increment {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
         let increments = Increments::new(name, policies)?;
-        Ok(Arc::new(Counted {
+        Ok(Arc::new(IncrementCounts {
             function: Arc::clone(&self.0),
             increments: Arc::new(increments),
             clock: Clock::system(),
@@ -81,13 +81,13 @@ impl Store for Increment {
 }
 
 #[derive(Clone)]
-struct Counted {
+struct IncrementCounts {
     function: Arc<Function>,
     increments: Arc<Increments>,
     clock: Clock,
 }
 
-impl Counts for Counted {
+impl Counts for IncrementCounts {
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, _: u32, _: bool) -> Answer<Decision> {
         let now_ms = now_ms.unwrap_or_else(|| self.clock.now_ms());
         let (count, increments) = ((self.function)(self.increments.hit(key, now_ms)), Arc::clone(&self.increments));
@@ -107,7 +107,10 @@ impl Counts for Counted {
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
-        Some(Arc::new(Counted { increments: Arc::new(self.increments.with_policies(policies).ok()?), ..self.clone() }))
+        Some(Arc::new(IncrementCounts {
+            increments: Arc::new(self.increments.with_policies(policies).ok()?),
+            ..self.clone()
+        }))
     }
 
     fn only_counts(&self) -> bool {
@@ -121,7 +124,7 @@ impl fmt::Debug for Increment {
     }
 }
 
-impl fmt::Debug for Counted {
+impl fmt::Debug for IncrementCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Increment")
     }

@@ -19,14 +19,14 @@ impl<T> PerProcess<T> {
         PerProcess { current: ArcSwapOption::const_empty() }
     }
 
-    pub fn get(&self, make: impl FnOnce() -> T) -> Arc<T> {
+    pub fn get(&self, create: impl FnOnce() -> T) -> Arc<T> {
         let process = process_id();
         let current = self.current.load();
         if let Some(current) = current.as_ref().filter(|current| current.0 == process) {
             return Arc::clone(&current.1);
         }
         let current = arc_swap::Guard::into_inner(current);
-        let new = Arc::new((process, Arc::new(make())));
+        let new = Arc::new((process, Arc::new(create())));
         let previous = arc_swap::Guard::into_inner(self.current.compare_and_swap(&current, Some(Arc::clone(&new))));
         match previous.filter(|previous| previous.0 == process) {
             // Another thread was faster.

@@ -10,8 +10,8 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::call::{Action, Call, Limit, Operation, StoredKey};
-use crate::node::{Answer, Book, NodeId};
+use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
+use crate::node::{Book, NodeId, Outcome};
 pub(crate) use backup::Backup;
 #[cfg(test)]
 pub(crate) use backup::Buckets;
@@ -22,16 +22,16 @@ use row::Request;
 pub(crate) use share::{Change, Share};
 #[cfg(test)]
 pub(crate) use share::{Part, State};
-pub(crate) use slice::Place;
+pub(crate) use slice::Cursor;
 use std::collections::{HashMap, HashSet};
 use table::Table;
 
 /// After so many keys the other limiters are swept in a later step, so that no step looks like a pause.
-const SWEPT_AT_ONCE: usize = 50_000;
+const MAX_KEYS_PER_STEP: usize = 50_000;
 
 /// How much a message can hold.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct SizeBudget {
     pub(crate) bytes: usize,
     /// How many keys did not fit.
     pub(crate) left_out: usize,
@@ -40,15 +40,15 @@ pub(crate) struct Room {
 /// What a call has done.
 #[derive(Debug)]
 pub(crate) struct Done {
-    pub(crate) answer: Answer,
+    pub(crate) answer: Outcome,
     /// What it added to the caller's share.
     pub(crate) taken: Option<Change>,
     /// Whether [`Books::renew_backup`] has to follow.
     pub(crate) renews_backup: bool,
 }
 
-impl From<Answer> for Done {
-    fn from(answer: Answer) -> Done {
+impl From<Outcome> for Done {
+    fn from(answer: Outcome) -> Done {
         Done { answer, taken: None, renews_backup: false }
     }
 }
@@ -81,7 +81,7 @@ impl Books {
     ///
     /// # Errors
     /// If the policies are not valid or a number is out of range.
-    pub(crate) fn answer(&mut self, owner: NodeId, call: &Call, now_ms: u64) -> Result<Done, Error> {
+    pub(crate) fn answer(&mut self, owner: NodeId, call: &ClusterCall, now_ms: u64) -> Result<Done, Error> {
         let table = self.table(&call.limit)?;
         table.has_own_time |= call.now_ms.is_some();
         let now_ms = call.now_ms.unwrap_or(now_ms);
@@ -90,10 +90,10 @@ impl Books {
             Operation::Peek { ref key, cost } => (key, None, Action::Peek { cost }),
             Operation::Refund { ref key, cost, at_ms } => (key, None, Action::Refund { cost, at_ms }),
             Operation::Quota { ref key, ref limits, action } => (key, table.policies.view(limits)?, action),
-            Operation::Reset { ref key } => return Ok(Answer::Reset(table.reset(key)).into()),
+            Operation::Reset { ref key } => return Ok(Outcome::Reset(table.reset(key)).into()),
             Operation::Clear => {
                 table.clear();
-                return Ok(Answer::Cleared.into());
+                return Ok(Outcome::Cleared.into());
             }
         };
         table.answer(key, Request { owner, action, view: view.as_ref(), now_ms })
@@ -127,7 +127,7 @@ impl Books {
     }
 
     /// Returns the book of a process, without the keys that have no room.
-    pub(crate) fn of(&self, owner: NodeId, room: &mut Room) -> Book {
+    pub(crate) fn of(&self, owner: NodeId, room: &mut SizeBudget) -> Book {
         let books = self.tables.iter().map(|(limit, table)| (limit.clone(), table.shares_of(owner, room)));
         books.filter(|(_, shares)| !shares.is_empty()).collect()
     }
@@ -191,7 +191,7 @@ impl Books {
             table.is_partial = self.is_partial;
             table.sweep_if_due(now_ms);
             swept.push(limit.clone());
-            if keys >= SWEPT_AT_ONCE {
+            if keys >= MAX_KEYS_PER_STEP {
                 break;
             }
         }

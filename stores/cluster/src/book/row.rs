@@ -5,7 +5,7 @@ use super::rule::Rule;
 use super::share::{Change, Part, Share};
 use super::sum::{MAX_UNITS, Sum, Summed, last_full, missing, read, sum};
 use crate::call::Action;
-use crate::node::{Answer, NodeId, WireDecision};
+use crate::node::{NodeId, Outcome, WireDecision};
 use ratelimit_core::driver::Reply;
 use ratelimit_core::{Decision, Error, Policy, RecordError, Records};
 
@@ -106,9 +106,9 @@ impl Row {
         let mut taken = None;
         let answer =
             if let (Action::Refund { at_ms, .. } | Action::Release { at_ms, .. }, Some(before)) = (action, &before) {
-                Answer::Refunded(reply.permits(), self.give_back(owner, policies, before, at_ms))
+                Outcome::Refunded(reply.permits(), self.refund_or_release(owner, policies, before, at_ms))
             } else {
-                Answer::Decision(WireDecision(reply.decision()))
+                Outcome::Decision(WireDecision(reply.decision()))
             };
         match (action, reply) {
             (Action::Take { .. } | Action::Charge { .. }, Reply::Decision(decision)) if decision.is_allowed() => {
@@ -150,7 +150,7 @@ impl Row {
     /// Subtracts from a share what core has given back of the permits from `at_ms`, and returns it.
     ///
     /// A bucket that was full since then can give back more than the share has. That counts again in the next sum.
-    fn give_back(&mut self, owner: NodeId, policies: &Policies, before: &Sum, at_ms: u64) -> Change {
+    fn refund_or_release(&mut self, owner: NodeId, policies: &Policies, before: &Sum, at_ms: u64) -> Change {
         let after = self.sum(policies);
         let share = self.share(owner, policies);
         let part = |(index, (before, after)): (usize, (&Summed, &Summed))| {

@@ -1,7 +1,7 @@
 //! Reads the books a part at a time, while they change.
 
 use super::row::Row;
-use super::{Books, SWEPT_AT_ONCE};
+use super::{Books, MAX_KEYS_PER_STEP};
 use crate::call::{Limit, StoredKey};
 use crate::node::{Book, NodeId};
 use serde::{Deserialize, Serialize};
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 ///
 /// Reading goes from the end to the start. A removal moves keys only towards the start, so none is missed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct Cursor {
     tables: u32,
     rows: u32,
 }
 
-impl Place {
-    pub(crate) const START: Place = Place { tables: u32::MAX, rows: u32::MAX };
+impl Cursor {
+    pub(crate) const START: Cursor = Cursor { tables: u32::MAX, rows: u32::MAX };
 }
 
 impl Books {
@@ -30,10 +30,10 @@ impl Books {
     /// Returns the shares of these keys and about `bytes` of others, by their process, and what is left to read.
     pub(crate) fn slice(
         &self,
-        at: Place,
+        at: Cursor,
         keys: &[(Limit, StoredKey)],
         mut bytes: usize,
-    ) -> (BTreeMap<NodeId, Book>, Option<Place>) {
+    ) -> (BTreeMap<NodeId, Book>, Option<Cursor>) {
         let mut books = BTreeMap::new();
         for (limit, key) in keys {
             if let Some(row) = self.tables.get(limit).and_then(|table| table.rows.get(key)) {
@@ -51,10 +51,10 @@ impl Books {
     }
 
     /// Returns at most so many keys that have a backup, and what is left to read.
-    pub(crate) fn backed_up(&self, at: Place, most: usize) -> (Vec<(Limit, StoredKey)>, Option<Place>) {
+    pub(crate) fn backed_up(&self, at: Cursor, most: usize) -> (Vec<(Limit, StoredKey)>, Option<Cursor>) {
         let mut keys = Vec::new();
         for (read, (place, limit, key, row)) in self.rows_from(at).enumerate() {
-            if keys.len() == most || read == SWEPT_AT_ONCE {
+            if keys.len() == most || read == MAX_KEYS_PER_STEP {
                 return (keys, Some(place));
             }
             keys.extend(row.has_backup().then(|| (limit.clone(), key.clone())));
@@ -62,13 +62,13 @@ impl Books {
         (keys, None)
     }
 
-    fn rows_from(&self, at: Place) -> impl Iterator<Item = (Place, &Limit, &StoredKey, &Row)> {
+    fn rows_from(&self, at: Cursor) -> impl Iterator<Item = (Cursor, &Limit, &StoredKey, &Row)> {
         let tables = self.tables[..self.tables.len().min(at.tables as usize)].iter().enumerate().rev();
         tables.flat_map(move |(index, (limit, table))| {
             let tables = count(index);
             let rows = if tables == at.tables { table.len().min(at.rows as usize) } else { table.len() };
             let rows = table.rows[..rows].iter().enumerate().rev();
-            rows.map(move |(index, (key, row))| (Place { tables, rows: count(index) }, limit, key, row))
+            rows.map(move |(index, (key, row))| (Cursor { tables, rows: count(index) }, limit, key, row))
         })
     }
 }

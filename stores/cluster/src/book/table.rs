@@ -3,9 +3,9 @@
 use super::row::{Policies, Request, Row};
 use super::rule::Rule;
 use super::share::{Change, Share};
-use super::{Done, Room};
+use super::{Done, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
-use crate::node::{Answer, NodeId, WireDecision};
+use crate::node::{NodeId, Outcome, WireDecision};
 use indexmap::IndexMap;
 use ratelimit_core::{Decision, Error, Kind, Policy};
 use std::collections::BTreeSet;
@@ -67,14 +67,14 @@ impl Table {
             Action::Take { cost } | Action::Peek { cost } => (cost, cost),
             Action::Charge { cost } => (cost, 1),
             Action::Block { .. } => (1, 1),
-            Action::Refund { .. } | Action::Release { .. } => return self.give_back(key, request),
+            Action::Refund { .. } | Action::Release { .. } => return self.refund_or_release(key, request),
         };
         if self.policies_of(request).iter().any(|policy| u64::from(needed) > policy.data().limit) {
             return Ok(Row::default().answer(&self.policies, request, 0)?.answer.into());
         }
         self.sweep_if_due(request.now_ms);
         if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms) {
-            return Ok(Answer::Decision(WireDecision(self.saturated(request, cost))).into());
+            return Ok(Outcome::Decision(WireDecision(self.saturated(request, cost))).into());
         }
         self.owners.insert(request.owner);
         let mut new = Row::default();
@@ -90,11 +90,11 @@ impl Table {
     }
 
     /// Gives back permits, if the process has a share of the key.
-    fn give_back(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
+    fn refund_or_release(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         self.full_until_ms = 0;
         match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
             Some(row) => row.answer(&self.policies, request, self.swept_ms),
-            None => Ok(Answer::Refunded(0, Change::default()).into()),
+            None => Ok(Outcome::Refunded(0, Change::default()).into()),
         }
     }
 
@@ -129,7 +129,7 @@ impl Table {
     }
 
     /// Returns the shares of a process that have room in a message.
-    pub(crate) fn shares_of(&self, owner: NodeId, room: &mut Room) -> Vec<(StoredKey, Share)> {
+    pub(crate) fn shares_of(&self, owner: NodeId, room: &mut SizeBudget) -> Vec<(StoredKey, Share)> {
         let shares = self.rows.iter().filter_map(|(key, row)| {
             let (_, share) = row.shares.iter().find(|(id, _)| *id == owner)?;
             let Some(left) = room.bytes.checked_sub(key.size() + share.size()) else {

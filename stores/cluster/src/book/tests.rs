@@ -1,8 +1,8 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
-use super::{Books, Done, Room};
-use crate::call::{Action, Call, Limit, Operation, StoredKey};
-use crate::node::{Answer, NodeId, WireDecision};
+use super::{Books, Done, SizeBudget};
+use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
+use crate::node::{NodeId, Outcome, WireDecision};
 use crate::random::Random;
 use ratelimit_core::{AsKey, Decision, Policy, Records};
 
@@ -25,13 +25,13 @@ impl Processes {
         Processes { limit: Limit::new("test", policies), key, counted: books(), own: vec![books(), books(), books()] }
     }
 
-    fn call(&mut self, caller: usize, now_ms: u64, operation: Operation) -> Answer {
-        let call = Call { limit: self.limit.clone(), now_ms: None, operation };
+    fn call(&mut self, caller: usize, now_ms: u64, operation: Operation) -> Outcome {
+        let call = ClusterCall { limit: self.limit.clone(), now_ms: None, operation };
         let Done { answer, taken, .. } = self.counted.answer(id(caller), &call, now_ms).unwrap();
         if let Some(change) = taken {
             self.own[caller].add(id(caller), &self.limit, self.key.clone(), &change);
         }
-        if let Answer::Refunded(_, change) = &answer {
+        if let Outcome::Refunded(_, change) = &answer {
             self.own[caller].subtract(id(caller), &self.limit, &self.key, change);
         }
         answer
@@ -40,16 +40,16 @@ impl Processes {
     fn decide(&mut self, caller: usize, now_ms: u64, cost: u32) -> Decision {
         let key = self.key.clone();
         match self.call(caller, now_ms, Operation::Take { key, cost }) {
-            Answer::Decision(WireDecision(decision)) => decision,
+            Outcome::Decision(WireDecision(decision)) => decision,
             answer => panic!("{answer:?}"),
         }
     }
 
     /// Another process starts to decide. It has only what the processes tell it.
-    fn change_decider(&mut self) {
+    fn change_leader(&mut self) {
         self.counted = Books::new(10);
         for (number, own) in self.own.iter().enumerate() {
-            self.counted.replace(id(number), &own.of(id(number), &mut Room { bytes: 1 << 20, left_out: 0 }));
+            self.counted.replace(id(number), &own.of(id(number), &mut SizeBudget { bytes: 1 << 20, left_out: 0 }));
         }
     }
 }
@@ -81,7 +81,7 @@ fn shares_add_up_to_one_exact_limiter() {
                 now_ms += 20_000;
             }
             if random.one_in(5) {
-                processes.change_decider();
+                processes.change_leader();
             }
             let caller = usize::try_from(random.below(3)).unwrap();
             if random.one_in(8) && !taken.is_empty() {
@@ -91,7 +91,7 @@ fn shares_add_up_to_one_exact_limiter() {
                 let expected = records.refund(&mut record, &decision, now_ms).unwrap();
                 let (key, cost, at_ms) = (processes.key.clone(), decision.cost, decision.at_ms);
                 match processes.call(caller, now_ms, Operation::Refund { key, cost, at_ms }) {
-                    Answer::Refunded(permits, _) => assert_eq!(permits, expected, "{limit}, seed {seed}, step {step}"),
+                    Outcome::Refunded(permits, _) => assert_eq!(permits, expected, "{limit}, seed {seed}, step {step}"),
                     answer => panic!("{answer:?}"),
                 }
                 continue;
@@ -114,7 +114,7 @@ fn keys_that_have_no_room_in_a_message_are_counted() {
         processes.key = StoredKey::new(name.as_key());
         processes.decide(0, 5, 1);
     }
-    let mut room = Room { bytes: 80, left_out: 0 };
+    let mut room = SizeBudget { bytes: 80, left_out: 0 };
     let book = processes.own[0].of(id(0), &mut room);
     assert_eq!((book[0].1.len(), room.left_out), (2, 1));
 }
@@ -126,9 +126,9 @@ fn permits_of_both_sides_of_a_split_count_although_the_clocks_differ() {
     (0..3).for_each(|call| assert_eq!(processes.decide(0, day + 9_000, 1).remaining, 8 - call));
     processes.counted = Books::new(10);
     (0..3).for_each(|call| assert_eq!(processes.decide(1, day + 1_000, 1).remaining, 8 - call));
-    processes.change_decider();
+    processes.change_leader();
     assert_eq!(processes.decide(1, day + 2_000, 1).remaining, 2);
-    processes.change_decider();
+    processes.change_leader();
     assert_eq!(processes.decide(2, day + 3_000, 1).remaining, 1);
 }
 
@@ -140,13 +140,13 @@ fn charged_shares_stay_short_and_keep_every_permit_for_the_next_leader() {
         for now_ms in 1..2_000 {
             let caller = usize::try_from(random.below(callers)).unwrap();
             processes.call(caller, now_ms, Operation::new(key.clone(), &[2], Action::Charge { cost: 1 }));
-            let book = processes.own[caller].of(id(caller), &mut Room { bytes: 1 << 20, left_out: 0 });
+            let book = processes.own[caller].of(id(caller), &mut SizeBudget { bytes: 1 << 20, left_out: 0 });
             assert!(book[0].1[0].1.grants(0).len() <= 2 + 65);
             if random.one_in(50) {
-                processes.change_decider();
+                processes.change_leader();
             }
             let answer = processes.call(0, now_ms, Operation::new(key.clone(), &[1_001], Action::Peek { cost: 1 }));
-            let Answer::Decision(WireDecision(peek)) = answer else { panic!("{answer:?}") };
+            let Outcome::Decision(WireDecision(peek)) = answer else { panic!("{answer:?}") };
             let used = 1_000 - u64::from(peek.remaining);
             assert!((now_ms.min(640)..=now_ms.min(649)).contains(&used), "{used} at {now_ms}, {callers} callers");
         }

@@ -120,7 +120,7 @@ impl Connection {
     }
 
     /// Completes the handshake of TLS. Appends what the other end sent after it.
-    pub(crate) async fn shake_hands(&self, incoming: &mut Incoming, into: &mut Vec<u8>) -> io::Result<()> {
+    pub(crate) async fn handshake(&self, incoming: &mut Incoming, into: &mut Vec<u8>) -> io::Result<()> {
         self.flush();
         while self.with_tls(|tls| Ok(tls.is_handshaking()))? == Some(true) {
             self.receive(incoming, into).await?;
@@ -260,7 +260,7 @@ mod tests {
         let [(dialler, first), (listener, second)] = &mut ends;
         let mut none = [Vec::new(), Vec::new()];
         let [none, nothing] = &mut none;
-        tokio::try_join!(dialler.shake_hands(first, none), listener.shake_hands(second, nothing)).unwrap();
+        tokio::try_join!(dialler.handshake(first, none), listener.handshake(second, nothing)).unwrap();
         ends
     }
 

@@ -3,7 +3,7 @@
 //! Everything is under one lock, which is held for a step of the node and never while something waits. Frames get their
 //! order under the lock and are encoded and written after it.
 
-use crate::call::{Call, Reply};
+use crate::call::{ClusterCall, Reply};
 use crate::net::connection::{Connection, Incoming, lock};
 use crate::net::frame::{Frame, Link, Member};
 use crate::net::introduction::{Introduced, Introduction};
@@ -106,7 +106,7 @@ impl Hub {
     }
 
     /// Starts a call, which is sent within `wait_ms` or not at all. Its reply comes through the receiver.
-    pub(crate) fn call(&self, call: Call, wait_ms: u64) -> (CallId, oneshot::Receiver<Reply>) {
+    pub(crate) fn call(&self, call: ClusterCall, wait_ms: u64) -> (CallId, oneshot::Receiver<Reply>) {
         let (sender, receiver) = oneshot::channel();
         let id = self.enter(|state, now| {
             let id = state.calls.add(sender);
@@ -117,11 +117,11 @@ impl Hub {
     }
 
     /// The caller does not wait any more. Returns false if there is a reply already.
-    pub(crate) fn gone(&self, id: CallId) -> bool {
+    pub(crate) fn cancel(&self, id: CallId) -> bool {
         self.enter(|state, now| {
             let is_waiting = state.calls.remove(id);
             if is_waiting {
-                state.step(Input::Gone(id), now);
+                state.step(Input::Cancel(id), now);
             }
             is_waiting
         })
@@ -148,8 +148,8 @@ impl Hub {
     }
 
     /// Sets `left`. Returns false if it was set before.
-    pub(crate) fn end_leaving(&self, in_order: bool) -> bool {
-        self.left.send_if_modified(|left| left.is_none() && left.replace(in_order).is_none())
+    pub(crate) fn end_leaving(&self, is_graceful: bool) -> bool {
+        self.left.send_if_modified(|left| left.is_none() && left.replace(is_graceful).is_none())
     }
 
     /// Tells the others that this process is gone, and closes all connections.
@@ -189,7 +189,7 @@ impl Hub {
     }
 
     /// An address does not answer, or not yet.
-    pub(crate) fn silent(&self, address: SocketAddr) {
+    pub(crate) fn mark_unresponsive(&self, address: SocketAddr) {
         self.enter(|state, now| {
             if let Some(id) = state.targets.at(address) {
                 let changes = state.routes.unreachable(id);
@@ -242,12 +242,12 @@ impl Hub {
             state.last_number += 1;
             let (number, ip, since_ms) = (state.last_number, address.ip(), now.mono_ms);
             let attached =
-                Attached { connection: connection.clone(), ip, number, since_ms, dialled_by, asked_ms: None, told };
+                Attached { connection: connection.clone(), ip, number, since_ms, dialled_by, pinged_ms: None, told };
             state.attached.insert(member.id, attached);
             let address = announce.unwrap_or(SocketAddr::new(ip, port));
             state.learn(member.id, address, now);
             let changes = state.routes.connected(Link { member, address, number, knows });
-            state.tell_links();
+            state.broadcast_links();
             let events = state.members.found(member, true, now.mono_ms);
             state.events(events, now);
             state.changes(changes, now);
@@ -273,7 +273,7 @@ impl Hub {
         self.enter(|state, now| {
             for frame in frames {
                 match state.attached.get_mut(&from) {
-                    Some(attached) if attached.number == number => attached.asked_ms = None,
+                    Some(attached) if attached.number == number => attached.pinged_ms = None,
                     _ => return,
                 }
                 state.received(from, frame, now);

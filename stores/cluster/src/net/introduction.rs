@@ -40,7 +40,7 @@ pub(crate) struct Introduction {
 
 /// Why a connection was not made. The text goes to the log.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum HandshakeError {
     Io(io::Error),
     /// The other end did not answer in time, or closed the connection.
     Silent,
@@ -54,29 +54,31 @@ pub(crate) enum Refusal {
     NoMember,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for HandshakeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Refusal::Io(error) => error.fmt(f),
-            Refusal::Silent => f.write_str("it closed the connection or did not answer; is its secret the same?"),
-            Refusal::WrongSecret => f.write_str("it has another secret"),
-            Refusal::OtherCluster(name) => write!(f, "it belongs to the cluster {name:?}"),
-            Refusal::OtherVersion(version) => {
+            HandshakeError::Io(error) => error.fmt(f),
+            HandshakeError::Silent => {
+                f.write_str("it closed the connection or did not answer; is its secret the same?")
+            }
+            HandshakeError::WrongSecret => f.write_str("it has another secret"),
+            HandshakeError::OtherCluster(name) => write!(f, "it belongs to the cluster {name:?}"),
+            HandshakeError::OtherVersion(version) => {
                 write!(f, "it has version {version} of the protocol, this process has version {VERSION}")
             }
-            Refusal::Plaintext => f.write_str("it does not use TLS; has it a secret?"),
-            Refusal::Encrypted => f.write_str("it uses TLS; give this process the same secret"),
-            Refusal::NoMember => f.write_str("it is no process of a ratelimit cluster"),
+            HandshakeError::Plaintext => f.write_str("it does not use TLS; has it a secret?"),
+            HandshakeError::Encrypted => f.write_str("it uses TLS; give this process the same secret"),
+            HandshakeError::NoMember => f.write_str("it is no process of a ratelimit cluster"),
         }
     }
 }
 
-impl From<io::Error> for Refusal {
-    fn from(error: io::Error) -> Refusal {
+impl From<io::Error> for HandshakeError {
+    fn from(error: io::Error) -> HandshakeError {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            Some(rustls::Error::InvalidMessage(_)) => Refusal::Plaintext,
-            None if error.kind() == io::ErrorKind::UnexpectedEof => Refusal::Silent,
-            _ => Refusal::Io(error),
+            Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Plaintext,
+            None if error.kind() == io::ErrorKind::UnexpectedEof => HandshakeError::Silent,
+            _ => HandshakeError::Io(error),
         }
     }
 }
@@ -98,16 +100,21 @@ pub(crate) async fn introduce(
     role: Role,
     tls: Option<&Tls>,
     me: &Introduction,
-) -> Result<Introduced, Refusal> {
-    timeout(DEADLINE, exchange(socket, role, tls, me)).await.unwrap_or(Err(Refusal::Silent))
+) -> Result<Introduced, HandshakeError> {
+    timeout(DEADLINE, exchange(socket, role, tls, me)).await.unwrap_or(Err(HandshakeError::Silent))
 }
 
-async fn exchange(socket: TcpStream, role: Role, tls: Option<&Tls>, me: &Introduction) -> Result<Introduced, Refusal> {
+async fn exchange(
+    socket: TcpStream,
+    role: Role,
+    tls: Option<&Tls>,
+    me: &Introduction,
+) -> Result<Introduced, HandshakeError> {
     socket.set_nodelay(true)?;
     let state = tls.map(|tls| tls.start(role)).transpose().map_err(io::Error::other)?;
     let (connection, mut incoming) = Connection::new(socket, state);
     let mut rest = Vec::new();
-    connection.shake_hands(&mut incoming, &mut rest).await?;
+    connection.handshake(&mut incoming, &mut rest).await?;
     let mine = match tls {
         Some(tls) => connection.with_tls(|state| tls.proof(state, role))?.unwrap_or_default(),
         None => [0; PROOF],
@@ -122,10 +129,10 @@ async fn exchange(socket: TcpStream, role: Role, tls: Option<&Tls>, me: &Introdu
     }
     let (peer, length) = match read(&connection, &mut incoming, &mut rest, tls, role.other(), me).await {
         // It knows the secret, so it may learn what is wrong.
-        Err(refusal @ (Refusal::OtherCluster(_) | Refusal::OtherVersion(_))) => {
+        Err(error @ (HandshakeError::OtherCluster(_) | HandshakeError::OtherVersion(_))) => {
             connection.send(Frame::Introduction(mine));
             connection.flush();
-            return Err(refusal);
+            return Err(error);
         }
         result => result?,
     };
@@ -151,33 +158,33 @@ async fn read(
     tls: Option<&Tls>,
     role: Role,
     me: &Introduction,
-) -> Result<(Introduction, usize), Refusal> {
+) -> Result<(Introduction, usize), HandshakeError> {
     let (content, length) = loop {
         // A record of TLS starts with 22 (handshake) or 21 (alert), and 3.
         if tls.is_none() && matches!(bytes[..], [21 | 22, 3, ..]) {
-            return Err(Refusal::Encrypted);
+            return Err(HandshakeError::Encrypted);
         }
         match split(bytes, MAX_INTRODUCTION) {
             Ok(Some(Part { kind: INTRODUCTION, content, length })) => break (content, length),
             Ok(None) => connection.read(incoming, bytes).await?,
-            _ => return Err(Refusal::NoMember),
+            _ => return Err(HandshakeError::NoMember),
         }
     };
-    let content = content.strip_prefix(MAGIC).ok_or(Refusal::NoMember)?;
-    let (version, content) = content.split_first().ok_or(Refusal::NoMember)?;
-    let (proof, content) = content.split_at_checked(PROOF).ok_or(Refusal::NoMember)?;
+    let content = content.strip_prefix(MAGIC).ok_or(HandshakeError::NoMember)?;
+    let (version, content) = content.split_first().ok_or(HandshakeError::NoMember)?;
+    let (proof, content) = content.split_at_checked(PROOF).ok_or(HandshakeError::NoMember)?;
     if let Some(tls) = tls
         && connection.with_tls(|state| tls.is_proof(state, role, proof))? != Some(true)
     {
-        return Err(Refusal::WrongSecret);
+        return Err(HandshakeError::WrongSecret);
     }
     if *version != VERSION {
-        return Err(Refusal::OtherVersion(*version));
+        return Err(HandshakeError::OtherVersion(*version));
     }
-    let (mut peer, knows) = postcard::take_from_bytes::<Introduction>(content).map_err(|_| Refusal::NoMember)?;
+    let (mut peer, knows) = postcard::take_from_bytes::<Introduction>(content).map_err(|_| HandshakeError::NoMember)?;
     peer.knows = postcard::from_bytes(knows).unwrap_or_default();
     if peer.cluster != me.cluster {
-        return Err(Refusal::OtherCluster(peer.cluster));
+        return Err(HandshakeError::OtherCluster(peer.cluster));
     }
     Ok((peer, length))
 }

@@ -51,7 +51,7 @@ pub(crate) enum Event {
     Send {
         to: NodeId,
         bytes: Vec<u8>,
-        is_question: bool,
+        expects_reply: bool,
     },
     Up(NodeId),
     Down(NodeId),
@@ -85,8 +85,8 @@ impl Runtime<Member> for &mut Io {
 
     fn send_to(&mut self, to: Member, data: &[u8]) {
         let header: Result<Header<Member>, _> = PostcardCodec.decode_header(data);
-        let is_question = header.is_ok_and(|header| matches!(header.message, Message::Ping(_)));
-        self.events.push(Event::Send { to: to.id, bytes: data.to_vec(), is_question });
+        let expects_reply = header.is_ok_and(|header| matches!(header.message, Message::Ping(_)));
+        self.events.push(Event::Send { to: to.id, bytes: data.to_vec(), expects_reply });
     }
 
     fn submit_after(&mut self, event: Timer<Member>, after: Duration) {

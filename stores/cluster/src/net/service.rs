@@ -4,7 +4,7 @@ use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
-use crate::net::introduction::{Introduction, QUOTAS, Refusal, SLICES, introduce};
+use crate::net::introduction::{HandshakeError, Introduction, QUOTAS, SLICES, introduce};
 use crate::net::tls::{Role, Tls};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -18,12 +18,12 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 /// Connections whose other end is not known yet. One more ends the oldest of them.
-const MAX_STRANGERS: usize = 64;
+const MAX_HANDSHAKES: usize = 64;
 /// Names are resolved again after this time, and sooner while one cannot be resolved.
 const RESOLVE: Duration = Duration::from_secs(60);
 const RESOLVE_SOON: Duration = Duration::from_secs(5);
 /// A process that does not answer a dial for so long is reached through another one, if that is possible.
-const PATIENCE: Duration = Duration::from_millis(300);
+const RELAY_AFTER: Duration = Duration::from_millis(300);
 /// Dialling ends after this time.
 const DIAL: Duration = Duration::from_secs(3);
 /// The first search waits so long for a process that does not answer.
@@ -118,7 +118,7 @@ impl Service {
     }
 
     async fn listen(self: Arc<Self>, listener: (NotInherited, TcpListener)) {
-        let mut strangers: VecDeque<AbortHandle> = VecDeque::new();
+        let mut handshakes: VecDeque<AbortHandle> = VecDeque::new();
         let mut closed = self.closed.subscribe();
         loop {
             let accepted = tokio::select! {
@@ -136,13 +136,13 @@ impl Service {
                     continue;
                 }
             };
-            strangers.retain(|task| !task.is_finished());
-            if strangers.len() >= MAX_STRANGERS
-                && let Some(oldest) = strangers.pop_front()
+            handshakes.retain(|task| !task.is_finished());
+            if handshakes.len() >= MAX_HANDSHAKES
+                && let Some(oldest) = handshakes.pop_front()
             {
                 oldest.abort();
             }
-            strangers.push_back(self.spawn(self.clone().welcome(socket, address)));
+            handshakes.push_back(self.spawn(self.clone().welcome(socket, address)));
         }
     }
 
@@ -171,8 +171,8 @@ impl Service {
                 }
             }
             // A program that looks for open ports, or a process that is connected already.
-            Err(Refusal::Silent | Refusal::Io(_)) => {}
-            Err(refusal) => self.warn(&format!("refused a connection from {}: {refusal}", address.ip())),
+            Err(HandshakeError::Silent | HandshakeError::Io(_)) => {}
+            Err(error) => self.warn(&format!("refused a connection from {}: {error}", address.ip())),
         }
     }
 
@@ -251,21 +251,21 @@ impl Service {
             introduce(socket, Role::Dialler, self.settings.tls.as_ref(), &me).await
         };
         let mut attempt = std::pin::pin!(timeout(DIAL, attempt));
-        let result = match timeout(PATIENCE, &mut attempt).await {
+        let result = match timeout(RELAY_AFTER, &mut attempt).await {
             Ok(result) => result,
             Err(_) => {
-                self.hub.silent(address);
+                self.hub.mark_unresponsive(address);
                 attempt.await
             }
         };
-        let introduced = match result.unwrap_or(Err(Refusal::Io(ErrorKind::TimedOut.into()))) {
+        let introduced = match result.unwrap_or(Err(HandshakeError::Io(ErrorKind::TimedOut.into()))) {
             Ok(introduced) => introduced,
-            Err(Refusal::Io(error)) => {
+            Err(HandshakeError::Io(error)) => {
                 log::debug!("ratelimit cluster: no connection with {address}: {error}");
                 return self.hub.dialled(address, None, error.kind() == ErrorKind::ConnectionRefused);
             }
-            Err(refusal) => {
-                self.warn(&format!("no connection with {address}: {refusal}"));
+            Err(error) => {
+                self.warn(&format!("no connection with {address}: {error}"));
                 return self.hub.dialled(address, None, false);
             }
         };

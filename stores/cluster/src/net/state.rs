@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 /// A connection is broken if a question of foca and everything else stay without an answer for so long. A paused process
 /// notices its pause earlier.
-const SILENCE_MS: u64 = 900;
+const PING_TIMEOUT_MS: u64 = 900;
 
 /// What a process knows and has under way. The hub locks it.
 pub(super) struct State {
@@ -46,7 +46,7 @@ pub(super) struct Attached {
     pub(super) since_ms: u64,
     pub(super) dialled_by: NodeId,
     /// When foca asked something, if nothing arrived since.
-    pub(super) asked_ms: Option<u64>,
+    pub(super) pinged_ms: Option<u64>,
     /// Is told when the first list of connections has arrived.
     pub(super) told: Option<oneshot::Sender<()>>,
 }
@@ -93,7 +93,8 @@ impl State {
         self.events(events, now);
         let changes = self.routes.tick();
         self.changes(changes, now);
-        let is_silent = |attached: &Attached| attached.asked_ms.is_some_and(|asked| now.mono_ms - asked > SILENCE_MS);
+        let is_silent =
+            |attached: &Attached| attached.pinged_ms.is_some_and(|asked| now.mono_ms - asked > PING_TIMEOUT_MS);
         for attached in self.attached.values().filter(|attached| is_silent(attached)) {
             attached.connection.close();
         }
@@ -142,7 +143,7 @@ impl State {
     }
 
     /// Tells all neighbours with whom this process is connected.
-    pub(super) fn tell_links(&mut self) {
+    pub(super) fn broadcast_links(&mut self) {
         let links = self.routes.links();
         let ids: Vec<NodeId> = self.attached.keys().copied().collect();
         for id in ids {
@@ -155,7 +156,7 @@ impl State {
         attached.connection.close();
         self.targets.lost(id, now.mono_ms);
         let changes = self.routes.disconnected(id);
-        self.tell_links();
+        self.broadcast_links();
         self.changes(changes, now);
     }
 
@@ -207,9 +208,9 @@ impl State {
     pub(super) fn events(&mut self, events: Vec<Event>, now: Now) {
         for event in events {
             match event {
-                Event::Send { to, bytes, is_question } => {
-                    if let Some(attached) = self.attached.get_mut(&to).filter(|_| is_question) {
-                        attached.asked_ms.get_or_insert(now.mono_ms);
+                Event::Send { to, bytes, expects_reply } => {
+                    if let Some(attached) = self.attached.get_mut(&to).filter(|_| expects_reply) {
+                        attached.pinged_ms.get_or_insert(now.mono_ms);
                     }
                     self.write(to, Frame::Member(bytes));
                 }

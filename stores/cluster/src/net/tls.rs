@@ -86,35 +86,35 @@ impl Tls {
 
     /// Encrypts with certificates. Both ends must have one that `ca` signed.
     pub(crate) fn with_certificates(files: &Certificates) -> Result<Tls, OpenError> {
-        let wrong =
+        let invalid =
             |field: &str, error: &dyn fmt::Display| OpenError::Address(format!("{field} cannot be used: {error}"));
         let read = |field: &str, pem: &[u8]| -> Result<Vec<CertificateDer<'static>>, OpenError> {
             let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
             match found {
-                Ok(found) if found.is_empty() => Err(wrong(field, &"it has no certificate in PEM format")),
-                found => found.map_err(|error| wrong(field, &error)),
+                Ok(found) if found.is_empty() => Err(invalid(field, &"it has no certificate in PEM format")),
+                found => found.map_err(|error| invalid(field, &error)),
             }
         };
         let chain = read("cert", &files.cert)?;
-        let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| wrong("key", &error))?;
+        let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| invalid("key", &error))?;
         let mut roots = RootCertStore::empty();
         for authority in read("ca", &files.ca)? {
-            roots.add(authority).map_err(|error| wrong("ca", &error))?;
+            roots.add(authority).map_err(|error| invalid("ca", &error))?;
         }
         let (provider, roots) = (provider(), Arc::new(roots));
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
-        let servers = Arc::new(AnyName(servers.map_err(|error| wrong("ca", &error))?));
+        let servers = Arc::new(AnyName(servers.map_err(|error| invalid("ca", &error))?));
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build();
-        let clients = clients.map_err(|error| wrong("ca", &error))?;
+        let clients = clients.map_err(|error| invalid("ca", &error))?;
         let client = client(&provider)
             .and_then(|builder| {
                 let builder = builder.dangerous().with_custom_certificate_verifier(servers);
                 builder.with_client_auth_cert(chain.clone(), key.clone_key())
             })
-            .map_err(|error| wrong("cert or key", &error))?;
+            .map_err(|error| invalid("cert or key", &error))?;
         let server = server(&provider)
             .and_then(|builder| builder.with_client_cert_verifier(clients).with_single_cert(chain, key))
-            .map_err(|error| wrong("cert or key", &error))?;
+            .map_err(|error| invalid("cert or key", &error))?;
         Ok(Tls::new(client, server, None))
     }
 

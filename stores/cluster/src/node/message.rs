@@ -1,7 +1,7 @@
 //! What processes send each other, as bytes.
 
-use crate::book::{Backup, Change, Place, Share};
-use crate::call::{Call, Limit, StoredKey};
+use crate::book::{Backup, Change, Cursor, Share};
+use crate::call::{ClusterCall, Limit, StoredKey};
 use ratelimit_core::{Decision, Kind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -48,11 +48,11 @@ pub(crate) enum Body {
     /// Tells a follower that the sender does not count it any more.
     End,
     /// Asks the decider. `ask` is unique in the session.
-    Ask { ask: u64, call: Call },
+    Ask { ask: u64, call: ClusterCall },
     /// The call is allowed and its permits are counted.
     Grant { ask: u64, decision: WireDecision, change: Change },
     /// Any other answer to an Ask.
-    Answer { ask: u64, answer: Answer },
+    Answer { ask: u64, answer: Outcome },
     /// Gives back a Grant whose caller is gone.
     Undo { limit: Limit, key: StoredKey, change: Change },
     /// Looks for other deciders.
@@ -64,9 +64,9 @@ pub(crate) enum Body {
     /// Yes without the books.
     ShortYes { leaving: bool },
     /// Asks for the next slice of the books, and for the shares of some keys.
-    Fetch { at: Place, keys: Vec<(Limit, StoredKey)> },
+    Fetch { at: Cursor, keys: Vec<(Limit, StoredKey)> },
     /// A part of the sender's book, then of those that it passes on. The last slice has no `next`.
-    Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Place> },
+    Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Cursor> },
     /// Replaces the backup that a follower keeps of a key. Only for a process that knows quotas.
     Backup { limit: Limit, key: StoredKey, backup: Option<Arc<Backup>> },
 }
@@ -87,7 +87,7 @@ pub(crate) type Book = Vec<(Limit, Vec<(StoredKey, Share)>)>;
 
 /// An answer to an Ask that takes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum Outcome {
     Decision(WireDecision),
     /// The permits that were given back, and what to subtract from the book.
     Refunded(u32, Change),
@@ -176,9 +176,9 @@ impl Message {
 
 #[cfg(test)]
 mod tests {
-    use super::{Answer, Body, Greeting, KINDS, MAX_BYTES, Message, MessageError, NodeId, VERSION, WireDecision};
-    use crate::book::{Backup, Buckets, Change, Part, Place, Share, State};
-    use crate::call::{Action, Call, Limit, Operation, StoredKey};
+    use super::{Body, Greeting, KINDS, MAX_BYTES, Message, MessageError, NodeId, Outcome, VERSION, WireDecision};
+    use crate::book::{Backup, Buckets, Change, Cursor, Part, Share, State};
+    use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
     use ratelimit_core::{AsKey, Decision, Key, Kind, Policy};
     use std::sync::Arc;
 
@@ -196,9 +196,10 @@ mod tests {
         (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms, decision.degraded) = (5, None, 6, true);
         let decisions = KINDS.map(|kind| {
             decision.kind = kind;
-            Body::Answer { ask: 1 << 40, answer: Answer::Decision(WireDecision(decision)) }
+            Body::Answer { ask: 1 << 40, answer: Outcome::Decision(WireDecision(decision)) }
         });
-        let call = |operation| Body::Ask { ask: 1, call: Call { limit: limit.clone(), now_ms: Some(5), operation } };
+        let call =
+            |operation| Body::Ask { ask: 1, call: ClusterCall { limit: limit.clone(), now_ms: Some(5), operation } };
         let bodies = [
             Body::Hello(greeting.clone()),
             Body::Yes(greeting),
@@ -207,10 +208,10 @@ mod tests {
             call(Operation::Take { key: key.clone(), cost: u32::MAX }),
             call(Operation::Clear),
             Body::Grant { ask: 9, decision: WireDecision(decision), change: change.clone() },
-            Body::Answer { ask: 9, answer: Answer::Refunded(4, change.clone()) },
+            Body::Answer { ask: 9, answer: Outcome::Refunded(4, change.clone()) },
             Body::ShortHello { leaving: true },
             Body::ShortYes { leaving: false },
-            Body::Fetch { at: Place::START, keys: vec![(limit.clone(), key.clone())] },
+            Body::Fetch { at: Cursor::START, keys: vec![(limit.clone(), key.clone())] },
             Body::Slice { books: others, next: None },
             Body::Undo { limit: limit.clone(), key, change },
             Body::Probe,
@@ -233,7 +234,7 @@ mod tests {
         ];
         let asks = actions.map(|action| {
             let operation = Operation::new(key.clone(), &[50, 3], action);
-            Body::Ask { ask: 1, call: Call { limit: limit.clone(), now_ms: None, operation } }
+            Body::Ask { ask: 1, call: ClusterCall { limit: limit.clone(), now_ms: None, operation } }
         });
         let buckets = Buckets { clock_ms: 11, taken: vec![Vec::new(), vec![(10, 9_000)]] };
         let backup = Arc::new(Backup { blocked_until_ms: Some(12), debts: vec![(id, buckets)] });
@@ -246,7 +247,7 @@ mod tests {
         };
         let others = [
             Body::Grant { ask: 1, decision: blocked(Kind::Allowed), change: Change::default() },
-            Body::Answer { ask: 1, answer: Answer::Decision(blocked(Kind::Denied)) },
+            Body::Answer { ask: 1, answer: Outcome::Decision(blocked(Kind::Denied)) },
             Body::Hello(Arc::new(Greeting { leaving: false, book, others: Vec::new() })),
             Body::Backup { limit: limit.clone(), key: key.clone(), backup: Some(backup) },
             Body::Backup { limit, key, backup: None },

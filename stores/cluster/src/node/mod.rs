@@ -11,11 +11,11 @@ mod states;
 #[cfg(test)]
 mod tests;
 
-use crate::book::{Books, Place};
-use crate::call::{Call, Reply};
+use crate::book::{Books, Cursor};
+use crate::call::{ClusterCall, Reply};
 use calls::Pending;
 use message::Body;
-pub(crate) use message::{Answer, Book, Message, NodeId, Session, WireDecision};
+pub(crate) use message::{Book, Message, NodeId, Outcome, Session, WireDecision};
 use peers::Peers;
 use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
@@ -59,9 +59,9 @@ pub(crate) enum Input {
     Closed(NodeId),
     Received(NodeId, Message),
     /// A caller asks. After this time in `mono_ms` the call is not sent.
-    Call(CallId, Call, u64),
+    Call(CallId, ClusterCall, u64),
     /// A caller does not wait any more. If the permits were taken, they are given back.
-    Gone(CallId),
+    Cancel(CallId),
     /// It is time: see [`Node::wake_at_ms`].
     Tick,
     /// Stop taking calls, and give the book to another process.
@@ -87,7 +87,7 @@ enum Mode {
     /// It asks this process, in this session of it.
     Following(NodeId, Session),
     /// It decides for itself and its followers.
-    Deciding,
+    Leading,
     /// It has left.
     Left,
 }
@@ -105,7 +105,7 @@ pub(crate) struct Node {
     books: Books,
     /// Calls for which no decider was asked in this session, and those for which one was.
     backlog: BTreeMap<CallId, Pending>,
-    asked: BTreeMap<CallId, Pending>,
+    in_flight: BTreeMap<CallId, Pending>,
     /// Whether the decider has answered in this session. Before that it may still collect counts.
     is_served: bool,
     /// Messages of followers that came before this process can decide them.
@@ -113,7 +113,7 @@ pub(crate) struct Node {
     round: Option<Round>,
     slice_bytes: usize,
     /// The keys whose backups were not renewed since the last process joined.
-    backups_from: Option<Place>,
+    backups_from: Option<Cursor>,
     /// The time of this step.
     now: Now,
     /// When Hello or Probe is sent again.
@@ -133,7 +133,7 @@ impl Node {
             peers: Peers::default(),
             books: Books::new(max_identities),
             backlog: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             is_served: false,
             early: Vec::new(),
             round: None,
@@ -178,16 +178,16 @@ impl Node {
             }
             Input::Received(peer, message) => self.receive(peer, message),
             Input::Call(id, call, until_ms) => self.call(id, call, until_ms),
-            Input::Gone(id) => self.drop_call(id),
+            Input::Cancel(id) => self.drop_call(id),
             Input::Tick => {
-                self.work_off_backlog();
+                self.drain_backlog();
                 self.spread_backups();
             }
             Input::Leave => self.leave(),
         }
-        self.decide_if_complete();
+        self.lead_if_complete();
         self.fetch();
-        self.ask_next();
+        self.forward_next();
         self.repeat_if_due();
         std::mem::take(&mut self.outputs)
     }
@@ -202,7 +202,7 @@ impl Node {
     pub(crate) fn is_preparing(&self) -> bool {
         match self.mode {
             Mode::Waiting | Mode::Following(..) => !self.is_served && !self.is_leaving,
-            Mode::Deciding => self.is_fetching(),
+            Mode::Leading => self.is_fetching(),
             Mode::Left => false,
         }
     }
@@ -213,7 +213,7 @@ impl Node {
     }
 
     fn decides_at_once(&self) -> bool {
-        self.mode == Mode::Deciding && !self.is_fetching()
+        self.mode == Mode::Leading && !self.is_fetching()
     }
 
     fn send(&mut self, to: NodeId, session: Session, mut body: Body) {

@@ -37,7 +37,7 @@ pub(super) struct Peer {
 
 impl Peer {
     /// Notes that the whole book of a session is stored.
-    pub(super) fn set_whole(&mut self, session: Session) {
+    pub(super) fn set_complete(&mut self, session: Session) {
         (self.session, self.is_partial, self.transfer) = (session, false, None);
     }
 
@@ -132,7 +132,7 @@ impl Peers {
         for peer in self.0.values_mut() {
             (peer.has_joined, peer.transfer) = (false, None);
             if !keep_books {
-                peer.set_whole(0);
+                peer.set_complete(0);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Charges, blocks and views among processes: who keeps their backups, and what older releases get instead.
 
-use super::calls::AT_ONCE;
-use super::message::{Answer, Body, Book, Session, WireDecision};
+use super::calls::MAX_IN_FLIGHT;
+use super::message::{Body, Book, Outcome, Session, WireDecision};
 use super::{Mode, Node, NodeId};
 use crate::call::{Action, Limit, Operation, StoredKey};
 use std::sync::Arc;
@@ -10,8 +10,8 @@ impl Node {
     /// Returns whether the decider knows the messages for quotas. While there is none, all processes must know them.
     pub(crate) fn has_quotas(&self) -> bool {
         match self.mode {
-            Mode::Deciding => true,
-            Mode::Following(decider, _) => self.peers.knows_quotas(decider),
+            Mode::Leading => true,
+            Mode::Following(leader, _) => self.peers.knows_quotas(leader),
             Mode::Waiting | Mode::Left => self.peers.iter().all(|(_, peer)| !peer.is_up || peer.knows_quotas),
         }
     }
@@ -36,7 +36,7 @@ impl Node {
 
     /// Uses the backups after books were stored.
     pub(super) fn use_backups(&mut self) {
-        if self.mode == Mode::Deciding {
+        if self.mode == Mode::Leading {
             self.books.restore_all(|id| id != self.id && !self.peers.is_open(id));
         }
     }
@@ -54,7 +54,7 @@ impl Node {
 
     /// Notes in the book which charges the last decider has not answered.
     pub(super) fn expect_charges(&mut self) {
-        for pending in self.asked.values() {
+        for pending in self.in_flight.values() {
             if let Operation::Quota { key, action: Action::Charge { .. }, .. } = &pending.call.operation {
                 self.books.expect_charge(self.id, &pending.call.limit, key.clone());
             }
@@ -64,7 +64,7 @@ impl Node {
     /// Renews some of the backups that may not have reached every process.
     pub(super) fn spread_backups(&mut self) {
         let Some(at) = self.backups_from.filter(|_| self.decides_at_once()) else { return };
-        let (keys, next) = self.books.backed_up(at, AT_ONCE);
+        let (keys, next) = self.books.backed_up(at, MAX_IN_FLIGHT);
         self.backups_from = next;
         for (limit, key) in keys {
             self.back_up(&limit, &key);
@@ -99,7 +99,7 @@ pub(super) fn remove_quotas(body: &mut Body) -> bool {
             (Some(&mut greeting.book), &mut greeting.others)
         }
         Body::Slice { books, .. } if books.iter().any(|(.., book)| has_backup(book)) => (None, books),
-        Body::Answer { answer: Answer::Decision(WireDecision(decision)), .. } => {
+        Body::Answer { answer: Outcome::Decision(WireDecision(decision)), .. } => {
             decision.blocked = false;
             return false;
         }

@@ -5,10 +5,10 @@
 //! decided when all processes have answered, so a decision counts every share of its key. Nothing is decided while a slice
 //! is under way, so a slice is never older than the shares that it replaces.
 
-use super::calls::AT_ONCE;
+use super::calls::MAX_IN_FLIGHT;
 use super::message::{Body, Book, NodeId, Session};
 use super::{CallId, Mode, Node};
-use crate::book::Place;
+use crate::book::Cursor;
 use crate::call::{Limit, StoredKey};
 
 /// Bytes of a slice: about 1,500 keys. Smaller books go with their greeting.
@@ -17,7 +17,7 @@ pub(super) const SLICE_BYTES: usize = 64 << 10;
 /// A book that has not arrived whole.
 #[derive(Debug)]
 pub(super) struct Transfer {
-    next: Place,
+    next: Cursor,
     turn: Turn,
     /// The sessions of the books in the first slice.
     sessions: Vec<(NodeId, Session)>,
@@ -46,7 +46,7 @@ impl Node {
         let peer = self.peers.get(from);
         if session > peer.session || (peer.is_partial && !peer.has_joined) {
             (peer.session, peer.is_partial) = (session, true);
-            peer.transfer = Some(Transfer { next: Place::START, turn: Turn::Due, sessions: Vec::new() });
+            peer.transfer = Some(Transfer { next: Cursor::START, turn: Turn::Due, sessions: Vec::new() });
         }
     }
 
@@ -57,7 +57,7 @@ impl Node {
 
     /// Decides the calls whose keys are complete, and asks for the next slices.
     pub(super) fn fetch(&mut self) {
-        if self.mode != Mode::Deciding {
+        if self.mode != Mode::Leading {
             return;
         }
         self.books.is_partial = self.is_fetching();
@@ -84,12 +84,12 @@ impl Node {
     }
 
     fn next_round(&self) -> Round {
-        let (own, early) = (self.backlog.iter().take(AT_ONCE), self.early.len().min(AT_ONCE));
-        let asked = self.early[..early].iter().filter_map(|(_, message)| match &message.body {
+        let (own, early) = (self.backlog.iter().take(MAX_IN_FLIGHT), self.early.len().min(MAX_IN_FLIGHT));
+        let requests = self.early[..early].iter().filter_map(|(_, message)| match &message.body {
             Body::Ask { call, .. } => Some(call),
             _ => None,
         });
-        let calls = own.clone().map(|(_, pending)| &pending.call).chain(asked);
+        let calls = own.clone().map(|(_, pending)| &pending.call).chain(requests);
         let mut keys: Vec<_> = calls.filter_map(|call| Some((call.limit.clone(), call.key()?.clone()))).collect();
         keys.sort_unstable();
         keys.dedup();
@@ -103,7 +103,7 @@ impl Node {
     }
 
     /// Answers a Fetch.
-    pub(super) fn send_slice(&mut self, to: NodeId, session: Session, at: Place, keys: &[(Limit, StoredKey)]) {
+    pub(super) fn send_slice(&mut self, to: NodeId, session: Session, at: Cursor, keys: &[(Limit, StoredKey)]) {
         let (mut books, next) = self.books.slice(at, keys, self.slice_bytes);
         let owners = std::iter::once((self.id, self.session)).chain(self.passed_on());
         let books = owners.map(|(id, session)| (id, session, books.remove(&id).unwrap_or_default())).collect();
@@ -111,10 +111,10 @@ impl Node {
     }
 
     /// Stores a slice. After the last one a process that leaves may stop.
-    pub(super) fn hear_slice(&mut self, from: NodeId, books: &[(NodeId, Session, Book)], next: Option<Place>) {
-        let asked = self.peers.get(from).transfer.take_if(|transfer| transfer.turn == Turn::Asked);
-        let Some(mut transfer) = asked else { return };
-        if transfer.next == Place::START {
+    pub(super) fn on_slice(&mut self, from: NodeId, books: &[(NodeId, Session, Book)], next: Option<Cursor>) {
+        let requested = self.peers.get(from).transfer.take_if(|transfer| transfer.turn == Turn::Asked);
+        let Some(mut transfer) = requested else { return };
+        if transfer.next == Cursor::START {
             transfer.sessions = books.iter().map(|(id, session, _)| (*id, *session)).collect();
             books.iter().take(1).for_each(|(.., book)| self.compare_clocks(book));
         }
@@ -134,7 +134,7 @@ impl Node {
         }
         for (id, session) in transfer.sessions {
             if id == from || self.is_newer(id, session) {
-                self.peers.get(id).set_whole(session);
+                self.peers.get(id).set_complete(session);
             }
         }
         let peer = self.peers.get(from);

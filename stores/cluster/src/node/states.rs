@@ -2,7 +2,7 @@
 
 use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
 use super::{Mode, Node, Output};
-use crate::book::{Place, Room};
+use crate::book::{Cursor, SizeBudget};
 use crate::call::Reply;
 use std::sync::Arc;
 
@@ -26,7 +26,8 @@ impl Node {
         self.forget_others();
         self.is_served = false;
         self.expect_charges();
-        self.backlog.extend(std::mem::take(&mut self.asked).into_iter().filter(|(_, pending)| !pending.is_gone));
+        self.backlog
+            .extend(std::mem::take(&mut self.in_flight).into_iter().filter(|(_, pending)| !pending.is_cancelled));
         // At the end of this step Hello is sent, if the process still waits.
         self.repeat_at_ms = self.now.mono_ms;
     }
@@ -69,7 +70,7 @@ impl Node {
     }
 
     fn greeting(&self) -> Arc<Greeting> {
-        let mut room = Room { bytes: MAX_BOOKS, left_out: 0 };
+        let mut room = SizeBudget { bytes: MAX_BOOKS, left_out: 0 };
         let book = self.books.of(self.id, &mut room);
         let others = self.passed_on().map(|(id, session)| (id, session, self.books.of(id, &mut room))).collect();
         if room.left_out > 0 {
@@ -89,8 +90,8 @@ impl Node {
         self.repeat_at_ms = self.now.mono_ms + PROBE_MS;
         match self.mode {
             Mode::Waiting => self.greet(&self.peers.others()),
-            Mode::Following(decider, _) if self.is_leaving => self.greet(&[decider]),
-            Mode::Deciding => {
+            Mode::Following(leader, _) if self.is_leaving => self.greet(&[leader]),
+            Mode::Leading => {
                 self.peers.others().into_iter().for_each(|peer| self.send(peer, 0, Body::Probe));
                 self.sweep();
             }
@@ -114,27 +115,27 @@ impl Node {
         self.peers.get(peer).is_open = true;
         match self.mode {
             Mode::Waiting => self.greet(&[peer]),
-            Mode::Deciding => self.send(peer, 0, Body::Probe),
+            Mode::Leading => self.send(peer, 0, Body::Probe),
             Mode::Following(..) | Mode::Left => {}
         }
     }
 
     /// A process cannot be reached, or its connection ended.
     pub(super) fn lose(&mut self, peer: NodeId) {
-        if matches!(self.mode, Mode::Following(decider, _) if decider == peer) {
+        if matches!(self.mode, Mode::Following(leader, _) if leader == peer) {
             self.enter_waiting();
         }
     }
 
     pub(super) fn receive(&mut self, from: NodeId, message: Message) {
         let Message { from: session, to, body } = message;
-        if matches!(self.mode, Mode::Following(decider, known) if decider == from && session > known) {
+        if matches!(self.mode, Mode::Following(leader, known) if leader == from && session > known) {
             self.enter_waiting();
         }
         let is_answer = to == self.session;
         match (body, self.mode) {
-            (Body::Hello(greeting), _) => self.hear_hello(from, session, greeting.leaving, Some(&greeting)),
-            (Body::ShortHello { leaving }, _) => self.hear_hello(from, session, leaving, None),
+            (Body::Hello(greeting), _) => self.on_hello(from, session, greeting.leaving, Some(&greeting)),
+            (Body::ShortHello { leaving }, _) => self.on_hello(from, session, leaving, None),
             (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {
                 self.store(from, session, Some(&greeting));
             }
@@ -144,33 +145,33 @@ impl Node {
             }
             (Body::Yes(_) | Body::ShortYes { .. }, _) => self.send(from, session, Body::End),
             (Body::Fetch { at, keys }, _) if is_answer => self.send_slice(from, session, at, &keys),
-            (Body::Slice { books, next }, Mode::Deciding) if is_answer && self.has_joined(from, session) => {
-                self.hear_slice(from, &books, next);
+            (Body::Slice { books, next }, Mode::Leading) if is_answer && self.has_joined(from, session) => {
+                self.on_slice(from, &books, next);
             }
             // Otherwise a later slice would bring the keys back.
             (Body::Reset { limit, keys }, Mode::Waiting) if is_answer && self.is_leaving => {
                 self.books.reset(&limit, keys.as_deref());
             }
-            (Body::End, Mode::Following(decider, _)) if is_answer && decider == from => self.enter_waiting(),
+            (Body::End, Mode::Following(leader, _)) if is_answer && leader == from => self.enter_waiting(),
             (Body::Welcome, Mode::Waiting | Mode::Following(..)) if is_answer && self.is_leaving => self.finish(),
             (Body::Welcome, Mode::Waiting) if is_answer => self.follow(from, session),
-            (Body::Probe, Mode::Deciding) if self.is_older(from) => self.enter_waiting(),
+            (Body::Probe, Mode::Leading) if self.is_older(from) => self.enter_waiting(),
             // This process waits for a decider that does not count it.
-            (Body::Probe, Mode::Following(decider, _)) if decider == from => self.enter_waiting(),
+            (Body::Probe, Mode::Following(leader, _)) if leader == from => self.enter_waiting(),
             (body @ (Body::Ask { .. } | Body::Undo { .. }), Mode::Waiting) if is_answer => {
                 self.early.push((from, Message { from: session, to, body }));
             }
-            (body @ Body::Ask { .. }, Mode::Deciding) if is_answer && self.is_fetching() => {
+            (body @ Body::Ask { .. }, Mode::Leading) if is_answer && self.is_fetching() => {
                 self.early.push((from, Message { from: session, to, body }));
             }
-            (body, Mode::Deciding) if is_answer => self.serve(from, session, body),
-            (body, Mode::Following(decider, _)) if is_answer && decider == from => self.hear_decider(body),
+            (body, Mode::Leading) if is_answer => self.serve(from, session, body),
+            (body, Mode::Following(leader, _)) if is_answer && leader == from => self.on_leader_message(body),
             _ => {}
         }
     }
 
     fn takes_yes(&mut self, from: NodeId, session: Session) -> bool {
-        matches!(self.mode, Mode::Waiting | Mode::Deciding) && self.is_newer(from, session)
+        matches!(self.mode, Mode::Waiting | Mode::Leading) && self.is_newer(from, session)
     }
 
     /// Returns whether the book of another process in this session replaces the stored one.
@@ -178,13 +179,13 @@ impl Node {
         owner != self.id && session > self.peers.get(owner).session
     }
 
-    fn hear_hello(&mut self, from: NodeId, session: Session, leaving: bool, greeting: Option<&Greeting>) {
+    fn on_hello(&mut self, from: NodeId, session: Session, leaving: bool, greeting: Option<&Greeting>) {
         let peer = self.peers.get(from);
         let (is_new, stored) = (session > peer.heard, peer.session);
         (peer.heard, peer.is_leaving) = (peer.heard.max(session), leaving);
         let is_older = self.is_older(from);
         match self.mode {
-            Mode::Deciding if session >= stored => {
+            Mode::Leading if session >= stored => {
                 self.store(from, session, greeting);
                 if !leaving || !self.peers.get(from).is_partial {
                     self.send(from, session, Body::Welcome);
@@ -222,7 +223,7 @@ impl Node {
     /// Counts a process as follower. Without a greeting its books come in slices.
     fn store(&mut self, from: NodeId, session: Session, greeting: Option<&Greeting>) {
         if !self.has_joined(from, session) {
-            (self.peers.get(from).needs_backups, self.backups_from) = (true, Some(Place::START));
+            (self.peers.get(from).needs_backups, self.backups_from) = (true, Some(Cursor::START));
         }
         match greeting {
             Some(greeting) => self.store_books(from, session, greeting),
@@ -237,12 +238,12 @@ impl Node {
         for (id, session, book) in &greeting.others {
             if *id != from && self.is_newer(*id, *session) {
                 self.books.replace(*id, book);
-                self.peers.get(*id).set_whole(*session);
+                self.peers.get(*id).set_complete(*session);
             }
         }
         let peer = self.peers.get(from);
         if session > peer.session || (peer.is_partial && !peer.has_joined) {
-            peer.set_whole(session);
+            peer.set_complete(session);
             self.books.replace(from, &greeting.book);
             self.use_backups();
             self.compare_clocks(&greeting.book);
@@ -263,13 +264,13 @@ impl Node {
         }
     }
 
-    fn follow(&mut self, decider: NodeId, session: Session) {
-        self.mode = Mode::Following(decider, session);
+    fn follow(&mut self, leader: NodeId, session: Session) {
+        self.mode = Mode::Following(leader, session);
         self.forget_others();
     }
 
     /// Decides from now on, if each reachable process has answered.
-    pub(super) fn decide_if_complete(&mut self) {
+    pub(super) fn lead_if_complete(&mut self) {
         if self.mode != Mode::Waiting || !self.peers.have_answered() {
             return;
         }
@@ -279,7 +280,7 @@ impl Node {
                 self.finish();
             }
         } else if self.has_searched {
-            (self.mode, self.repeat_at_ms) = (Mode::Deciding, self.now.mono_ms);
+            (self.mode, self.repeat_at_ms) = (Mode::Leading, self.now.mono_ms);
             self.use_backups();
         }
     }

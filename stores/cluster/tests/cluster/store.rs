@@ -20,8 +20,8 @@ fn open(cluster: &Cluster, limit: &str) -> Arc<dyn Counts> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_burst_is_decided_in_its_order() {
-    let decider = join(None);
-    let counts = open(&join(Some(decider.address())), "bucket 15000 + 1/day");
+    let leader = join(None);
+    let counts = open(&join(Some(leader.address())), "bucket 15000 + 1/day");
     let answers: Vec<_> = (0..20_000).map(|_| counts.decide("ada".as_key(), None, 1, true)).collect();
     for (number, answer) in (1..).zip(answers) {
         let decision = answer.await.unwrap();
@@ -74,7 +74,7 @@ async fn a_process_of_the_first_release_hands_over_its_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_block_reaches_the_decider_through_a_third_process() {
+async fn a_block_reaches_the_leader_through_a_third_process() {
     let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [port] = free_ports();
     let third = format!("127.0.0.1:{port}");
@@ -84,8 +84,8 @@ async fn a_block_reaches_the_decider_through_a_third_process() {
     };
     let times = Times { at_ms: None, deadline_ms: 1_000, send_until_ms: u64::MAX };
     let block = |key: &'static str| Operation::Block { key: key.as_key(), for_ms: 3_600_000 };
-    let decider = open(&hidden(0), "sliding 5/hour");
-    decider.apply(block("ada"), times).await.unwrap();
+    let leader = open(&hidden(0), "sliding 5/hour");
+    leader.apply(block("ada"), times).await.unwrap();
     let between = open(&Cluster::join(ClusterConfig::new([&third]).listen(&third)).unwrap(), "sliding 5/hour");
     between.decide("ada".as_key(), None, 1, false).await.unwrap();
     let follower = open(&hidden(1), "sliding 5/hour");

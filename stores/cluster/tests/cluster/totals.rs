@@ -57,7 +57,7 @@ fn a_process_that_does_not_decide_can_be_killed() {
 }
 
 #[test]
-fn a_killed_decider_costs_the_permits_of_its_own_callers() {
+fn a_killed_leader_costs_the_permits_of_its_own_callers() {
     let (ports, mut processes) = start::<3>();
     assert_eq!(check(&mut processes, 20), 60);
     processes.remove(0).kill();
@@ -67,7 +67,7 @@ fn a_killed_decider_costs_the_permits_of_its_own_callers() {
 }
 
 #[test]
-fn a_paused_decider_costs_the_permits_of_its_own_callers() {
+fn a_paused_leader_costs_the_permits_of_its_own_callers() {
     let (_, mut processes) = start::<3>();
     assert_eq!(check(&mut processes, 20), 60);
     processes[0].signal("STOP");
@@ -160,7 +160,7 @@ fn silent_strangers_do_not_keep_a_process_out() {
 }
 
 #[test]
-fn a_decider_leaves_with_many_keys() {
+fn a_leader_leaves_with_many_keys() {
     let (_, mut processes) = start::<3>();
     assert_eq!((processes[0].ask("fill 10000"), processes[2].ask("fill 20000")), (10_000, 10_000));
     processes.remove(0).leave();

@@ -1,8 +1,8 @@
 //! What an operation reports if it does not get the lock.
 
 use super::Store;
+use crate::lock_wait::LockWait;
 use crate::options::OpenOptions;
-use crate::patience::Patience;
 use ratelimit_core::driver::Failure;
 use ratelimit_core::{Policy, Records};
 use std::path::Path;
@@ -18,7 +18,7 @@ fn open(folder: &Path) -> Store {
 fn ask_while_locked(wait: Duration, work: impl Fn(&Store)) -> Result<u64, Failure> {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let (owner, began) = (open(folder.path()), Instant::now());
-    let _locked = owner.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    let _locked = owner.map.lock(&mut LockWait::new(Duration::ZERO)).expect("the lock is free");
     let asking = thread::spawn(move || open(folder.path()).len(wait));
     while !asking.is_finished() {
         work(&owner);
@@ -42,10 +42,10 @@ fn an_owner_that_does_nothing_is_silent_and_one_at_work_is_busy() {
 fn another_owner_and_a_late_waking_are_each_a_sign_of_a_busy_file() {
     for (later_owner, held_up_ms, says) in [(8, 0, "other calls"), (7, 150, "held up")] {
         let failure = |_| {
-            let mut patience = Patience::new(Duration::from_millis(50));
-            let early = (0..101).find_map(|_| patience.pause(7).err());
+            let mut lock_wait = LockWait::new(Duration::from_millis(50));
+            let early = (0..101).find_map(|_| lock_wait.pause(7).err());
             thread::sleep(Duration::from_millis(held_up_ms));
-            early.or_else(|| (0..).find_map(|_| patience.pause(later_owner).err()))
+            early.or_else(|| (0..).find_map(|_| lock_wait.pause(later_owner).err()))
         };
         assert!(
             (0..20).map(failure).any(|failure| matches!(failure, Some(Failure::Busy(cause)) if cause.contains(says)))
@@ -58,7 +58,7 @@ fn another_owner_and_a_late_waking_are_each_a_sign_of_a_busy_file() {
 fn a_single_try_notices_that_the_silent_owner_has_gone_on() {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let store = open(folder.path());
-    let lock = || store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    let lock = || store.map.lock(&mut LockWait::new(Duration::ZERO)).expect("the lock is free");
     let is_busy = || store.len(Duration::ZERO).expect_err("the lock is taken").is_busy();
     let locked = lock();
     assert!(!is_busy() && !is_busy());
@@ -71,7 +71,7 @@ fn a_single_try_notices_that_the_silent_owner_has_gone_on() {
 fn a_new_call_gives_way_to_one_that_has_waited_long() {
     let folder = tempfile::tempdir().expect("there is a temporary folder");
     let store = open(folder.path());
-    let locked = store.map.lock(&mut Patience::new(Duration::ZERO)).expect("the lock is free");
+    let locked = store.map.lock(&mut LockWait::new(Duration::ZERO)).expect("the lock is free");
     assert!(store.len(Duration::from_millis(20)).is_err());
     drop(locked);
     let pauses = || {

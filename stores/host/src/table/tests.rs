@@ -2,7 +2,7 @@
 
 use super::{Record, Table};
 use crate::layout::{CONTENT, FREE, Slot, State};
-use crate::row::{Row, Whose, end_if_whole, with_row};
+use crate::row::{Row, RowSource, expiry_if_intact, with_row};
 use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{AsKey, Decision, Policy, Records};
 use ratelimit_shared::StoredKey;
@@ -179,10 +179,10 @@ impl Long {
     fn row<T>(&mut self, action: impl FnOnce(&mut Row<'_, '_>) -> Option<T>) -> Option<T> {
         let (mut table, key) = (Table { state: &mut self.state, slots: &mut self.slots, version: 2 }, key("ada"));
         if table.needs_repair() {
-            table.repair(|table, at| end_if_whole(table, &self.records, at));
+            table.repair(|table, at| expiry_if_intact(table, &self.records, at));
         }
         let at = table.find(&key)?;
-        with_row(&mut table, &self.records, if at == 0 { Whose::New(&key) } else { Whose::At(at) }, action)
+        with_row(&mut table, &self.records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, action)
     }
 
     fn take(&mut self, now_ms: u64) -> Option<()> {
@@ -212,7 +212,7 @@ impl Long {
     fn future(mut self, now_ms: u64) -> Vec<u32> {
         let left = (now_ms..=now_ms + self.records.period_ms()).map(|time| self.peek(time).remaining).collect();
         let mut table = Table { state: &mut self.state, slots: &mut self.slots, version: 2 };
-        assert!(end_if_whole(&mut table, &self.records, 1).and_then(|_| table.remove(1)).is_some());
+        assert!(expiry_if_intact(&mut table, &self.records, 1).and_then(|_| table.remove(1)).is_some());
         assert!((1..40).all(|_| table.take_free().is_some()), "a slot was lost");
         left
     }

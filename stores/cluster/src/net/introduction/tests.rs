@@ -1,4 +1,4 @@
-use super::{DEADLINE, Introduced, Introduction, MAGIC, Refusal, VERSION, introduce};
+use super::{DEADLINE, HandshakeError, Introduced, Introduction, MAGIC, VERSION, introduce};
 use crate::net::frame::{Frame, Member};
 use crate::net::tls::{Certificates, PROOF, Role, Tls};
 use crate::node::NodeId;
@@ -24,7 +24,7 @@ fn process(cluster: &str, number: u64) -> Introduction {
 async fn meet(
     (dialler, dialler_tls): (&Introduction, Option<&Tls>),
     (listener, listener_tls): (&Introduction, Option<&Tls>),
-) -> (Result<Introduction, Refusal>, Result<Introduction, Refusal>) {
+) -> (Result<Introduction, HandshakeError>, Result<Introduction, HandshakeError>) {
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let dial = async {
         let socket = TcpStream::connect(port.local_addr().unwrap()).await.unwrap();
@@ -59,17 +59,23 @@ async fn another_secret_gets_no_answer() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let other = secret(b"another secret with its 32 bytes");
     let (at_a, at_b) = meet((&a, Some(&other)), (&b, Some(&secret(SECRET)))).await;
-    assert!(matches!(at_a, Err(Refusal::Silent)), "{at_a:?}");
-    assert!(matches!(at_b, Err(Refusal::WrongSecret)), "{at_b:?}");
+    assert!(matches!(at_a, Err(HandshakeError::Silent)), "{at_a:?}");
+    assert!(matches!(at_b, Err(HandshakeError::WrongSecret)), "{at_b:?}");
 }
 
 #[tokio::test]
 async fn both_ends_notice_that_only_one_uses_tls() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let (at_a, at_b) = meet((&a, None), (&b, Some(&secret(SECRET)))).await;
-    assert!(matches!((&at_a, &at_b), (Err(Refusal::Encrypted), Err(Refusal::Plaintext))), "{at_a:?} {at_b:?}");
+    assert!(
+        matches!((&at_a, &at_b), (Err(HandshakeError::Encrypted), Err(HandshakeError::Plaintext))),
+        "{at_a:?} {at_b:?}"
+    );
     let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, None)).await;
-    assert!(matches!((&at_a, &at_b), (Err(Refusal::Silent), Err(Refusal::Encrypted))), "{at_a:?} {at_b:?}");
+    assert!(
+        matches!((&at_a, &at_b), (Err(HandshakeError::Silent), Err(HandshakeError::Encrypted))),
+        "{at_a:?} {at_b:?}"
+    );
 }
 
 #[tokio::test]
@@ -127,7 +133,7 @@ async fn a_silent_stranger_is_cut_off_and_learns_nothing() {
         stranger.write_all(&[22]).await.unwrap();
         let (socket, _) = port.accept().await.unwrap();
         let met = introduce(socket, Role::Listener, tls.as_ref(), &process("shop", 1)).await;
-        assert!(matches!(met, Err(Refusal::Silent)) && start.elapsed() >= DEADLINE, "{met:?}");
+        assert!(matches!(met, Err(HandshakeError::Silent)) && start.elapsed() >= DEADLINE, "{met:?}");
         let mut heard = Vec::new();
         let _ = stranger.read_to_end(&mut heard).await;
         assert!(heard.is_empty(), "{heard:?}");

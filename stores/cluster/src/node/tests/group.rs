@@ -1,6 +1,6 @@
 //! Processes whose messages arrive at once.
 
-use crate::call::{Call, Limit, Operation, Reply};
+use crate::call::{ClusterCall, Limit, Operation, Reply};
 use crate::node::{CallId, Input, Mode, Node, NodeId, Now, Output};
 use std::collections::VecDeque;
 
@@ -35,7 +35,7 @@ impl Group {
         for number in 0..size {
             group.step(number, Input::Searched);
         }
-        assert_eq!(group.nodes[0].mode, Mode::Deciding);
+        assert_eq!(group.nodes[0].mode, Mode::Leading);
         group
     }
 
@@ -69,7 +69,7 @@ impl Group {
     /// Lets a process call, and returns what it gets.
     pub(super) fn call(&mut self, number: usize, limit: &Limit, now_ms: Option<u64>, operation: Operation) -> Reply {
         self.next_call += 1;
-        let call = Call { limit: limit.clone(), now_ms, operation };
+        let call = ClusterCall { limit: limit.clone(), now_ms, operation };
         self.step(number, Input::Call(self.next_call, call, u64::MAX));
         let (id, reply) = self.replies.pop().expect("a call is answered at once");
         assert_eq!((id, self.replies.len()), (self.next_call, 0));

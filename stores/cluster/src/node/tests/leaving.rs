@@ -2,7 +2,7 @@
 
 use super::group::{Group, id};
 use super::rules::{key, later, limit, take};
-use crate::call::{Call, Operation, Reply};
+use crate::call::{ClusterCall, Operation, Reply};
 use crate::node::{Input, Mode};
 
 const KEYS: usize = 300;
@@ -20,13 +20,13 @@ fn moving() -> Group {
     }
     group.inputs.push_back((0, Input::Leave));
     group.run(40);
-    assert!(group.nodes[1].mode == Mode::Deciding && group.nodes[1].is_fetching());
+    assert!(group.nodes[1].mode == Mode::Leading && group.nodes[1].is_fetching());
     group
 }
 
 /// Lets a process call for the first limit, and delivers messages only until it has its reply.
 fn meanwhile(group: &mut Group, process: usize, operation: Operation) -> Reply {
-    let call = Call { limit: limit(LIMITS[0]), now_ms: None, operation };
+    let call = ClusterCall { limit: limit(LIMITS[0]), now_ms: None, operation };
     group.next_call += 1;
     group.inputs.push_back((process, Input::Call(group.next_call, call, u64::MAX)));
     while group.replies.is_empty() && !group.inputs.is_empty() {
@@ -80,7 +80,7 @@ fn slices_start_again_if_the_session_outlasts_its_connection() {
 }
 
 #[test]
-fn the_next_decider_can_leave_with_half_of_the_slices() {
+fn the_next_leader_can_leave_with_half_of_the_slices() {
     let mut group = moving();
     let whole = group.nodes[0].session;
     group.inputs.push_front((1, Input::Leave));

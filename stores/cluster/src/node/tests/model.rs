@@ -1,8 +1,8 @@
 //! A process does what the model in `tests/cluster-model` says, step by step.
 
 use super::group::id;
-use crate::book::{Room, State as Taken};
-use crate::call::{Call, Limit, Operation, Reply, StoredKey};
+use crate::book::{SizeBudget, State as Taken};
+use crate::call::{ClusterCall, Limit, Operation, Reply, StoredKey};
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
 use cluster_model::{Contact, Faults, Health, Kind, LIMIT, PROCESSES, State, Step, Without, new_place};
@@ -114,7 +114,7 @@ impl Both {
         self.processes[process].call = Some(self.calls);
         self.input(
             process,
-            Input::Call(self.calls, Call { limit: self.limit.clone(), now_ms: None, operation }, u64::MAX),
+            Input::Call(self.calls, ClusterCall { limit: self.limit.clone(), now_ms: None, operation }, u64::MAX),
         )
     }
 
@@ -165,7 +165,9 @@ impl Both {
                     // A process keeps them until it decides.
                     (Kind::Ask | Kind::Undo, mode) => mode != cluster_model::Mode::Waiting,
                     // The answer to a Hello never overtakes a Probe.
-                    (Kind::Probe, cluster_model::Mode::Following { decider, .. }) if decider == message.from => false,
+                    (Kind::Probe, cluster_model::Mode::Following { decider: leader, .. }) if leader == message.from => {
+                        false
+                    }
                     // In the model everybody knows who leaves. Here an older message does not say it.
                     (Kind::Hello | Kind::Probe, _) => {
                         is_current || !(sender.is_leaving || sender.health == Health::Stopped)
@@ -181,9 +183,9 @@ impl Both {
         let before = self.model.clone();
         // A message of a new session shows that the decider has started it.
         if let Step::Receive(message) = step
-            && let cluster_model::Mode::Following { decider, session } =
+            && let cluster_model::Mode::Following { decider: leader, session } =
                 self.model.processes[usize::from(message.to)].mode
-            && decider == message.from
+            && leader == message.from
             && session < message.session
         {
             self.model = self.model.after(Step::LoseDecider(message.to.into()), &RULES);
@@ -201,8 +203,8 @@ impl Both {
             Step::SendHello(from, to) => self.send(from, to, Kind::Hello),
             Step::SendProbe(from, to) => self.send(from, to, Kind::Probe),
             Step::Reset(process) | Step::LoseDecider(process) => {
-                if let cluster_model::Mode::Following { decider, .. } = before.processes[process].mode {
-                    self.reconnect(process, decider.into());
+                if let cluster_model::Mode::Following { decider: leader, .. } = before.processes[process].mode {
+                    self.reconnect(process, leader.into());
                 }
             }
             Step::NoticeEnd(process, other) => drop(self.reconnect(process, other)),
@@ -229,7 +231,7 @@ impl Both {
             Step::SendAsk(process) => drop(self.call(process, true)),
             Step::CallerLeaves(process) => {
                 let call = self.processes[process].call.take().expect("there is a caller");
-                self.input(process, Input::Gone(call));
+                self.input(process, Input::Cancel(call));
             }
             _ => {}
         }
@@ -242,7 +244,7 @@ impl Both {
             if self.model.processes[number].session != before.processes[number].session
                 && let Some(call) = self.processes[number].call.take()
             {
-                self.input(number, Input::Gone(call));
+                self.input(number, Input::Cancel(call));
             }
         }
     }
@@ -316,9 +318,9 @@ impl Both {
             let node = &self.processes[number].node;
             let mode = match expected.mode {
                 cluster_model::Mode::Waiting => Mode::Waiting,
-                cluster_model::Mode::Deciding => Mode::Deciding,
-                cluster_model::Mode::Following { decider, session } => {
-                    Mode::Following(self.id(decider.into()), session.into())
+                cluster_model::Mode::Deciding => Mode::Leading,
+                cluster_model::Mode::Following { decider: leader, session } => {
+                    Mode::Following(self.id(leader.into()), session.into())
                 }
             };
             assert_eq!((node.mode, node.session), (mode, expected.session.into()), "process {number}");
@@ -336,7 +338,8 @@ impl Both {
 
     /// Returns the permits of a process that another one counts.
     fn permits(&self, counting: usize, owner: usize) -> u64 {
-        let book = self.processes[counting].node.books.of(self.id(owner), &mut Room { bytes: 1_000, left_out: 0 });
+        let book =
+            self.processes[counting].node.books.of(self.id(owner), &mut SizeBudget { bytes: 1_000, left_out: 0 });
         let shares = book.iter().flat_map(|(_, shares)| shares);
         let count = |state: &Taken| if let Taken::Window(count) = state { *count } else { 0 };
         shares.flat_map(|(_, share)| share.states.iter().map(count)).sum()

@@ -49,7 +49,7 @@ pub(super) struct Network {
     pub(super) unanswered: u32,
     pub(super) quiet_from_ms: u64,
     /// How often a group of processes came apart.
-    pub(super) splits: u32,
+    pub(super) partitions: u32,
     pub(super) slice_bytes: usize,
     /// Whether every fourth process is of the first release.
     pub(super) is_mixed: bool,
@@ -87,7 +87,7 @@ impl Network {
             received: HashMap::new(),
             unanswered: 0,
             quiet_from_ms: u64::MAX,
-            splits: 0,
+            partitions: 0,
             slice_bytes: usize::MAX,
             is_mixed: true,
             groups: 1,
@@ -171,7 +171,7 @@ impl Network {
             |(at, &process): (usize, &usize)| !running[..at].iter().any(|&other| self.reaches(process, other));
         let groups = running.iter().enumerate().filter(|&each| is_first(each)).count().max(1);
         let groups = u32::try_from(groups).unwrap();
-        self.splits += groups.saturating_sub(self.groups);
+        self.partitions += groups.saturating_sub(self.groups);
         self.groups = groups;
     }
 
@@ -225,7 +225,7 @@ impl Network {
 
     /// Returns whether nobody else may have the book of a process: it decides, or it leaves and nobody decides.
     pub(super) fn is_needed(&self, process: usize) -> bool {
-        let decides = |process: usize| self.runs(process) && self.processes[process].node.mode == Mode::Deciding;
+        let decides = |process: usize| self.runs(process) && self.processes[process].node.mode == Mode::Leading;
         decides(process) || (self.processes[process].node.is_leaving && !self.alive().into_iter().any(decides))
     }
 
@@ -284,7 +284,7 @@ impl Network {
                     if self.now_ms.saturating_sub(20 * DEADLINE_MS) >= self.quiet_from_ms {
                         self.unanswered += 1;
                     }
-                    self.input(process, Input::Gone(id));
+                    self.input(process, Input::Cancel(id));
                 }
             }
             Event::Supervise => {

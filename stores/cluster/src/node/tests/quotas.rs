@@ -2,8 +2,8 @@
 
 use super::group::{Group, id};
 use super::rules::{key, later, limit, take};
-use crate::book::Room;
-use crate::call::{Action, Call, Limit, Operation, Reply};
+use crate::book::SizeBudget;
+use crate::call::{Action, ClusterCall, Limit, Operation, Reply};
 use crate::node::{Input, Mode, Node};
 use crate::random::Random;
 use ratelimit_core::{Decision, Policy, Records, driver};
@@ -179,7 +179,8 @@ fn a_call_whose_answer_was_lost_counts_once() {
         let charge = Action::Charge { cost: 50 };
         for (action, wait_ms) in [(charge, 41_000), (charge, 91_000), (Action::Release { cost: 20, at_ms }, 71_000)] {
             group.next_call += 1;
-            let call = Call { limit: limit.clone(), now_ms: None, operation: Operation::new(key("ada"), &[], action) };
+            let call =
+                ClusterCall { limit: limit.clone(), now_ms: None, operation: Operation::new(key("ada"), &[], action) };
             group.inputs.push_back((1, Input::Call(group.next_call, call, u64::MAX)));
             group.run(2);
             group.inputs.retain(|(to, _)| *to != 1);
@@ -224,7 +225,7 @@ fn backups_end_with_a_release_a_reset_and_a_sweep() {
 }
 
 #[test]
-fn an_older_decider_gets_no_new_call() {
+fn an_older_leader_gets_no_new_call() {
     let (mut group, limit) = (Group::new(2, 10), limit("5/hour"));
     assert_eq!([0, 1].map(|process| group.nodes[process].has_quotas()), [true, false]);
     for (limits, action) in [(&[][..], BLOCK), (&[], Action::Charge { cost: 1 }), (&[9], Action::Take { cost: 1 })] {
@@ -239,8 +240,8 @@ fn an_older_follower_is_refused_in_a_block_and_takes_over_the_counts() {
     let (mut group, limit) = (Group::new(2, 10), limit("5/hour"));
     act(&mut group, 0, &limit, Action::Charge { cost: 3 });
     act(&mut group, 0, &limit, BLOCK);
-    let refusal = take(&mut group, 1, &limit, "ada");
-    assert_eq!((refusal.retry_after_ms, refusal.blocked), (Some(900_000), false));
+    let error = take(&mut group, 1, &limit, "ada");
+    assert_eq!((error.retry_after_ms, error.blocked), (Some(900_000), false));
     group.step(0, Input::Leave);
     later(&mut group, 500);
     assert_eq!(take(&mut group, 1, &limit, "ada").remaining, 1);
@@ -282,13 +283,13 @@ fn compare(callers: usize, has_changes: bool) {
             if has_changes && step == 120 && callers == 1 {
                 restart(&mut group, 0);
             } else if has_changes && random.one_in(5) {
-                let decider = running(&group)[0];
-                group.nodes[decider].enter_waiting();
+                let leader = running(&group)[0];
+                group.nodes[leader].enter_waiting();
                 later(&mut group, 300);
             }
             let caller = *random.pick(&[2, 1, 0][..callers]);
             // Only a process with a share can give back.
-            if group.nodes[caller].books.of(id(caller), &mut Room { bytes: 1 << 20, left_out: 0 }).is_empty() {
+            if group.nodes[caller].books.of(id(caller), &mut SizeBudget { bytes: 1 << 20, left_out: 0 }).is_empty() {
                 grants[caller].clear();
             }
             let action = any_action(&mut random, &mut grants[caller]);
@@ -324,6 +325,6 @@ fn one_caller_gets_them_whoever_decides() {
 }
 
 #[test]
-fn a_new_decider_allows_no_more_than_one_limiter() {
+fn a_new_leader_allows_no_more_than_one_limiter() {
     compare(3, true);
 }

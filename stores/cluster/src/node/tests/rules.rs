@@ -55,14 +55,14 @@ fn a_process_that_leaves_in_order_degrades_nothing() {
 }
 
 #[test]
-fn the_decider_leaves_and_the_next_one_counts_for_all() {
+fn the_leader_leaves_and_the_next_one_counts_for_all() {
     let (mut group, limit) = (Group::new(3, 10), limit("sliding 4/hour"));
     for process in 0..3 {
         take(&mut group, process, &limit, "ada");
     }
     group.step(0, Input::Leave);
     later(&mut group, 300);
-    assert_eq!((group.nodes[0].mode, group.nodes[1].mode), (Mode::Left, Mode::Deciding));
+    assert_eq!((group.nodes[0].mode, group.nodes[1].mode), (Mode::Left, Mode::Leading));
     assert_eq!(take(&mut group, 2, &limit, "ada").remaining, 0);
     assert!(!take(&mut group, 1, &limit, "ada").is_allowed());
 }
@@ -103,15 +103,15 @@ fn a_process_searches_again_after_a_pause_and_decides_only_then() {
     assert_eq!(group.nodes[0].step(Input::Tick, group.now), [Output::Search]);
     assert_eq!(group.nodes[0].mode, Mode::Waiting);
     group.step(0, Input::Searched);
-    assert_eq!(group.nodes[0].mode, Mode::Deciding);
+    assert_eq!(group.nodes[0].mode, Mode::Leading);
 }
 
 #[test]
 fn policies_that_are_not_valid_are_refused_and_others_go_on() {
     let mut group = Group::new(2, 10);
-    let wrong = Limit::new("test", &[Policy::fixed_window(1, std::time::Duration::ZERO)]);
+    let invalid = Limit::new("test", &[Policy::fixed_window(1, std::time::Duration::ZERO)]);
     let call = Operation::Take { key: key("ada"), cost: 1 };
-    assert!(matches!(group.call(1, &wrong, None, call), Reply::Refused(_)));
+    assert!(matches!(group.call(1, &invalid, None, call), Reply::Refused(_)));
     assert!(take(&mut group, 1, &limit("1/s"), "ada").is_allowed());
 }
 

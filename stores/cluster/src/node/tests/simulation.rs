@@ -47,7 +47,7 @@ fn simulate(seed: u64, faults: Faults) {
         network.act(place, action);
         network.received.remove(&place);
     }
-    let (mut lost_deciders, mut is_new_alone) = (0, false);
+    let (mut lost_leaders, mut is_new_alone) = (0, false);
     // The processes that have had time to get the backups.
     let mut informed = network.alive();
     for _ in 0..12 {
@@ -62,7 +62,7 @@ fn simulate(seed: u64, faults: Faults) {
                     .collect::<Vec<_>>(),
             );
         }
-        lost_deciders += u32::from(one_fault(&mut network, faults));
+        lost_leaders += u32::from(one_fault(&mut network, faults));
         network.count_splits();
         let is_alone =
             |new: usize| !network.processes[new].is_paused && !informed.iter().any(|old| network.reaches(new, *old));
@@ -78,7 +78,7 @@ fn simulate(seed: u64, faults: Faults) {
     network.run_until(network.now_ms + 20_000);
     let received = network.received.clone();
     for ((limit, key), permits) in received {
-        let most = LIMIT * (1 + lost_deciders + network.splits);
+        let most = LIMIT * (1 + lost_leaders + network.partitions);
         assert!(permits <= most, "{permits} permits for key {key} of {limit}, allowed are {most}");
         if key == 3 {
             assert!(network.is_mixed || is_new_alone, "{permits} permits in a block or in debt, limit {limit}");
@@ -154,7 +154,7 @@ fn simulate_all(faults: Faults, usual: u64) {
     if let Some(seed) = asked.strip_prefix("seed=") {
         return simulate(seed.parse().expect("a seed is a number"), faults);
     }
-    for seed in 0..asked.parse().unwrap_or(usual) {
+    for seed in 0..in_flight.parse().unwrap_or(usual) {
         simulate(seed, faults);
     }
 }
@@ -165,6 +165,6 @@ fn harmless_faults_add_no_permits() {
 }
 
 #[test]
-fn each_crash_of_a_decider_and_each_split_adds_at_most_one_limit() {
+fn each_crash_of_a_leader_and_each_partition_adds_at_most_one_limit() {
     simulate_all(Faults::Any, 36);
 }

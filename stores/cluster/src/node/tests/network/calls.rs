@@ -1,7 +1,7 @@
 //! The callers of the simulated processes.
 
 use super::{DEADLINE_MS, Event, Network};
-use crate::call::{Action, Call, Operation, Reply, StoredKey};
+use crate::call::{Action, ClusterCall, Operation, Reply, StoredKey};
 use crate::node::{CallId, Input};
 
 impl Network {
@@ -28,7 +28,7 @@ impl Network {
 
     fn ask(&mut self, process: usize, id: CallId, (at, key): (usize, u8), limits: &[u64], action: Action) {
         let operation = Operation::new(StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), limits, action);
-        let call = Call { limit: self.limits[at].clone(), now_ms: None, operation };
+        let call = ClusterCall { limit: self.limits[at].clone(), now_ms: None, operation };
         self.input(process, Input::Call(id, call, u64::MAX));
     }
 

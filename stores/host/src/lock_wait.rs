@@ -17,7 +17,7 @@ const LATE: Duration = Duration::from_millis(100);
 pub(crate) type Owner = u64;
 
 /// The wait of one operation, which may take the lock several times.
-pub(crate) struct Patience {
+pub(crate) struct LockWait {
     wait: Duration,
     /// When the first pause began, and how long after that the last one ended.
     began: Option<Instant>,
@@ -28,9 +28,9 @@ pub(crate) struct Patience {
     busy: Option<&'static str>,
 }
 
-impl Patience {
-    pub(crate) fn new(wait: Duration) -> Patience {
-        Patience { wait, began: None, waited: Duration::ZERO, spins: 0, first_owner: None, busy: None }
+impl LockWait {
+    pub(crate) fn new(wait: Duration) -> LockWait {
+        LockWait { wait, began: None, waited: Duration::ZERO, spins: 0, first_owner: None, busy: None }
     }
 
     /// Notes that the lock has a new owner.
@@ -39,7 +39,7 @@ impl Patience {
     }
 
     /// Takes the owner at the end of the last failed wait, 0 if none. A single try has no other owner to compare with.
-    pub(crate) fn recall(&mut self, last: Owner) {
+    pub(crate) fn set_previous_owner(&mut self, last: Owner) {
         if self.wait.is_zero() && last != 0 {
             self.first_owner = Some(last);
         }
@@ -73,7 +73,7 @@ impl Patience {
     }
 
     /// Pauses before an attempt, if there is time for it; returns whether it did.
-    pub(crate) fn give_way(&mut self) -> bool {
+    pub(crate) fn yield_to_urgent(&mut self) -> bool {
         let has_time = self.waited + URGENT < self.wait;
         if has_time {
             self.sleep(MAX_PAUSE);
