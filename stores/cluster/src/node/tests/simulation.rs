@@ -20,7 +20,7 @@ enum Faults {
     /// What no caller notices: connections close, one link breaks, processes that do not decide crash or are paused, and
     /// processes leave in order.
     Harmless,
-    /// Anything, also a decider that crashes or is paused, and processes that cannot reach each other.
+    /// Anything, also a leader that crashes or is paused, and processes that cannot reach each other.
     Any,
 }
 
@@ -89,7 +89,7 @@ fn simulate(seed: u64, faults: Faults) {
     assert_eq!(network.unanswered, 0, "calls without an answer after all faults");
 }
 
-/// Lets one thing go wrong, or ends one. Returns whether a decider is lost.
+/// Lets one thing go wrong, or ends one. Returns whether a leader is lost.
 fn one_fault(network: &mut Network, faults: Faults) -> bool {
     let alive = network.alive();
     let process = *network.random.pick(&alive);
@@ -154,7 +154,7 @@ fn simulate_all(faults: Faults, usual: u64) {
     if let Some(seed) = asked.strip_prefix("seed=") {
         return simulate(seed.parse().expect("a seed is a number"), faults);
     }
-    for seed in 0..in_flight.parse().unwrap_or(usual) {
+    for seed in 0..asked.parse().unwrap_or(usual) {
         simulate(seed, faults);
     }
 }
