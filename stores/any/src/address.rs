@@ -1,4 +1,4 @@
-//! Which store an address names. This is the only place that reads a scheme.
+//! Parses store URLs. This is the only place that interprets a scheme.
 
 use percent_encoding::percent_decode_str;
 use ratelimit_shared::{OpenError, Store};
@@ -15,7 +15,7 @@ pub(crate) enum StoreUrl {
 }
 
 impl StoreUrl {
-    /// The message of an error shows nothing that could be a password.
+    /// Error messages never include a part of the URL that could be a password.
     pub(crate) fn parse(text: &str) -> Result<StoreUrl, OpenError> {
         let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
@@ -37,7 +37,7 @@ impl StoreUrl {
         }
     }
 
-    /// Returns the server or cluster at the address `text`.
+    /// Creates the Redis or cluster store for the URL `text`.
     #[cfg_attr(not(any(feature = "redis", feature = "cluster")), allow(unused_variables, reason = "there is none"))]
     pub(crate) fn connect(&self, text: &str) -> Result<Arc<dyn Store>, OpenError> {
         match self {

@@ -1,4 +1,4 @@
-//! A handle in WebAssembly without an operating system. It has `memory://`, and the stores that its binding brings.
+//! Handles in WebAssembly without an operating system. Only `memory://` and the binding's own stores are available.
 
 use crate::options::Options;
 use crate::source::{OpenBackend, OpenRequest, Source};
@@ -12,21 +12,21 @@ use core::str::FromStr;
 use ratelimit_core::driver::{Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity};
 use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock, Policy, Records};
 
-/// Has what a process would have: the clock, and the open limits, sorted.
+/// The state that is process-wide on other targets: the clock, and the open limits, sorted by identity.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Host {
     clock: Option<Clock>,
     limits: Rc<RefCell<Vec<Entry>>>,
-    /// The index of the limit that `forget_unused` visits next.
+    /// The index of the limit that `evict_unused` visits next.
     cursor: Rc<Cell<usize>>,
 }
 
 struct Entry {
-    /// Of the store, the name and the policies.
+    /// A hash of the store, the name and the policies.
     identity: [u8; 32],
     limit: Arc<Limit>,
     backend: Arc<dyn Backend>,
-    /// The same as the backend, for `memory://`.
+    /// For `memory://`: the backend under its concrete type.
     memory: Option<Arc<Limiter>>,
 }
 
@@ -44,7 +44,7 @@ impl fmt::Debug for Entry {
 }
 
 impl Host {
-    /// There is no thread for this, so each new limit visits three others. That outpaces the growth of the list.
+    /// There is no cleanup thread, so each new limit visits three others. That outpaces the growth of the list.
     fn evict_unused(&self, limits: &mut Vec<Entry>) {
         for _ in 0..3 {
             let index = self.cursor.get();
@@ -62,14 +62,14 @@ impl Host {
 }
 
 impl Options {
-    /// Sets the system's clock; without it time stands still. Clones of these options share their open limits.
+    /// Sets the system clock; without it, time stands still. Clones of these options share their open limits.
     pub fn host(mut self, clock: Clock) -> Options {
         self.host.clock = Some(clock);
         self
     }
 }
 
-/// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
+/// Returns a new handle of a limit. `text` is a URL, or with `own` the identity of a binding's store.
 pub(crate) fn open_url(
     text: &str,
     own: Option<&dyn OpenBackend>,
@@ -119,7 +119,7 @@ impl Stored {
     }
 }
 
-/// A new queue belongs to this process.
+/// There is only one process, so a constant is enough.
 pub(crate) fn process_id() -> u32 {
     0
 }
@@ -134,7 +134,7 @@ pub(crate) fn validate(name: &str, policies: &[Policy], max_identities: u64) -> 
     if name.is_empty() { Err(OpenError::EmptyName) } else { Ok(()) }
 }
 
-/// What a limiter answers while its store has failed: `allow`, `deny` or `local`.
+/// How a limiter decides while its store has failed: `allow`, `deny` or `local`.
 #[derive(Clone, Copy, Debug)]
 pub struct OnStoreError(OnFailure);
 

@@ -1,4 +1,4 @@
-//! The handle as bindings use it. `methods` has what Rust programs call.
+//! The handle, and the hidden API that bindings call. The API for Rust programs is in `methods`.
 
 use crate::system::{Stored, process_id};
 use alloc::sync::Arc;
@@ -11,11 +11,14 @@ use ratelimit_core::driver::{
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
 
-/// A rate limiter in any store. A clone is the same handle.
+/// A rate limiter backed by any store: memory, a file, Redis or a cluster.
 ///
-/// While the store is busy, a limiter in this process decides. While it has failed,
-/// [`on_store_error`](crate::Options::on_store_error) does. Both are counted in [`stats`](Handle::stats) and logged. A
-/// handle works in the child of a fork too.
+/// Create one with [`Options::open`](crate::Options::open). It is thread-safe, and clones refer to the same limiter. It
+/// keeps working in the child of a fork.
+///
+/// If the store is only busy, the local fallback (an in-memory limiter with the same policies) decides. If the store
+/// has failed, [`on_store_error`](crate::Options::on_store_error) applies, and the default is to fail open. Both cases
+/// are logged and counted in [`stats`](Handle::stats).
 #[derive(Clone)]
 pub struct Handle(pub(crate) Kind);
 
@@ -27,7 +30,7 @@ pub(crate) enum Kind {
 
 #[doc(hidden)]
 impl Handle {
-    /// Returns the limiter if it has no store. A check calls it directly.
+    /// Returns the in-memory limiter if there is no store, so that a check can call it directly.
     #[inline(always)]
     #[must_use]
     pub fn memory(&self) -> Option<&Limiter> {
@@ -37,7 +40,7 @@ impl Handle {
         }
     }
 
-    /// Begins an operation. `at_ms` replaces the store's clock.
+    /// Starts an operation. `at_ms` overrides the store's clock.
     pub fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
         match &self.0 {
             Kind::Memory(limiter) => Call::done(apply_in_memory(limiter, operation, at_ms).map_err(CallError::from)),
@@ -45,7 +48,7 @@ impl Handle {
         }
     }
 
-    /// Begins a valid operation that fails if its store does.
+    /// Starts a validated operation without fallback: a store failure is returned as an error.
     pub fn start_strict(&self, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
         match &self.0 {
             Kind::Memory(_) => self.start(operation, None),
@@ -53,7 +56,7 @@ impl Handle {
         }
     }
 
-    /// Begins a check, or without `take` a peek.
+    /// Starts a check, or a peek if `take` is false.
     pub fn decide(
         &self,
         key: KeyRef<'_>,
@@ -65,7 +68,7 @@ impl Handle {
         call.map(|reply| reply.map(Reply::decision))
     }
 
-    /// Begins to check each key in order.
+    /// Starts a check of each key, in the order given.
     pub fn start_many<K: AsKey>(
         &self,
         keys: &[K],
@@ -83,7 +86,7 @@ impl Handle {
         }
     }
 
-    /// Begins to wait for permits. The call has its place in the queue when this returns.
+    /// Starts waiting for permits. The call already has its place in the queue when this returns.
     pub fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
         match &self.0 {
             Kind::Memory(limiter) => {
@@ -97,7 +100,7 @@ impl Handle {
         }
     }
 
-    /// Begins to wait until a write has worked.
+    /// Starts waiting until a write to the store succeeds.
     pub fn start_ready(&self, timeout: Option<Duration>) -> Call<Result<(), CallError>> {
         match &self.0 {
             Kind::Memory(_) => Call::done(Ok(())),
@@ -113,7 +116,7 @@ impl Handle {
         }
     }
 
-    /// Returns whether both are known to have the same counts.
+    /// Returns whether both handles are known to share their counters.
     #[must_use]
     pub fn shares_counts_with(&self, other: &Handle) -> bool {
         match (&self.0, &other.0) {
@@ -125,10 +128,12 @@ impl Handle {
 }
 
 impl Handle {
-    /// Does the same as [`with_limits`](Handle::with_limits), for policies.
+    /// Returns a view: a handle that shares this one's counters, but enforces the limits of `policies`.
+    ///
+    /// [`with_limits`](Handle::with_limits) takes a policy string instead.
     ///
     /// # Errors
-    /// If a number is out of range, or more than the limits of windows differs.
+    /// If a number is out of range, or the policies differ from the handle's in anything but the limits of windows.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Handle, CallError> {
         Ok(match &self.0 {
             Kind::Memory(limiter) => Arc::new(limiter.with_policies(policies)?).into(),
@@ -136,7 +141,7 @@ impl Handle {
         })
     }
 
-    /// Returns the decisions of this handle, counted since it was opened.
+    /// Returns statistics on this handle's decisions since it was opened.
     #[must_use]
     pub fn stats(&self) -> Stats {
         match &self.0 {
@@ -145,7 +150,8 @@ impl Handle {
         }
     }
 
-    /// Ends the waiting calls of this handle, and lets later ones fail at once. All other calls go on.
+    /// Cancels this handle's waiting [`consume`](Handle::consume) calls, and makes later ones fail immediately. Other
+    /// operations keep working.
     pub fn close(&self) {
         match &self.0 {
             Kind::Memory(limiter) => limiter.close(),
@@ -153,7 +159,7 @@ impl Handle {
         }
     }
 
-    /// Returns the name. It is empty for a limiter without a store.
+    /// Returns the limiter's name, which is empty if it has no store.
     #[must_use]
     pub fn name(&self) -> &str {
         match &self.0 {

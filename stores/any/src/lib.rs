@@ -1,24 +1,29 @@
-//! One rate limiter over every store. One setting chooses the store, and the program stays the same.
+//! Distributed rate limiting with one API for every store: memory, a file, Redis or a cluster.
+//!
+//! [`Handle`] is the limiter and [`Options`] configures it. A URL selects the store, so the same code runs in tests and
+//! in production.
 //!
 //! ```
-//! use ratelimit_any::Handle;
+//! use ratelimit_any::{OnStoreError, Options, Policy};
 //!
 //! let store = std::env::var("LIMITS").unwrap_or_else(|_| "memory://".to_owned());
-//! let limiter = Handle::open("100/minute", "api", &store)?;
+//! // `Local` keeps limiting in this process if the store fails. The default fails open.
+//! let options = Options::new().name("api").address(&store).on_store_error(OnStoreError::Local);
+//! let limiter = options.open(&Policy::parse_stack("100/minute")?)?;
 //! // In async code: limiter.check("ada").await
 //! assert!(limiter.check("ada").wait().is_allowed());
-//! # Ok::<(), ratelimit_any::OpenError>(())
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! | address | shared by | feature |
+//! | URL | shared by | feature |
 //! |---|---|---|
 //! | `memory://` | the handles of this process | |
 //! | `file:///run/app/limits` | the processes of this machine | `folder` |
-//! | `redis://cache:6379` | all that reach the server | `redis` |
+//! | `redis://cache:6379` | all processes that reach the server | `redis` |
 //! | `cluster://a:7946,b:7946?listen=0.0.0.0:7946&secret_file=/run/secret` | connected processes | `cluster` |
 //!
-//! All features are on by default. The crate starts two threads for connections and timers at their first use, so it works
-//! with every async runtime and without one.
+//! All features are enabled by default. The crate starts its own two threads for connections and timers on first use,
+//! so it works with any async runtime, or none.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(target_os = "unknown", no_std)]

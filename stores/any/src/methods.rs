@@ -1,4 +1,4 @@
-//! The methods of a handle for Rust programs.
+//! The API of a handle for Rust programs.
 
 use crate::handle::Handle;
 use crate::options::Options;
@@ -9,41 +9,44 @@ use ratelimit_core::{AsKey, Decision, Decisions, Policy};
 use ratelimit_shared::{CallError, OpenError};
 use std::time::Duration;
 
-/// Each call returns a [`Pending`] answer. It is a [`CallError`] if a cost is not in `1 ..= 2^32-1`, or the store can only
-/// count single calls. A store that fails causes no error.
+/// Each operation returns a [`Pending`] result. It is a [`CallError`] if a cost is not in `1 ..= 2^32-1`, or if the
+/// store only supports checks of cost 1. A store failure is not an error: [`on_store_error`](Options::on_store_error)
+/// handles it.
 impl Handle {
-    /// Opens a limit such as `"100/minute"` at an address, with default [`Options`].
+    /// Opens a limiter for a policy string such as `"100/minute"`, in the store at the URL `address`.
     ///
-    /// Equal arguments mean the same counts. Opening them again is cheap, so a handler can do it for each request.
+    /// It uses the default [`Options`], so it fails open. In production, set [`Options::on_store_error`].
+    ///
+    /// Handles opened with equal arguments share their counters. Reopening is cheap enough to do for each request.
     ///
     /// # Errors
-    /// As for [`Options::open`].
+    /// If the policy string, the name or the URL is invalid, or the directory of a file store cannot be used.
     pub fn open(limit: &str, name: &str, address: &str) -> Result<Handle, OpenError> {
         Options::new().name(name).address(address).open(&Policy::parse_stack(limit)?)
     }
 
-    /// Decides now, and takes one permit if allowed.
+    /// Takes one permit for `key` if the limit allows it. Does not wait for permits.
     pub fn check(&self, key: impl AsKey) -> Pending<Decision> {
         let call = self.start(Operation::Decide { key: key.as_key(), cost: 1, take: true }, None);
         call.map(|reply| reply.expect("every store can take one permit").decision()).into()
     }
 
-    /// Decides now, and takes `cost` permits if allowed.
+    /// Takes `cost` permits for `key` if the limit allows all of them. Does not wait for permits.
     pub fn check_cost(&self, key: impl AsKey, cost: u64) -> Pending<Result<Decision, CallError>> {
         self.decide(key.as_key(), cost, true, None).into()
     }
 
-    /// Checks each key in order. A key that is repeated is checked again.
+    /// Checks each key in the order given, and returns one decision per key. A repeated key is checked again.
     pub fn check_many<K: AsKey>(&self, keys: &[K], cost: u64) -> Pending<Result<Vec<Decision>, CallError>> {
         self.start_many(keys, cost, None).into()
     }
 
-    /// Returns the decision that [`check`](Handle::check) would make, and takes nothing.
+    /// Returns the decision that [`check`](Handle::check) would make, without taking a permit.
     pub fn peek(&self, key: impl AsKey) -> Pending<Result<Decision, CallError>> {
         self.peek_cost(key, 1)
     }
 
-    /// Returns the decision that [`check_cost`](Handle::check_cost) would make, and takes nothing.
+    /// Returns the decision that [`check_cost`](Handle::check_cost) would make, without taking permits.
     pub fn peek_cost(&self, key: impl AsKey, cost: u64) -> Pending<Result<Decision, CallError>> {
         self.decide(key.as_key(), cost, false, None).into()
     }
@@ -53,26 +56,27 @@ impl Handle {
         self.start(Operation::Remaining(key.as_key()), None).map(|reply| reply.map(Reply::permits)).into()
     }
 
-    /// Gives back what an allowed decision took, to the limiter that counted it; returns the permits.
+    /// Refunds the permits of an allowed decision to whoever counted them, the store or the local fallback. Returns the
+    /// number of permits refunded.
     pub fn refund(&self, key: impl AsKey, decision: &Decision) -> Pending<Result<u32, CallError>> {
         let refund = Operation::Refund { key: key.as_key(), decision: *decision };
         self.start(refund, None).map(|reply| reply.map(Reply::permits)).into()
     }
 
-    /// Forgets a key for all processes; returns whether it was stored. It warns if the store cannot be used.
+    /// Resets a key for all processes, and returns whether it was stored. Logs a warning if the store is unavailable.
     pub fn reset(&self, key: impl AsKey) -> Pending<Result<bool, CallError>> {
         self.start(Operation::Reset(key.as_key()), None).map(|reply| Ok(reply?.count() > 0)).into()
     }
 
-    /// Forgets every key for all processes. It warns if the store cannot be used.
+    /// Resets every key for all processes. Logs a warning if the store is unavailable.
     pub fn clear(&self) -> Pending<Result<(), CallError>> {
         self.start(Operation::Clear, None).map(|reply| reply.map(drop)).into()
     }
 
-    /// Waits until `cost` permits are taken, at most for `timeout`; with `None` for ever.
+    /// Waits until `cost` permits are available and takes them. A `timeout` of `None` waits indefinitely.
     ///
-    /// The calls of a process get their permits in the order in which they came. It fails with [`CallError::Wait`] if the
-    /// handle is closed or too many calls wait.
+    /// Calls within one process are served FIFO. Fails with [`CallError::Wait`] if the handle is closed or
+    /// [`max_waiters`](Options::max_waiters) calls are already waiting.
     pub fn consume(
         &self,
         key: impl AsKey,
@@ -82,17 +86,19 @@ impl Handle {
         self.wait(key.as_key(), cost, timeout).into()
     }
 
-    /// Waits until a write to the store has worked, for start-up and health checks. After the timeout it fails with
-    /// [`CallError::NotReady`], which has the cause.
+    /// Waits until a write to the store succeeds, for startup and health checks. After the timeout it fails with
+    /// [`CallError::NotReady`], which carries the cause.
     pub fn ready(&self, timeout: Duration) -> Pending<Result<(), CallError>> {
         self.start_ready(Some(timeout)).into()
     }
 }
 
-/// If the store fails, `charge`, `settle` and `block` go to the limiter of this process or are lost, as
-/// [`on_store_error`](crate::Options::on_store_error) says. A store of your own does not have them.
+/// If the store fails, `charge`, `settle` and `block` are applied to the local fallback or lost, depending on
+/// [`on_store_error`](crate::Options::on_store_error). Custom stores do not support them.
 impl Handle {
-    /// Returns a view: a handle of the same counts, which judges them by other limits. It is cheap enough for each request.
+    /// Returns a view: a handle that shares this one's counters, but enforces the limits in the policy string `text`.
+    ///
+    /// Use it for per-customer plans. It is cheap enough to create for each request.
     ///
     /// ```
     /// let api = ratelimit_any::Handle::open("sliding 50/day", "plans", "memory://")?;
@@ -102,37 +108,48 @@ impl Handle {
     /// ```
     ///
     /// # Errors
-    /// If the text is no limit, or differs from the handle's in more than the limits of windows. A bucket must be equal.
+    /// If the policy string is invalid, or differs from the handle's in anything but the limits of windows. A token
+    /// bucket must be identical.
     pub fn with_limits(&self, text: &str) -> Result<Handle, CallError> {
         self.with_policies(&Policy::parse_stack(text)?)
     }
 
-    /// Books a cost that is known only afterwards, as [`Limiter::charge`](ratelimit_core::Limiter::charge) does.
+    /// Records a cost that is known only afterwards, even if it exceeds the limit.
+    ///
+    /// A token bucket carries the debt until it has refilled; a window drops it when it ends. See
+    /// [`Limiter::charge`](ratelimit_core::Limiter::charge).
     pub fn charge(&self, key: impl AsKey, cost: u64) -> Pending<Result<Decision, CallError>> {
         self.start_charge(key.as_key(), cost, None).into()
     }
 
-    /// Corrects what a decision took to the true cost, as [`Limiter::settle`](ratelimit_core::Limiter::settle) does.
-    /// Returns the change: negative if permits came back.
+    /// Corrects the cost of an earlier decision to the actual `cost`, by charging or releasing the difference.
+    ///
+    /// Call it once per decision. Returns the change, which is negative if permits were released. See
+    /// [`Limiter::settle`](ratelimit_core::Limiter::settle).
     pub fn settle(&self, key: impl AsKey, decision: &Decision, cost: u64) -> Pending<Result<i64, CallError>> {
         self.start_settle(key.as_key(), decision, cost, None).into()
     }
 
-    /// Lets nothing pass for a key for `ms` milliseconds, as [`Limiter::block`](ratelimit_core::Limiter::block) does.
+    /// Denies every check of `key` for `ms` milliseconds, from 1 ms to 366 days.
+    ///
+    /// Blocks neither add up nor get shorter. See [`Limiter::block`](ratelimit_core::Limiter::block).
     pub fn block(&self, key: impl AsKey, ms: u64) -> Pending<Result<Decision, CallError>> {
         self.start_block(key.as_key(), ms, None).into()
     }
 }
 
-/// Checks several limiters in any stores, each with a key and a cost. Either all permits are taken, or none: see
-/// [`ratelimit_core::check_all`]. It begins when it is awaited.
+/// Checks several limiters, each with its own key and cost, and takes either all permits or none.
+///
+/// The limiters can use different stores. Nothing happens until the result is awaited. See
+/// [`ratelimit_core::check_all`].
 pub fn check_all(parts: &[Part<'_>]) -> Pending<Result<Decisions, CallError>> {
     Handle::start_check_all(parts, None).into()
 }
 
-/// Waits until all parts are allowed at the same time, at most for `timeout`; with `None` for ever.
+/// Waits until all parts are allowed at the same time, and takes their permits. A `timeout` of `None` waits
+/// indefinitely.
 ///
-/// It holds no permits while it waits, and such calls have no order among them.
+/// It holds no permits while it waits. Such calls are not served FIFO.
 pub fn consume_all(parts: &[Part<'_>], timeout: Option<Duration>) -> Pending<Result<Decisions, CallError>> {
     Handle::start_consume_all(parts, timeout).into()
 }

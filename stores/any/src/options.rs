@@ -15,13 +15,13 @@ use ratelimit_core::{Clock, Error, Field, Policy};
 #[cfg(not(target_os = "unknown"))]
 use {ratelimit_shared::Store, std::path::PathBuf};
 
-/// The longest duration as text: each language can write it exactly.
+/// The longest duration that an option string can give. Every language represents it exactly.
 const MAX_MS: u64 = (1 << 52) - 1;
 
-/// How an option is read from text.
+/// How an option is parsed from a string.
 #[derive(Clone, Copy)]
 enum Setter {
-    /// An integer from 0 to this one.
+    /// An integer from 0 to the given maximum.
     Integer(u64, fn(&mut Settings, u64)),
     Text(fn(Options, &str) -> Result<Options, OpenError>),
 }
@@ -40,12 +40,12 @@ const OPTIONS: &[(&str, Setter)] = &[
     ("lockout_ms", Setter::Text(|options, text| Ok(options.lockout_ms(parse_lockout(text)?)))),
 ];
 
-/// Options of a [`Handle`], with defaults. Every store accepts every option, so a program can change its address alone.
+/// A builder for a [`Handle`]. Every store accepts every option, so switching stores only takes a different URL.
 ///
 /// ```
 /// use ratelimit_any::{OnStoreError, Options, Policy};
 ///
-/// let options = Options::new().name("login").address("memory://").on_store_error(OnStoreError::Deny);
+/// let options = Options::new().name("login").address("memory://").on_store_error(OnStoreError::Local);
 /// let limiter = options.open(&Policy::parse_stack("sliding 5/minute")?)?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -65,115 +65,123 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Returns the defaults. Without a store the limiter is in memory, and shares its counts with no other one.
+    /// Returns the default options. Without a store, the limiter is in memory and has its own counters.
     pub fn new() -> Options {
         Options::default()
     }
 
-    /// Sets the name. Limiters with equal store, name and policies share their counts. A store needs one.
+    /// Sets the name, which is required with a store. Limiters with the same store, name and policies share their
+    /// counters.
     pub fn name(mut self, name: &str) -> Options {
         self.name = name.to_owned();
         self
     }
 
-    /// Sets the store by its address: `memory://`, `file://`, `redis://` or `cluster://`.
+    /// Selects the store by URL: `memory://`, `file://`, `redis://` or `cluster://`.
     pub fn address(self, address: &str) -> Options {
         self.source(Source::Url(address.trim().to_owned()))
     }
 
-    /// Sets a folder as the store. Unlike with `file://`, the file is closed as soon as the handle is dropped.
+    /// Selects the file store in the directory `path`. Unlike with `file://`, the file is closed as soon as the handle
+    /// is dropped.
     #[cfg(not(target_os = "unknown"))]
     pub fn folder(self, path: impl Into<PathBuf>) -> Options {
         self.source(Source::Folder(path.into()))
     }
 
-    /// Sets a store that you have made, such as a cluster or an [`Increment`](crate::Increment).
+    /// Selects a store that you created yourself, such as a cluster or an [`Increment`](crate::Increment).
     #[cfg(not(target_os = "unknown"))]
     pub fn store(self, store: Arc<dyn Store>) -> Options {
         self.source(Source::Store(store))
     }
 
-    /// Sets a function as the store, which the caller runs when a call asks for it.
+    /// Selects a function store. The binding runs the function whenever a call requests it.
     #[doc(hidden)]
     #[cfg(not(target_os = "unknown"))]
     pub fn function(self) -> Options {
         self.source(Source::Function)
     }
 
-    /// Sets a store of a binding. `open` gets the name and the policies, again in the child of a fork.
+    /// Selects a binding's own store. `open` receives the name and the policies, and is called again in the child of a
+    /// fork.
     ///
-    /// `identity` must be unique in this process. As with an address, its handles of equal name and policies share
-    /// their queue, and the counts that are made without the store.
+    /// `identity` must be unique in this process. As with a URL, handles with the same name and policies share their
+    /// queue and their local fallback.
     #[doc(hidden)]
     pub fn backend(
         self,
         identity: &str,
         open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
-        // No address begins with a space.
+        // No URL starts with a space, so this cannot collide with one.
         self.source(Source::Backend(Arc::new(open), String::from(" ") + identity))
     }
 
-    /// Lets a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks in the block do not extend it.
+    /// Makes a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks during the block do not extend
+    /// it.
     pub fn lockout_ms(mut self, lockout_ms: u64) -> Options {
         self.settings.lockout_ms = Some(lockout_ms);
         self
     }
 
-    /// Sets how long a call may wait for the store, connecting included. Default: one second.
+    /// Sets how long a call may wait for the store, including the time to connect. Default: one second.
     pub fn deadline(mut self, deadline: Duration) -> Options {
         self.settings.deadline_ms = timeout_ms(Some(deadline));
         self
     }
 
-    /// Creates no folder and no file. One that an operator owns would stop the service.
+    /// Never creates the directory or file of a file store. If an operator's account owned them, the service could not
+    /// open them.
     #[doc(hidden)]
     pub fn existing_only(mut self) -> Options {
         self.settings.creates = false;
         self
     }
 
-    /// Sets what a check answers while the store has failed. Default: it is allowed.
+    /// Sets how checks are decided while the store has failed. Default: `allow`, which fails open.
+    ///
+    /// Use `local` in production, so that each process keeps enforcing the limit during an outage.
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> Options {
         self.settings.on_failure = on_store_error.into();
         self
     }
 
-    /// Sets how long a denied key is denied without asking a store behind a network again. Default: one second.
+    /// Sets how long a denial from a remote store is cached, which saves a round trip for each repeated check. Default:
+    /// one second.
     pub fn refusal_memory(mut self, refusal_memory: Duration) -> Options {
         self.settings.refusal_memory_ms = timeout_ms(Some(refusal_memory));
         self
     }
 
-    /// Sets how many keys memory or a folder holds, and this process while it decides without its store. Default: 100,000.
+    /// Sets the maximum number of keys in memory, in the file store and in the local fallback. Default: 100,000.
     pub fn max_identities(mut self, max_identities: u64) -> Options {
         self.settings.max_identities = max_identities;
         self
     }
 
-    /// Sets how many calls of this process can [wait](Handle::consume). Default: 10,000.
+    /// Sets how many calls of this process can wait in [`consume`](Handle::consume) at once. Default: 10,000.
     pub fn max_waiters(mut self, max_waiters: u32) -> Options {
         self.settings.max_waiters = max_waiters;
         self
     }
 
-    /// Replaces the clock of decisions, for tests. Other processes use the store's clock.
+    /// Overrides the clock for decisions, for tests. Other processes still use the store's clock.
     pub fn clock(mut self, clock: impl Into<Clock>) -> Options {
         self.settings.clock = Some(clock.into());
         self
     }
 
-    /// Sets a function that receives warnings. By default they go to the crate `log`.
+    /// Sets a callback for warnings. By default they go to the `log` crate.
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> Options {
         self.settings.warn = Arc::new(warn);
         self
     }
 
-    /// Sets an option from text, as a file of settings has it: `name`, `store`, `deadline_ms`, `on_store_error`,
-    /// `refusal_memory_ms`, `max_identities`, `max_waiters` or `lockout_ms`.
+    /// Sets an option by name from a string, as read from a configuration file: `name`, `store`, `deadline_ms`,
+    /// `on_store_error`, `refusal_memory_ms`, `max_identities`, `max_waiters` or `lockout_ms`.
     ///
     /// # Errors
-    /// If the option is unknown or its value is wrong.
+    /// If the option is unknown or its value is invalid.
     pub fn set(mut self, name: &str, value: &str) -> Result<Options, OpenError> {
         match setter(name)? {
             Setter::Text(set) => set(self, value),
@@ -189,7 +197,7 @@ impl Options {
         }
     }
 
-    /// Returns the greatest value of an option that is an integer from 0.
+    /// Returns the maximum of an integer option whose range starts at 0, and `None` for any other option.
     ///
     /// # Errors
     /// If the option is unknown.
@@ -198,10 +206,10 @@ impl Options {
         Ok(if let Setter::Integer(greatest, _) = setter(name)? { Some(greatest) } else { None })
     }
 
-    /// Opens a limiter. It returns at once, also if a server cannot be reached: see [`Handle::ready`].
+    /// Opens a limiter. Returns immediately, even if the server is unreachable; [`Handle::ready`] waits for it.
     ///
     /// # Errors
-    /// If a policy, the name or the address is wrong, or a folder cannot be used.
+    /// If a policy, the name or the URL is invalid, or the directory of a file store cannot be used.
     pub fn open(&self, policies: &[Policy]) -> Result<Handle, OpenError> {
         let request = OpenRequest {
             name: &self.name,
@@ -227,7 +235,7 @@ impl Options {
     }
 }
 
-/// Warns of options of the limiter in the address of a server, which ignores those that it does not know.
+/// Warns about limiter options in a Redis URL, where unknown options are silently ignored.
 #[cfg(not(target_os = "unknown"))]
 pub(crate) fn warn_of_misplaced_options(address: &str, request: &OpenRequest<'_>) {
     let query = address.rsplit_once('?').map_or("", |(_, query)| query);
@@ -246,7 +254,7 @@ fn setter(name: &str) -> Result<Setter, OpenError> {
     })
 }
 
-/// Reads a number whose range core knows.
+/// Parses an integer. Core validates its range later.
 fn integer(field: Field, text: &str) -> Result<u64, Error> {
     let number: i128 = text.trim().parse().map_err(|_| Error::not_an_integer(field, text.to_owned()))?;
     u64::try_from(number).map_err(|_| Error::out_of_range(field, text.to_owned()))

@@ -1,4 +1,4 @@
-//! A call that can be awaited, or waited for in a thread.
+//! A call that can be awaited, or waited for by blocking the thread.
 
 use ratelimit_core::driver::Call;
 use ratelimit_shared::RuntimeThread;
@@ -11,9 +11,10 @@ use tokio::time::{Sleep, sleep};
 /// Separate from the runtime of the stores, so that timers work without free file descriptors.
 static TIMERS: RuntimeThread = RuntimeThread::new("ratelimit-timer", Builder::enable_time);
 
-/// A call that has begun. Write `.await` or [`.wait()`](Pending::wait) for its answer.
+/// A call in flight. Use `.await` or [`.wait()`](Pending::wait) to get its result.
 ///
-/// If it is dropped while it waits for its store or for permits, a check takes nothing. A charge or a block goes on.
+/// Dropping it cancels a check that is waiting for the store or for permits, and no permits are taken. A charge or a
+/// block still completes.
 #[derive(Debug)]
 #[must_use = "write .await or .wait() to get the answer"]
 pub struct Pending<T> {
@@ -22,7 +23,7 @@ pub struct Pending<T> {
 }
 
 impl<T: 'static> Pending<T> {
-    /// Blocks the thread until there is an answer.
+    /// Blocks the current thread until the result is available.
     pub fn wait(self) -> T {
         self.call.wait()
     }

@@ -1,4 +1,4 @@
-//! A handle in a process of an operating system, which can fork.
+//! Handles on a target with an operating system, where the process can fork.
 
 use crate::address::StoreUrl;
 use crate::handle::{Handle, Kind};
@@ -13,7 +13,7 @@ pub(crate) use crate::registry::open as open_url;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 pub(crate) use ratelimit_shared::{default_settings, process_id, validate};
 
-/// The process has the clock and the open limits itself.
+/// Empty, because the clock and the open limits are process-wide.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Host;
 
@@ -25,15 +25,15 @@ impl Host {
 
 pub(crate) struct Stored {
     pub(crate) supervisor: Arc<Supervisor>,
-    /// For a view: the handle that it was made from.
+    /// For a view: the handle that it was created from.
     original: Option<Arc<Stored>>,
-    /// The process that has opened it.
+    /// The ID of the process that opened it.
     process: u32,
-    /// Nothing for a limiter that the user has opened in another way.
+    /// `None` if the handle wraps a limiter that the user opened, which cannot be reopened.
     source: Option<Source>,
     /// Replaces the supervisor after a fork. Other threads may have held its locks, and its connections are the parent's.
     in_child: PerProcess<Supervisor>,
-    /// A pointer, so that the linker can leave the stores out of a program that opens none.
+    /// A function pointer, so that the linker can drop the stores from a program that opens none.
     reopen: fn(&Stored, &Source) -> Supervisor,
 }
 
@@ -98,13 +98,13 @@ impl Drop for Stored {
 
 #[doc(hidden)]
 impl Handle {
-    /// Returns whether other processes can share the counts.
+    /// Returns whether other processes can share the counters.
     #[must_use]
     pub fn is_shared(&self) -> bool {
         matches!(&self.0, Kind::Stored(stored) if stored.is_shared())
     }
 
-    /// Returns why a copy of the options in another process is not this limiter, if that is so.
+    /// Returns why the same options would not open this limiter in another process, or `None` if they would.
     #[must_use]
     pub fn why_not_portable(&self) -> Option<&'static str> {
         let in_memory = Some("its counts are in the memory of this process");
@@ -122,7 +122,7 @@ impl Handle {
     }
 }
 
-/// The handle uses the runtime of its caller, as the limiter does.
+/// Wraps a [`Shared`]. Like that limiter, the handle uses its caller's runtime.
 impl From<&Shared> for Handle {
     fn from(limiter: &Shared) -> Handle {
         Stored::new(Arc::clone(&limiter.0), None).into()

@@ -1,4 +1,4 @@
-//! True costs, blocks and the calls over several handles, as bindings use them.
+//! Charges, settlements, blocks and calls across several handles, in the form that bindings use.
 
 use crate::handle::Handle;
 use core::time::Duration;
@@ -31,7 +31,7 @@ impl Handle {
         call.map(|reply| reply.map(Reply::decision))
     }
 
-    /// Begins to give back all that a decision took, because another limit has refused its request.
+    /// Starts rolling back everything that a decision took, because another limit denied the request.
     pub fn start_undo(&self, key: KeyRef<'_>, decision: &Decision, at_ms: Option<u64>) -> Call<Result<u32, CallError>> {
         self.roll_back(key, *decision, at_ms, i64::MAX).map(|reply| reply.map(Reply::permits))
     }

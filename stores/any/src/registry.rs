@@ -1,5 +1,4 @@
-//! The limits that this process has opened by address. Opening one again is a look-up, so a program can do it for each
-//! call.
+//! The limits that this process has opened by URL. Reopening one is a map lookup, so a program can do it for each call.
 
 use crate::address::StoreUrl;
 use crate::options::warn_of_misplaced_options;
@@ -14,9 +13,9 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// How often unused limits are looked for.
+/// The interval between scans for unused limits.
 const CLEANUP_INTERVAL_MS: u64 = 1_000;
-/// How long a connection or a file stays open after it was found unused. With one round this is 10 s.
+/// How long a connection or file stays open after it was found unused. With one cleanup interval, this makes 10 s.
 const UNUSED_MS: u64 = 9_000;
 
 /// URL, name and policies.
@@ -24,7 +23,7 @@ type LimitId = (String, String, Vec<Policy>);
 type Stores = HashMap<String, Arc<dyn Store>>;
 
 static REGISTRY: PerProcess<Mutex<Registry>> = PerProcess::new();
-/// A cluster stays until the process ends. The child of a fork keeps it too: it joins by itself, and knows its parent.
+/// A cluster lives until the process exits. The child of a fork inherits it, so that it can join through its parent.
 static CLUSTERS: LazyLock<ArcSwap<Stores>> = LazyLock::new(ArcSwap::default);
 /// Whether a `memory://` handle was ever dropped. A program that keeps its handles gets no thread.
 static HAS_DROPPED: AtomicBool = AtomicBool::new(false);
@@ -39,9 +38,9 @@ struct Registry {
 
 struct Entry {
     limit: Arc<Limit>,
-    /// Nothing after it was closed.
+    /// `None` once closed.
     counts: Option<Counts>,
-    /// Set by a round that finds no handle, and cleared by each new handle.
+    /// Set by a cleanup that finds no handle, and cleared by each new handle.
     unused_since_ms: Option<u64>,
 }
 
@@ -55,7 +54,7 @@ fn with<T>(run: impl FnOnce(&mut Registry) -> T) -> T {
     run(&mut REGISTRY.get(Mutex::default).lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Returns a new handle of a limit. With `own` the text is the identity of a binding's store.
+/// Returns a new handle of a limit. `text` is a URL, or with `own` the identity of a binding's store.
 pub(crate) fn open(
     text: &str,
     own: Option<&dyn OpenBackend>,
@@ -65,7 +64,7 @@ pub(crate) fn open(
     if let Some(supervisor) = with(|registry| registry.limits.get_mut(&key)?.handle(request)) {
         return Ok(supervisor);
     }
-    // Without the lock, because opening can take long and can run the user's code for a warning.
+    // Outside the lock, because opening can be slow and can run the user's warning callback.
     let counts = match own {
         Some(open) => Counts::External { backend: open(request.name, request.policies)?, _store: None },
         None => open_counts(text, request)?,
@@ -95,7 +94,7 @@ fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenErro
     })
 }
 
-/// Returns the one server or cluster of an address.
+/// Returns the Redis or cluster store of a URL, which all its limits share.
 fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     if let StoreUrl::Cluster = address {
         // With the lock, because a process must not join twice.
@@ -113,7 +112,7 @@ fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     Ok(with(|registry| Arc::clone(registry.servers.entry(text.to_owned()).or_insert(server))))
 }
 
-/// Requests a round of [`close_unused`]. A thread runs it, and exits when no further round is needed.
+/// Schedules [`close_unused`] on a thread, which exits when no further cleanup is needed.
 fn close_later() {
     let close = || {
         loop {
@@ -135,7 +134,7 @@ fn close_later() {
     });
 }
 
-/// Closes what has been unused for long, and forgets limits without counters. Sweeps and drops run without the lock.
+/// Closes idle connections and files, and evicts limits without counters. Sweeps and drops run outside the lock.
 fn close_unused(now_ms: u64) {
     for (id, limit, counts) in with(|registry| registry.take_unused(now_ms)) {
         let is_needed = match &counts {
@@ -158,7 +157,7 @@ fn close_unused(now_ms: u64) {
 }
 
 impl Registry {
-    /// Returns the limits that may be forgotten, and moves their connections and files out of the registry.
+    /// Returns the limits that may be evicted, and moves their connections and files out of the registry.
     fn take_unused(&mut self, now_ms: u64) -> Vec<(Arc<LimitId>, Arc<Limit>, Option<Counts>)> {
         let mut unused = Vec::new();
         self.needs_cleanup = false;

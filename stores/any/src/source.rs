@@ -1,4 +1,4 @@
-//! Where the counts of a handle are, and how they are opened: at first, and again in the child of a fork.
+//! Where a handle's counters live, and how they are opened: initially, and again in the child of a fork.
 
 use crate::system::{Host, OpenError, open_url};
 use alloc::string::String;
@@ -15,7 +15,7 @@ use {
 
 #[derive(Clone)]
 pub(crate) enum Source {
-    /// The handles of a process with equal address, name and policies share their state.
+    /// A URL. Within a process, handles with the same URL, name and policies share their state.
     Url(String),
     #[cfg(not(target_os = "unknown"))]
     Folder(PathBuf),
@@ -24,22 +24,22 @@ pub(crate) enum Source {
     /// A function that the caller runs.
     #[cfg(not(target_os = "unknown"))]
     Function,
-    /// A store of a binding, such as Redis through the user's client, and what stands for its address.
+    /// A binding's own store, such as Redis through the user's client, and the identity that stands in for its URL.
     Backend(Arc<dyn OpenBackend>, String),
 }
 
-/// Returns the counts of a name and its policies.
+/// Opens the backend for a name and its policies. It is called again in the child of a fork.
 pub(crate) trait OpenBackend: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared {}
 
 impl<F: Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared> OpenBackend for F {}
 
-/// The limit that is opened.
+/// The parameters of the limit being opened.
 pub(crate) struct OpenRequest<'a> {
     pub(crate) name: &'a str,
     pub(crate) policies: &'a [Policy],
     pub(crate) settings: &'a Settings,
     pub(crate) host: &'a Host,
-    /// After a fork: the same counts as the parent process has opened them.
+    /// After a fork: the backend that the parent process opened.
     #[cfg(not(target_os = "unknown"))]
     pub(crate) inherited: Option<&'a Arc<dyn Backend>>,
 }
@@ -63,7 +63,7 @@ impl Source {
 }
 
 impl OpenRequest<'_> {
-    /// Returns the table of `memory://`. Its handles have their own clock and lockout.
+    /// Returns the table configuration for `memory://`. Each handle has its own clock and lockout.
     pub(crate) fn config(&self) -> Config {
         let Settings { max_identities, max_waiters, .. } = self.settings;
         Config::with_clock(self.policies, self.host.clock()).max_identities(*max_identities).max_waiters(*max_waiters)
@@ -77,7 +77,7 @@ impl OpenRequest<'_> {
         Ok(Arc::new(Limiter::from_config(config)?))
     }
 
-    /// Returns a new state for the handles of this limit.
+    /// Creates the state that the handles of this limit share.
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
     }
@@ -92,7 +92,7 @@ impl OpenRequest<'_> {
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn open_file_store(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {
-            // A child may have given up the rights to open the file again.
+            // A child may have dropped the privileges needed to reopen the file.
             Some(inherited) => Ok(Arc::clone(inherited)),
             #[cfg(feature = "folder")]
             None => ratelimit_host::open_backend(path, self.name, self.policies, self.settings),
@@ -106,7 +106,7 @@ impl OpenRequest<'_> {
     }
 }
 
-/// An address can contain a password, so it is not shown.
+/// A URL can contain a password, so it is not shown.
 impl fmt::Debug for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Source")

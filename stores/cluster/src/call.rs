@@ -1,17 +1,17 @@
-//! What a limiter asks of the cluster, and what it gets.
+//! The calls that a limiter makes to the cluster, and their replies.
 
 use ratelimit_core::{Decision, Error, KeyRef, Kind, Policy, Records, driver};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The name and the policies of a limiter, as text. Limiters with the same text share their counts.
+/// A limiter's policy string and name. Limiters for which both are equal share their counters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Limit(Arc<str>);
 
 impl Limit {
     pub(crate) fn new(name: &str, policies: &[Policy]) -> Limit {
         let policies: Vec<_> = policies.iter().map(ToString::to_string).collect();
-        // The text of a policy has no line break.
+        // A policy string never contains a line break.
         Limit(format!("{}\n{name}", policies.join("; ")).into())
     }
 
@@ -38,11 +38,11 @@ impl StoredKey {
     }
 }
 
-/// One operation on the counts of a limiter.
+/// One operation on a limiter's counters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterCall {
     pub(crate) limit: Limit,
-    /// Replaces the time of the process that decides. Only tests set it.
+    /// Overrides the leader's clock. Only tests set it.
     pub(crate) now_ms: Option<u64>,
     pub(crate) operation: Operation,
 }
@@ -66,18 +66,18 @@ pub(crate) enum Operation {
     Take { key: StoredKey, cost: u32 },
     /// Decides and takes nothing.
     Peek { key: StoredKey, cost: u32 },
-    /// Gives back what an allowed decision took at `at_ms`.
+    /// Refunds what an allowed decision took at `at_ms`.
     Refund { key: StoredKey, cost: u32, at_ms: u64 },
     /// Forgets a key.
     Reset { key: StoredKey },
     /// Forgets all keys of the limiter.
     Clear,
-    /// Only for a decider that knows quotas. `limits` has the limit of each policy in a view, and is otherwise empty.
+    /// Only for a leader that supports quotas. `limits` has the limit of each policy in a view, and is otherwise empty.
     Quota { key: StoredKey, limits: Vec<u64>, action: Action },
 }
 
 impl Operation {
-    /// Returns the form that all releases know, if there is one.
+    /// Uses the variant that all releases understand, if there is one.
     pub(crate) fn new(key: StoredKey, limits: &[u64], action: Action) -> Operation {
         match (limits, action) {
             ([], Action::Take { cost }) => Operation::Take { key, cost },
@@ -88,7 +88,7 @@ impl Operation {
     }
 }
 
-/// What is done with the counts of a key.
+/// An operation on the counters of one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Action {
     Take { cost: u32 },
@@ -100,7 +100,7 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// Returns the operation that core does for it.
+    /// Converts it to core's operation.
     pub(crate) fn in_core(self) -> driver::Operation<()> {
         let grant = |cost, at_ms| {
             let mut decision = Decision::default();
@@ -123,14 +123,14 @@ impl Action {
 pub(crate) enum Reply {
     /// To a check, a peek, a charge and a block.
     Decision(Decision),
-    /// To a refund and a release: the permits that were given back.
+    /// To a refund and a release: the number of permits returned.
     Refunded(u32),
     /// To [`Operation::Reset`]: whether the key was stored.
     Reset(bool),
     /// To [`Operation::Clear`].
     Cleared,
-    /// The process leaves the cluster and takes no more calls, its decider is too old for this one, or the policies are not valid.
+    /// The process is leaving the cluster, the leader's release is too old for this call, or the policies are invalid.
     Refused(&'static str),
-    /// The deadline passed before a decider could be asked.
+    /// The deadline passed before the call could be sent to a leader.
     NotSent,
 }

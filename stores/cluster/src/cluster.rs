@@ -1,4 +1,4 @@
-//! A process in a cluster, as a store for limiters.
+//! Cluster membership as a store for limiters.
 
 use crate::call::Limit;
 use crate::config::ClusterConfig;
@@ -14,16 +14,17 @@ use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// A process in a cluster. Its limiters share their counts with those of the other processes.
+/// This process's membership in a cluster. Its limiters share their counters with those of the other processes.
 ///
-/// A process joins once, and uses the cluster for all its limiters. Copies are the same cluster. When the last copy and the
-/// last limiter are dropped, the process leaves in the background; [`leave`](Cluster::leave) also waits for that.
+/// Join once per process, and use the cluster for all limiters. Clones refer to the same membership. When the last
+/// clone and the last limiter are dropped, the process leaves in the background. Call [`leave`](Cluster::leave) to wait
+/// for that.
 ///
-/// The child of a fork joins at its first call, as a new process.
+/// The child of a fork joins as a new member on its first call.
 #[derive(Clone)]
 pub struct Cluster(Arc<Inherited>);
 
-/// What the child of a fork takes from its parent.
+/// The state that the child of a fork inherits.
 struct Inherited {
     config: ClusterConfig,
     ip: IpAddr,
@@ -33,7 +34,7 @@ struct Inherited {
     own: PerProcess<Own>,
 }
 
-/// What each process has for itself.
+/// The state that is recreated after a fork.
 #[derive(Default)]
 struct Own {
     health: Arc<Health>,
@@ -47,11 +48,11 @@ impl fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// Joins the cluster. Returns at once: the other processes are searched in the background, and calls wait until they
-    /// are found. It is no error if none runs.
+    /// Joins the cluster. Returns immediately: peers are discovered in the background, and calls wait for that. It is
+    /// not an error if no peer is running.
     ///
     /// # Errors
-    /// If a value of the configuration is wrong, or the address to listen on cannot be used.
+    /// If the configuration is invalid, or the listen address cannot be bound.
     pub fn join(mut config: ClusterConfig) -> Result<Cluster, OpenError> {
         let runtime = config.runtime.take();
         let health = Arc::<Health>::default();
@@ -67,10 +68,11 @@ impl Cluster {
         self.joined().map_or_else(|_| self.last_address(), |joined| joined.address)
     }
 
-    /// Leaves the cluster: gives the counts of this process to the others, then closes its connections. Later calls fail.
+    /// Leaves gracefully: hands this process's counters to its peers, then closes its connections. Later calls are
+    /// store failures.
     ///
-    /// Returns true if another process confirmed the counts before the deadline, or no other one stays. Otherwise up to
-    /// one limit for each key may be granted again.
+    /// Returns true if a peer confirmed the counters before the deadline, or no peer remains. Otherwise up to one limit
+    /// per key may be granted again.
     pub async fn leave(&self, deadline: Duration) -> bool {
         self.0.has_left.store(true, Ordering::Relaxed);
         let joined = lock(&self.0.own.get(Own::default).joined).clone();

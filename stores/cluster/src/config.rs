@@ -1,4 +1,4 @@
-//! How a process joins a cluster.
+//! The configuration for joining a cluster.
 
 use crate::net::{Certificates, Tls};
 use ratelimit_core::{DEFAULT_MAX_IDENTITIES, Field};
@@ -7,10 +7,10 @@ use std::fmt;
 use std::net::SocketAddr;
 use tokio::runtime::Handle;
 
-/// Where processes of one machine find each other if their user gives no address.
+/// The default listen address, at which the processes of one machine find each other.
 pub(crate) const DEFAULT_LISTEN: &str = "127.0.0.1:7946";
 
-/// How a process joins a cluster.
+/// The configuration for joining a cluster: peers, listen address and authentication.
 ///
 /// ```
 /// use ratelimit_cluster::ClusterConfig;
@@ -42,8 +42,9 @@ impl fmt::Debug for ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Takes the addresses where other processes may listen, each a name or an IP address with a port. They are tried
-    /// again and again, so the list may contain processes that do not run yet, and this one.
+    /// Creates a configuration from the addresses where peers may listen, each a host name or IP address with a port.
+    ///
+    /// They are retried continually, so the list may include this process, and peers that are not running yet.
     pub fn new<A: Into<String>>(addresses: impl IntoIterator<Item = A>) -> ClusterConfig {
         ClusterConfig {
             addresses: addresses.into_iter().map(Into::into).collect(),
@@ -58,8 +59,8 @@ impl ClusterConfig {
         }
     }
 
-    /// Sets the IP address and port on which this process listens; by default 127.0.0.1:7946. If another process has the
-    /// port, a free one is used and the others are told.
+    /// Sets the IP address and port to listen on. Default: `127.0.0.1:7946`. If the port is taken, the process picks a
+    /// free one and announces it to its peers.
     #[must_use]
     pub fn listen(mut self, address: impl Into<String>) -> ClusterConfig {
         self.listen = address.into();
@@ -73,22 +74,23 @@ impl ClusterConfig {
         self
     }
 
-    /// Sets the IP address and port at which others reach this process. Only needed behind address translation.
+    /// Sets the IP address and port at which peers reach this process. Only needed behind NAT.
     #[must_use]
     pub fn announce(mut self, address: impl Into<String>) -> ClusterConfig {
         self.announce = Some(address.into());
         self
     }
 
-    /// Sets the secret that all processes of the cluster know: at least 32 random bytes. Connections are encrypted.
+    /// Sets the cluster's shared secret, at least 32 random bytes. Connections are then authenticated and encrypted
+    /// with TLS.
     #[must_use]
     pub fn secret(mut self, secret: impl Into<Vec<u8>>) -> ClusterConfig {
         self.secret = Some(secret.into());
         self
     }
 
-    /// Sets the certificate of this process, its private key and the authority of the cluster, as PEM text. Every process
-    /// with a certificate of this authority can join.
+    /// Enables mutual TLS with this process's certificate, its private key and the cluster's CA, in PEM format. Any
+    /// process with a certificate from that CA can join.
     #[must_use]
     pub fn certificates(
         mut self,
@@ -100,31 +102,32 @@ impl ClusterConfig {
         self
     }
 
-    /// Allows connections with other machines without a secret and without encryption. Everyone who reaches the port can
-    /// then read and change all counts.
+    /// Allows connections to other machines without authentication or encryption.
+    ///
+    /// Anyone who can reach the port can then read and change all counters.
     #[must_use]
     pub fn insecure(mut self, insecure: bool) -> ClusterConfig {
         self.insecure = insecure;
         self
     }
 
-    /// Sets how many keys of each limiter are stored if this process decides; by default
-    /// [`DEFAULT_MAX_IDENTITIES`]. Use the same number in all processes.
+    /// Sets the maximum number of keys per limiter while this process is the leader. Default:
+    /// [`DEFAULT_MAX_IDENTITIES`]. Use the same value in all processes.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> ClusterConfig {
         self.max_identities = max_identities;
         self
     }
 
-    /// Sets the tokio runtime for the connections. By default they have threads of their own, because the others take
-    /// a process for lost if its runtime is too busy to answer them.
+    /// Sets the tokio runtime for the connections. By default they run on a dedicated thread, because peers consider a
+    /// process lost if its runtime is too busy to respond.
     #[must_use]
     pub fn runtime(mut self, runtime: Handle) -> ClusterConfig {
         self.runtime = Some(runtime);
         self
     }
 
-    /// Checks all values. Returns the address to listen on, the one to announce, and the settings of TLS.
+    /// Validates the configuration. Returns the listen address, the announced address and the TLS settings.
     pub(crate) fn check(&self) -> Result<(SocketAddr, Option<SocketAddr>, Option<Tls>), OpenError> {
         let invalid = |text: String| Err(OpenError::Address(text));
         Field::MaxIdentities.judge(self.max_identities)?;

@@ -1,4 +1,4 @@
-//! The counts of one limiter: its operations become calls of the cluster.
+//! The cluster backend of one limiter, which turns its operations into cluster calls.
 
 use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
@@ -11,14 +11,14 @@ use std::future::ready;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// `clear` waits so long for a decider, or for the deadline if that is longer.
+/// How long `clear` waits for a leader, unless the deadline is longer.
 const CLEAR_MS: u64 = 10_000;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterCounts {
     cluster: Cluster,
     limit: Limit,
-    /// The policies that name the counts.
+    /// The policies that identify the counters.
     original: Arc<[Policy]>,
     /// The limits of a view; empty if they are the original ones.
     limits: Vec<u64>,
@@ -64,7 +64,7 @@ impl ClusterCounts {
                 wait_ms = wait_ms.min(CLEAR_MS.max(times.deadline_ms));
                 Operation::Clear
             }
-            // The decider sweeps by itself, and does not tell how many keys it has.
+            // The leader sweeps by itself, and does not report its number of keys.
             driver::Operation::Sweep | driver::Operation::Len => return Box::pin(ready(Ok(driver::Reply::Count(0)))),
         };
         let waiting = InFlightCall::start(
@@ -119,12 +119,13 @@ impl Backend for ClusterCounts {
     }
 }
 
-/// A call under way. If it is dropped, permits that it took or will take are given back. Other operations go on.
+/// A call in flight. Dropping it rolls back the permits that a check took or will take. Other operations still
+/// complete.
 struct InFlightCall {
     hub: Arc<Hub>,
     id: CallId,
     receiver: oneshot::Receiver<Reply>,
-    /// What to give back: the limiter, its time, the key and the limits of the view.
+    /// What a rollback needs: the limiter, its time, the key and the limits of the view.
     taken: Option<(Limit, Option<u64>, StoredKey, Vec<u64>)>,
 }
 
@@ -161,12 +162,12 @@ impl Drop for InFlightCall {
         if self.hub.is_inherited() || self.hub.cancel(self.id) {
             return;
         }
-        // The answer had arrived, but the caller did not take it.
+        // The reply had arrived, but the caller never read it.
         if let Ok(Reply::Decision(decision)) = self.receiver.try_recv()
             && decision.is_allowed()
         {
             let Decision { cost, at_ms, .. } = decision;
-            // A refund subtracts what a bucket has refilled since, but an older leader has nothing else.
+            // A refund subtracts what a bucket has refilled since, but an older leader supports nothing else.
             let rollback =
                 if self.hub.has_quotas() { Action::Release { cost, at_ms } } else { Action::Refund { cost, at_ms } };
             let operation = Operation::new(key, &limits, rollback);

@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 
-/// A dropped cluster leaves in order if that takes no longer.
+/// How long a dropped cluster may take to leave gracefully.
 const DROP_DEADLINE: Duration = Duration::from_secs(5);
 /// Time to close the connections after a deadline.
 const CLOSING: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ pub(crate) struct Joined {
 }
 
 impl Joined {
-    /// Listens and starts the search. The child of a fork also dials the port of its parent.
+    /// Starts listening and peer discovery. The child of a fork also dials its parent's port.
     pub(crate) fn start(
         config: &ClusterConfig,
         runtime: Option<Handle>,
@@ -66,9 +66,10 @@ impl Drop for Joined {
     }
 }
 
-/// Leaves every cluster that this process has joined, and blocks until then. Returns whether no counts were lost.
+/// Leaves every cluster that this process has joined, and blocks until that is done. Returns whether no counters were
+/// lost.
 ///
-/// It is for the exit of a program. It must not run on a thread of a cluster's runtime.
+/// Call it when the program exits. It must not run on a thread of a cluster's runtime.
 #[doc(hidden)]
 pub fn leave_all(deadline: Duration) -> bool {
     let services = std::mem::take(&mut *lock(&SERVICES.get(Mutex::default)));
@@ -83,7 +84,7 @@ pub fn leave_all(deadline: Duration) -> bool {
     results.filter(|is_graceful| *is_graceful).count() == services.len()
 }
 
-/// Listens on the address, or on a free port if another process has it. Returns whether that is so.
+/// Listens on the address, or on a free port if it is taken. Also returns whether it was taken.
 fn bind(address: SocketAddr, runtime: &Handle) -> io::Result<(TcpListener, bool)> {
     let (listener, taken) = match std::net::TcpListener::bind(address) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => {

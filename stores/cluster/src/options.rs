@@ -1,4 +1,4 @@
-//! The options of a cluster by name, as addresses and other languages give them.
+//! Cluster options by name, as URLs and the bindings pass them.
 
 use crate::config::ClusterConfig;
 use percent_encoding::percent_decode_str;
@@ -9,11 +9,11 @@ const NAMES: &str = "listen, name, announce, secret, secret_file, cert, cert_fil
 const EXAMPLE: &str = "cluster://app-0:7946,app-1:7946?listen=0.0.0.0:7946&secret_file=/run/secret";
 
 impl ClusterConfig {
-    /// Reads an address such as `cluster://app-0:7946,app-1:7946?listen=0.0.0.0:7946&secret_file=/run/secret`. The options
+    /// Parses a URL such as `cluster://app-0:7946,app-1:7946?listen=0.0.0.0:7946&secret_file=/run/secret`. The options
     /// are those of [`set`](ClusterConfig::set). In a value, write `%26` for `&` and `%25` for `%`.
     ///
     /// # Errors
-    /// If the address has another form, or `set` fails. The message does not show a secret.
+    /// If the URL is malformed, or an option is invalid. The message never includes a secret.
     pub fn from_address(address: &str) -> Result<ClusterConfig, OpenError> {
         let invalid = |what: &str| OpenError::Address(format!("the address of the cluster {what}; write {EXAMPLE:?}"));
         let parts = address.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("cluster"));
@@ -27,7 +27,7 @@ impl ClusterConfig {
         let mut follows_secret = false;
         for option in options.split('&').filter(|option| !option.is_empty()) {
             let (name, value) = option.split_once('=').ok_or_else(|| invalid("has an option without = and a value"))?;
-            // It can be the rest of a secret that contains an &.
+            // This could be the rest of a secret that contains an &, so the error does not show it.
             if follows_secret && !NAMES.split([',', ' ']).any(|known| known == name) {
                 return Err(unknown("an option after the secret"));
             }
@@ -40,12 +40,14 @@ impl ClusterConfig {
         Ok(config)
     }
 
-    /// Sets an option by its name: `listen`, `name`, `announce`, `secret`, `cert`, `key`, `ca`, `insecure` (`true` or
-    /// `false`) or `max_identities`. `secret_file`, `cert_file`, `key_file` and `ca_file` read the value from a file now.
-    /// Line breaks at the end of the file are no part of it.
+    /// Sets an option by name: `listen`, `name`, `announce`, `secret`, `cert`, `key`, `ca`, `insecure` (`true` or
+    /// `false`) or `max_identities`.
+    ///
+    /// `secret_file`, `cert_file`, `key_file` and `ca_file` read the value from a file immediately, and ignore trailing
+    /// line breaks.
     ///
     /// # Errors
-    /// If the name is unknown, the value has the wrong form or a file cannot be read. `join` checks the rest.
+    /// If the name is unknown, the value is malformed or a file cannot be read. `join` validates the rest.
     pub fn set(&mut self, name: &str, value: &[u8]) -> Result<(), OpenError> {
         let invalid =
             |right: &str| OpenError::Address(format!("{name} is {:?}; write {right}", String::from_utf8_lossy(value)));

@@ -1,11 +1,12 @@
-//! A limiter in memory or in a folder, for languages that have one class for both.
+//! `AnyLimiter`: one type for a limiter in memory or in the file store.
 
 use crate::limiter::HostLimiter;
 use ratelimit_core::{AsKey, Decision, Error, Limiter, Policy, Stats};
 
-/// A limiter in memory or in a folder. Deprecated: `Handle` of the crate `ratelimit-any` has all stores.
+/// A limiter in memory or in the file store. Deprecated: use `Handle` from the `ratelimit-any` crate, which supports
+/// every store.
 ///
-/// Each method does what it does for a [`Limiter`].
+/// Each method forwards to the method of the same name on [`Limiter`] or [`HostLimiter`].
 #[derive(Debug)]
 #[allow(missing_docs, reason = "the types say it")]
 #[allow(clippy::large_enum_variant, reason = "the usual one is found without a second pointer")]
@@ -70,7 +71,7 @@ impl AnyLimiter {
         }
     }
 
-    /// Returns the limiter if it is in memory. Only such a one can be saved and restored.
+    /// Returns the limiter if it is in memory. Only those can be saved and restored.
     #[must_use]
     pub fn in_memory(&self) -> Option<&Limiter> {
         match self {

@@ -1,4 +1,4 @@
-//! A file as core's supervisor needs it.
+//! The file store as a `Backend` for core's driver.
 
 use crate::options::OpenOptions;
 use crate::store::Store;
@@ -16,10 +16,10 @@ struct FileBackend {
     address: Arc<str>,
 }
 
-/// Opens the counts of a limit in a folder.
+/// Opens the counters of a limit in the directory `path`.
 ///
 /// # Errors
-/// As for [`HostLimiter::open`](crate::HostLimiter::open).
+/// If a policy is out of range, the directory or file cannot be used, or the system is not Linux.
 #[doc(hidden)]
 pub fn open_backend(
     path: &Path,

@@ -1,9 +1,9 @@
-//! The clocks: the boot clock, which nobody can set, and Unix time, which is read when a file is opened.
+//! The boot clock, which cannot be set, and Unix time, which is read when a file is opened.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Returns the milliseconds since the machine was started, time asleep included.
+/// Returns the milliseconds since boot, including time spent suspended.
 pub(crate) fn boot_ms() -> u64 {
     let time = clock_gettime(ClockId::Boottime);
     // The clock starts at 0, so neither is negative.

@@ -1,10 +1,10 @@
 //! The log of a sliding window during one operation: the older grants in their tree, and a copy of the newest ones.
 //!
-//! A check changes only the copy and the range of the tree. A refund of an older grant writes to the tree at once. If
-//! the process dies in it, the permits have moved to a later grant, and count until that one is out.
+//! A check changes only the copy and the tree's range. A refund of an older grant writes to the tree immediately. If
+//! the process dies during that write, the permits have moved to a later grant, and count until that one expires.
 //!
-//! A merge also writes to the tree at once. Each write leaves a valid log with all permits, because the charge may never be
-//! stored: the process can die, or start again after the file has grown.
+//! A merge also writes to the tree immediately. Each write leaves a valid log with all permits, because the charge may
+//! never be stored: the process can die, or retry after the file has grown.
 
 use crate::table::Table;
 use crate::tree::{LEAF, Tree};
@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
 
-/// A log of up to so many grants needs no tree. In a record they take a fraction of the room.
+/// A log of up to this many grants needs no tree. They take a fraction of the space in a record.
 const SHORT: usize = 2 * LEAF;
 
 /// What the logs of one key share.
@@ -21,7 +21,7 @@ pub(crate) struct LogContext<'a> {
     pub(crate) table: RefCell<Table<'a>>,
     /// The slot of the key, 0 for a new one.
     pub(crate) at: usize,
-    /// No grant of a tree that is whole has a later time.
+    /// No grant in an intact tree has a later time.
     pub(crate) clock: Cell<u64>,
     pub(crate) is_damaged: Cell<bool>,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Grants<'a> {
     pub(crate) tree: Tree,
     /// The positions of the tree that still belong to the log.
     kept: Range<u64>,
-    /// Only a record that was written for a file of version 1 can have more than there is room for.
+    /// Only a record written for a version 1 file can exceed the inline capacity.
     newest: SmallVec<[Grant; SHORT + 1]>,
     /// How many of `newest` go to the tree when the key is stored.
     moving: usize,
@@ -51,7 +51,7 @@ impl<'a> Grants<'a> {
         self.older() + self.newest.len()
     }
 
-    /// Does something with an older grant's position, and notes if the tree is damaged.
+    /// Runs `action` on an older grant's position, and flags the tree as corrupt if it fails.
     fn in_tree<T>(&self, index: usize, action: impl FnOnce(&LogContext<'a>, u64) -> Option<T>) -> Option<T> {
         let place = self.place?;
         let result = action(place, self.kept.start + index as u64);
@@ -125,7 +125,7 @@ impl GrantList for Grants<'_> {
         self.get(self.len().checked_sub(1)?)
     }
 
-    /// Searches from the front in steps that double. The answer for a check is near it, however long the log is.
+    /// Searches exponentially from the front, where a check's result lies however long the log is.
     fn partition_point(&self, holds: impl Fn(&Grant) -> bool) -> usize {
         let (mut low, mut high) = (0, self.len());
         while low < high {

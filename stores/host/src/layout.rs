@@ -1,32 +1,32 @@
 //! The bytes of the file. `docs/internals/host-file.md` describes them; change the version there and here.
 //!
-//! Every value of every field can be read, so a damaged file causes no undefined behavior.
+//! Every bit pattern is valid for every field, so a corrupt file causes no undefined behavior.
 
 use std::sync::atomic::AtomicU32;
 
 pub(crate) const MAGIC: [u8; 8] = *b"RLHOST\r\n";
 pub(crate) const VERSION: u32 = 2;
-/// Where the lock is, and how many bytes it may have.
+/// The offset of the lock, and its maximum size.
 pub(crate) const LOCK_AT: usize = 128;
 pub(crate) const LOCK_BYTES: usize = 56;
-/// Where a call that has waited long asks the others to let it go first.
+/// The offset of the flag with which a starving call asks the others to yield.
 pub(crate) const URGENT_AT: usize = LOCK_AT + LOCK_BYTES;
-/// Where owners of the lock count how often it was taken.
+/// The offset of the lock's acquisition counter.
 pub(crate) const TURNS_AT: usize = URGENT_AT + 4;
-/// Where the state is.
+/// The offset of the state.
 pub(crate) const STATE_AT: usize = 256;
-/// Where the slots begin.
+/// The offset of the first slot.
 pub(crate) const SLOTS_AT: usize = 4096;
 /// Bytes of a slot, and those of them that hold a key and its record.
 pub(crate) const SLOT_BYTES: usize = 128;
 pub(crate) const CONTENT: usize = 96;
 
-/// Returns the length of a file with so many slots.
+/// Returns the length of a file with this many slots.
 pub(crate) fn bytes_of(slots: u64) -> u64 {
     SLOTS_AT as u64 + slots * SLOT_BYTES as u64
 }
 
-/// What the table knows besides its slots. It is used under the lock only.
+/// The table's metadata. It is only accessed under the lock.
 #[repr(C)]
 pub(crate) struct State {
     /// Keys of the hash that selects a chain.
@@ -37,7 +37,7 @@ pub(crate) struct State {
     pub(crate) next_sweep: u64,
     /// Greatest time at which a sweep has begun.
     pub(crate) sweep_time: u64,
-    /// When the first key ends, of those that the current sweep has seen.
+    /// The earliest expiry among the keys that the current sweep has seen.
     pub(crate) first_end: u64,
     /// Times before which a full table is not swept again.
     pub(crate) full_until: u64,
@@ -50,7 +50,7 @@ pub(crate) struct State {
     pub(crate) keys: u32,
     /// Slots with further bytes of a record, or with a node of a tree.
     pub(crate) parts: u32,
-    /// First slot of the list of free ones.
+    /// The head of the free list.
     pub(crate) free: u32,
     /// Not 0 while links between slots change.
     pub(crate) relinking: AtomicU32,
@@ -64,7 +64,8 @@ pub(crate) struct State {
     pub(crate) removed: u32,
     /// Not 0 if the current sweep was started to make room.
     pub(crate) for_room: u32,
-    /// No key has a later time, but for the end of a block. This field and the next two mean nothing in version 1.
+    /// An upper bound on the times of all keys, except for the end of a block. Version 1 does not use this field or the
+    /// next two.
     pub(crate) latest_ms: u64,
     pub(crate) chains: u32,
     /// What [`State::sum`] was after the last change of links.
@@ -137,7 +138,7 @@ impl Start {
         bytes
     }
 
-    /// Returns nothing if the bytes are not of such a file.
+    /// Returns `None` if the magic number does not match.
     pub(crate) fn read(bytes: &[u8; START_BYTES]) -> Option<Start> {
         let array = |at: usize| bytes[at..].first_chunk::<4>().map(|four| u32::from_le_bytes(*four));
         (bytes[..8] == MAGIC).then_some(Start {

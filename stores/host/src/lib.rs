@@ -1,7 +1,10 @@
-//! One exact rate limit for all processes of a machine, without a server.
+//! The file store: an exact rate limit shared by all processes of a machine, without a server.
 //!
-//! The processes map the same file in a folder. Each decision takes a lock in that file, so the processes together never
-//! allow more than one limiter would. The counts survive a restart of the service.
+//! To use it, open a `Handle` from the `ratelimit-any` crate with a `file://` URL. [`HostLimiter`] keeps working, but
+//! has fewer operations.
+//!
+//! The processes memory-map the same file. Each decision takes a lock in that file, so together they never allow more
+//! than one limiter would. The counters survive a restart of the service.
 //!
 //! ```no_run
 //! use ratelimit_core::Policy;
@@ -14,8 +17,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `docs/reference/file-store.md` says how to choose the folder, and what happens when a process dies or is stopped.
-//! Only Linux is supported. On other systems `open` returns an error.
+//! `docs/reference/file-store.md` explains how to choose the directory, and what happens when a process crashes or is
+//! paused. Only Linux is supported; on other systems `open` returns an error.
 
 mod any;
 mod backend;

@@ -1,4 +1,4 @@
-//! The limiter: the verbs of core's `Limiter`, over a file.
+//! `HostLimiter`: the operations of core's `Limiter`, over a file.
 
 use crate::backend::open_backend;
 use crate::options::OpenOptions;
@@ -9,11 +9,14 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A rate limiter that all processes of a machine share. It has the methods of core's
-/// [`Limiter`](ratelimit_core::Limiter), and decides the same. For views, charges and blocks use the crate `ratelimit-any`.
+/// A rate limiter shared by all processes of a machine. It makes the same decisions as
+/// [`Limiter`](ratelimit_core::Limiter).
 ///
-/// Its clock is Unix time. If the file cannot be used before the deadline,
-/// [`on_store_error`](OpenOptions::on_store_error) decides, and the decision is marked
+/// In new code, use `Handle` from the `ratelimit-any` crate with a `file://` URL, which also has views, charges and
+/// blocks.
+///
+/// Its clock is Unix time. If the file is unavailable until the deadline,
+/// [`on_store_error`](OpenOptions::on_store_error) applies, and the decision is marked
 /// [`degraded`](Decision::degraded).
 pub struct HostLimiter {
     path: PathBuf,
@@ -22,13 +25,14 @@ pub struct HostLimiter {
 }
 
 impl HostLimiter {
-    /// Opens the limiter `name` in the folder `path`. All processes that pass the same name and policies share it.
+    /// Opens the limiter `name` in the directory `path`. Processes that pass the same name and policies share its
+    /// counters.
     ///
-    /// The folder is created if only its last part is missing. Nobody else may write to it: a process ends if its file
-    /// is cut.
+    /// The directory is created if its parent exists. No other user should be able to write to it: truncating the file
+    /// crashes the processes that have it open.
     ///
     /// # Errors
-    /// If a policy is out of range, the folder or file cannot be used, or the system is not Linux.
+    /// If a policy is out of range, the directory or file cannot be used, or the system is not Linux.
     pub fn open(path: impl AsRef<Path>, name: &str, policies: &[Policy]) -> Result<HostLimiter, OpenError> {
         OpenOptions::new().open(path, name, policies)
     }
@@ -44,12 +48,12 @@ impl HostLimiter {
         Ok(HostLimiter { path: path.to_owned(), supervisor })
     }
 
-    /// Decides now, and takes one permit if allowed.
+    /// Takes one permit for `key` if the limit allows it. Does not wait for permits.
     pub fn check(&self, key: impl AsKey) -> Decision {
         self.decide(key.as_key(), None, 1, true)
     }
 
-    /// Decides now, and takes `cost` permits if allowed.
+    /// Takes `cost` permits for `key` if the limit allows all of them. Does not wait for permits.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -57,36 +61,36 @@ impl HostLimiter {
         Ok(self.decide(key.as_key(), None, validate_cost(cost)?, true))
     }
 
-    /// Decides at `now_ms`, and takes `cost` permits if allowed.
+    /// Takes `cost` permits at the time `now_ms` if the limit allows it.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range. Then nothing changes.
+    /// If `now_ms` or `cost` is out of range. No permits are taken.
     pub fn check_at(&self, key: impl AsKey, now_ms: u64, cost: u64) -> Result<Decision, Error> {
         let (now_ms, cost) = (Field::NowMs.judge(now_ms)?, validate_cost(cost)?);
         Ok(self.decide(key.as_key(), Some(now_ms), cost, true))
     }
 
-    /// Does the same as [`check`](HostLimiter::check), and returns only whether the call is allowed.
+    /// Takes one permit for `key` if the limit allows it, and returns whether it did.
     #[must_use = "the answer says whether the request may pass; use it in an if"]
     pub fn allow(&self, key: impl AsKey) -> bool {
         self.check(key).is_allowed()
     }
 
-    /// Checks each key in order, all at the same time. A key that is repeated is checked again.
+    /// Checks each key in the order given, all with the same timestamp. A repeated key is checked again.
     ///
     /// # Errors
-    /// If `cost` is not in `1 ..= 2^32-1`. Then nothing changes.
+    /// If `cost` is not in `1 ..= 2^32-1`. No permits are taken.
     pub fn check_many<K: AsKey>(&self, keys: &[K], cost: u64) -> Result<Vec<Decision>, Error> {
         let mut decisions = Vec::with_capacity(keys.len());
         self.check_each_at(keys, self.now_ms(), cost, |decision| decisions.push(decision))?;
         Ok(decisions)
     }
 
-    /// Does the same as [`check_many`](HostLimiter::check_many) at `now_ms`, and passes each decision on as soon as it
-    /// is made.
+    /// Checks each key in the order given at the time `now_ms`, and passes each decision to `each` as soon as it is
+    /// made.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range. Then nothing changes.
+    /// If `now_ms` or `cost` is out of range. No permits are taken.
     pub fn check_each_at<K: AsKey>(
         &self,
         keys: &[K],
@@ -99,12 +103,12 @@ impl HostLimiter {
         Ok(())
     }
 
-    /// Returns the decision that [`check`](HostLimiter::check) would make, and takes nothing.
+    /// Returns the decision that [`check`](HostLimiter::check) would make, without taking a permit.
     pub fn peek(&self, key: impl AsKey) -> Decision {
         self.decide(key.as_key(), None, 1, false)
     }
 
-    /// Returns the decision that [`check_cost`](HostLimiter::check_cost) would make, and takes nothing.
+    /// Returns the decision that [`check_cost`](HostLimiter::check_cost) would make, without taking permits.
     ///
     /// # Errors
     /// If `cost` is not in `1 ..= 2^32-1`.
@@ -112,7 +116,7 @@ impl HostLimiter {
         Ok(self.decide(key.as_key(), None, validate_cost(cost)?, false))
     }
 
-    /// Returns the decision that [`check_at`](HostLimiter::check_at) would make, and takes nothing.
+    /// Returns the decision that [`check_at`](HostLimiter::check_at) would make, without taking permits.
     ///
     /// # Errors
     /// If `now_ms` or `cost` is out of range.
@@ -121,13 +125,13 @@ impl HostLimiter {
         Ok(self.decide(key.as_key(), Some(now_ms), cost, false))
     }
 
-    /// Returns the largest cost that a check would allow now. It is 0 if there is none, and for a new key if the table
-    /// is full.
+    /// Returns the largest cost that a check would allow now. It is 0 if it would allow none, as for a new key in a
+    /// full table.
     pub fn remaining(&self, key: impl AsKey) -> u32 {
         self.run(Operation::Remaining(key.as_key()), None).permits()
     }
 
-    /// Does the same as [`remaining`](HostLimiter::remaining), at `now_ms`.
+    /// Returns the largest cost that a check would allow at the time `now_ms`.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -135,13 +139,13 @@ impl HostLimiter {
         self.run_at(Operation::Remaining(key.as_key()), now_ms).map(Reply::permits)
     }
 
-    /// Gives back what an allowed decision took, like the [`refund`](ratelimit_core::Limiter::refund) of core; returns
-    /// the permits. It is 0 if the file cannot be used.
+    /// Refunds the permits of an allowed decision. Returns the number refunded, which is 0 if the file is unavailable.
+    /// See [`Limiter::refund`](ratelimit_core::Limiter::refund).
     pub fn refund(&self, key: impl AsKey, decision: &Decision) -> u32 {
         self.run(Operation::Refund { key: key.as_key(), decision: *decision }, None).permits()
     }
 
-    /// Does the same as [`refund`](HostLimiter::refund), at `now_ms`.
+    /// Refunds the permits of an allowed decision at the time `now_ms`, and returns the number refunded.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -149,17 +153,18 @@ impl HostLimiter {
         self.run_at(Operation::Refund { key: key.as_key(), decision: *decision }, now_ms).map(Reply::permits)
     }
 
-    /// Forgets a key for all processes; returns whether it was stored. It is false if the file cannot be used.
+    /// Resets a key for all processes. Returns whether it was stored, or false if the file is unavailable.
     pub fn reset(&self, key: impl AsKey) -> bool {
         self.run(Operation::Reset(key.as_key()), None).count() > 0
     }
 
-    /// Removes every key that has its full limit again; returns how many. You never need to call it.
+    /// Removes every key whose limit has fully recovered, and returns how many. Sweeps also run automatically.
     pub fn sweep(&self) -> u64 {
         self.run(Operation::Sweep, None).count()
     }
 
-    /// Does the same as [`sweep`](HostLimiter::sweep), at `now_ms`. Later calls are not decided at an earlier time.
+    /// Removes every key whose limit has fully recovered by `now_ms`, and returns how many. No later call is decided at
+    /// an earlier time.
     ///
     /// # Errors
     /// If `now_ms` is out of range.
@@ -167,7 +172,7 @@ impl HostLimiter {
         self.run_at(Operation::Sweep, now_ms).map(Reply::count)
     }
 
-    /// Returns how many keys are stored, for all processes. It is 0 if the file cannot be used.
+    /// Returns the number of keys stored by all processes, or 0 if the file is unavailable.
     pub fn len(&self) -> u64 {
         self.run(Operation::Len, None).count()
     }
@@ -177,12 +182,12 @@ impl HostLimiter {
         self.len() == 0
     }
 
-    /// Returns the decisions of this process, counted since the limiter was opened.
+    /// Returns statistics on this process's decisions since the limiter was opened.
     pub fn stats(&self) -> Stats {
         self.supervisor.stats()
     }
 
-    /// Forgets every key, for all processes. The counts of [`stats`](HostLimiter::stats) stay.
+    /// Resets every key for all processes. [`stats`](HostLimiter::stats) is not affected.
     pub fn clear(&self) {
         self.run(Operation::Clear, None);
     }
@@ -192,12 +197,12 @@ impl HostLimiter {
         self.supervisor.time_ms()
     }
 
-    /// Returns the name.
+    /// Returns the limiter's name.
     pub fn name(&self) -> &str {
         self.supervisor.name()
     }
 
-    /// Returns the folder.
+    /// Returns the directory that holds the file.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -1,30 +1,30 @@
-//! How long one operation waits for the lock, and what it means if it does not get it.
+//! Waiting for the file's lock: backoff, the timeout, and whether a timeout means busy or failed.
 
 use ratelimit_core::driver::Failure;
 use std::time::{Duration, Instant};
 
-/// Attempts before the first pause.
+/// Spins before the first sleep.
 const SPINS: u32 = 100;
-/// Pauses get longer, so that many who wait leave the processor to the owner.
+/// Sleeps back off, so that many waiters leave the CPU to the lock's owner.
 const MIN_PAUSE: Duration = Duration::from_micros(50);
 const MAX_PAUSE: Duration = Duration::from_millis(2);
-/// A call that has waited so long asks new calls to give way.
+/// A call that has waited this long asks new calls to yield.
 const URGENT: Duration = Duration::from_millis(10);
-/// If a pause takes so much longer, the owner of the lock may have had no processor either.
+/// If a sleep overruns by this much, the lock's owner may have been starved of CPU too.
 const LATE: Duration = Duration::from_millis(100);
 
-/// Who has the lock: a thread in the high half, and in the low half how often the lock had been taken.
+/// Identifies one acquisition of the lock: the thread ID in the high half, the acquisition counter in the low half.
 pub(crate) type Owner = u64;
 
 /// The wait of one operation, which may take the lock several times.
 pub(crate) struct LockWait {
     wait: Duration,
-    /// When the first pause began, and how long after that the last one ended.
+    /// When the first sleep began, and how long after that the last one ended.
     began: Option<Instant>,
     waited: Duration,
     spins: u32,
     first_owner: Option<Owner>,
-    /// Why the file is only busy, if there was a sign of that.
+    /// Evidence that the file is busy rather than failed, if there is any.
     busy: Option<&'static str>,
 }
 
@@ -38,17 +38,18 @@ impl LockWait {
         self.busy = Some("other calls had the lock until the deadline");
     }
 
-    /// Takes the owner at the end of the last failed wait, 0 if none. A single try has no other owner to compare with.
+    /// Sets the owner at the end of the last failed wait, 0 if none. A single attempt has no other owner to compare
+    /// with.
     pub(crate) fn set_previous_owner(&mut self, last: Owner) {
         if self.wait.is_zero() && last != 0 {
             self.first_owner = Some(last);
         }
     }
 
-    /// Waits a moment after an attempt that found the lock taken.
+    /// Spins or sleeps after an attempt that found the lock taken.
     ///
     /// # Errors
-    /// If the time is over.
+    /// If the timeout has expired.
     pub(crate) fn pause(&mut self, owner: Owner) -> Result<(), Failure> {
         if *self.first_owner.get_or_insert(owner) != owner {
             self.note_new_owner();
@@ -72,7 +73,7 @@ impl LockWait {
         self.waited >= URGENT
     }
 
-    /// Pauses before an attempt, if there is time for it; returns whether it did.
+    /// Sleeps before an attempt if the timeout allows it. Returns whether it slept.
     pub(crate) fn yield_to_urgent(&mut self) -> bool {
         let has_time = self.waited + URGENT < self.wait;
         if has_time {

@@ -36,7 +36,7 @@ pub(crate) struct Map {
     /// Slots that the file is known to have. The mapping is longer, see `mapped_bytes`.
     slots: AtomicUsize,
     version: u32,
-    /// Who had the lock when a wait failed last.
+    /// The lock's owner when a wait last timed out.
     last_owner: AtomicU64,
     /// Its shared `flock` shows other processes that the file is in use.
     file: File,
@@ -71,7 +71,7 @@ impl Map {
         self.file.read_exact_at(&mut bytes, (STATE_AT + offset) as u64).map(|()| bytes)
     }
 
-    /// Shows those who wait that the owner of the lock, who calls this, is at work.
+    /// Signals progress to waiters. Only the owner of the lock calls it.
     pub(crate) fn count_turn(&self) {
         let turns = self.word::<TURNS_AT>();
         turns.store(turns.load(Ordering::Relaxed).wrapping_add(1), Ordering::Relaxed);
@@ -106,9 +106,9 @@ impl Map {
     /// Takes the lock. If its owner died, the marks in the state show what was left unfinished.
     ///
     /// # Errors
-    /// If the patience ends, or the system reports one.
+    /// If the wait times out, or the system reports an error.
     pub(crate) fn lock(&self, lock_wait: &mut LockWait) -> Result<Locked<'_>, Failure> {
-        // Without this a process that checks in a loop takes the lock again before any sleeper sees it free.
+        // Prevents starvation: a process that checks in a loop would retake the lock before any sleeper sees it free.
         let urgent = self.word::<URGENT_AT>();
         if urgent.load(Ordering::Relaxed) != 0 && lock_wait.yield_to_urgent() {
             urgent.store(0, Ordering::Relaxed);
@@ -177,7 +177,7 @@ fn map(file: &File, bytes: usize) -> io::Result<NonNull<u8>> {
     NonNull::new(at.cast()).ok_or_else(|| io::ErrorKind::OutOfMemory.into())
 }
 
-/// Ends a mapping of the whole file, if there is one.
+/// Unmaps the whole file, if it is mapped.
 fn unmap(at: *mut u8, slots: usize) {
     if !at.is_null() {
         // SAFETY: `map_slots` made this mapping with this length and has replaced it, or the map is being dropped.
@@ -185,12 +185,13 @@ fn unmap(at: *mut u8, slots: usize) {
     }
 }
 
-/// Returns the length of the mapping for so many slots. It reaches beyond the file's end, so that it is seldom replaced.
+/// Returns the length of the mapping for this many slots. It extends past the end of the file, so that remapping is
+/// rare.
 fn mapped_bytes(slots: usize) -> usize {
     usize::try_from(bytes_of(slots as u64).next_power_of_two()).unwrap_or(usize::MAX)
 }
 
-/// Returns how long this process may make a file (`ulimit -f`). The system ends a process that asks for more.
+/// Returns this process's file size limit (`ulimit -f`). The kernel kills a process that exceeds it.
 pub(crate) fn max_file_bytes() -> u64 {
     let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
     // SAFETY: the function writes to this value only.
@@ -222,7 +223,7 @@ impl Locked<'_> {
     /// Enlarges the file to at least this many slots.
     ///
     /// # Errors
-    /// If there is no room for it. Then the table is as before.
+    /// If there is no space. The table is then unchanged.
     pub(crate) fn grow(&mut self, needed: u64) -> io::Result<()> {
         let slots = room::grow(&self.0.file, needed)?;
         self.0.map_slots(slots as usize)?;
@@ -230,7 +231,7 @@ impl Locked<'_> {
         Ok(())
     }
 
-    /// Cuts the file to at most this many slots. No other process may have it open.
+    /// Truncates the file to at most this many slots. No other process may have it open.
     pub(crate) fn shrink(&mut self, slots: u32) -> io::Result<()> {
         let state = self.table()?.state;
         let slots = slots.min(state.slots);

@@ -1,4 +1,4 @@
-//! The names of files, and a warning if one name is used for different limits.
+//! File names, and the warning about one name being used with different policies.
 
 use ratelimit_shared::{Warner, hex, plain_letters};
 use rustix::fs::{FlockOperation, flock};
@@ -6,12 +6,12 @@ use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::path::Path;
 
-/// Returns how the names of all files begin that belong to this name: its plain letters and a part of its SHA-256.
+/// Returns the prefix of all files for this name: its plain letters and a part of its SHA-256.
 fn prefix(name: &str) -> String {
     format!("{}-{}-", plain_letters(name), hex(&Sha256::digest(name)[..4]))
 }
 
-/// Returns the name of the file without its ending.
+/// Returns the file name without its extension.
 pub(crate) fn stem(name: &str, identity: &[u8; 32]) -> String {
     prefix(name) + &hex(&identity[..6])
 }
@@ -22,7 +22,7 @@ pub(crate) fn warn_of_other_policies(folder: &Path, name: &str, identity: &[u8; 
     let is_other = |file: &str| file.starts_with(&prefix) && !file.starts_with(&stem) && file.ends_with(".limits");
     let files = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut others = files.filter(|file| file.file_name().to_str().is_some_and(is_other));
-    // Only a file that nobody uses can be locked like this. The lock ends at once, when the file is closed.
+    // Only an unused file can be locked exclusively. Closing the file releases the lock right away.
     let is_in_use = |file: File| flock(&file, FlockOperation::NonBlockingLockExclusive).is_err();
     if others.any(|file| File::open(file.path()).is_ok_and(is_in_use)) {
         let folder = folder.display();

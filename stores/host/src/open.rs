@@ -1,6 +1,6 @@
 //! Opens the file of a limit, and prepares it if no other process uses it.
 //!
-//! Each process has a shared `flock` on the file as long as it uses it. A process that gets the exclusive one is alone.
+//! Each process holds a shared `flock` while it uses the file. A process that gets the exclusive one is the only user.
 
 use crate::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
 use crate::map::{LOCK_KIND, Map};
@@ -20,7 +20,7 @@ const OPENING: Duration = Duration::from_secs(5);
 const RELEASING: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// What is opened.
+/// The parameters of the limit being opened.
 pub(crate) struct OpenRequest<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) name: &'a str,
@@ -30,7 +30,7 @@ pub(crate) struct OpenRequest<'a> {
     pub(crate) warner: &'a Warner,
 }
 
-/// Opens the file, or one of its own for this container if processes of another one use it.
+/// Opens the file, or a separate one for this container if another container's processes are using it.
 pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
     let folder = request.folder;
     match request.creates.then(|| DirBuilder::new().mode(0o700).create(folder)) {
@@ -65,7 +65,7 @@ pub(crate) fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) 
     move |source| OpenError::Io { action, path: path.to_owned(), source }
 }
 
-/// Returns what the file says while this process uses it.
+/// Returns the header that the file has while this process uses it.
 fn this_process(request: &OpenRequest<'_>) -> io::Result<Start> {
     let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
     let boot_id = u128::from_str_radix(&boot_id.trim().replace('-', ""), 16).map_err(io::Error::other)?;
@@ -96,7 +96,7 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
                 return Err(in_use(path, "a process that has been opening it for 5 seconds"));
             }
         } else if is_alone {
-            // The others see the file when it is ready: from now on this process shares it.
+            // Downgrade to a shared lock only after preparing, so that others never see a half-initialized file.
             let found = read_start(path, &file, &this)?;
             let map = prepare(path, file, found, this, request)?;
             if flock(map.file(), FlockOperation::NonBlockingLockShared).is_ok() {
@@ -135,7 +135,7 @@ fn difference(start: &Start, this: &Start) -> Option<&'static str> {
     }
 }
 
-/// Reads the first bytes; none if the file is new.
+/// Reads the header, or returns `None` if the file is new.
 fn read_start(path: &Path, file: &File, this: &Start) -> Result<Option<Start>, OpenError> {
     let mut bytes = [0; START_BYTES];
     let length = file.metadata().map_err(io_error("read", path))?.len();

@@ -1,4 +1,4 @@
-//! How a limiter is opened.
+//! The builder for `HostLimiter`.
 
 use crate::limiter::HostLimiter;
 use ratelimit_core::Policy;
@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Options of a [`HostLimiter`], with defaults.
+/// A builder for a [`HostLimiter`].
 ///
 /// ```no_run
 /// use ratelimit_core::Policy;
@@ -33,24 +33,23 @@ impl Default for OpenOptions {
 }
 
 impl OpenOptions {
-    /// Returns the defaults.
+    /// Returns the default options.
     #[must_use]
     pub fn new() -> OpenOptions {
         OpenOptions::default()
     }
 
-    /// Sets how many keys can be stored, by all processes together: `1 ..= 2^32-1`, by default 100,000.
+    /// Sets the maximum number of keys across all processes: `1 ..= 2^32-1`. Default: 100,000.
     ///
-    /// The file grows as keys come. Another value than the file has takes effect when no other
-    /// process has the file open, and if there are not more keys.
+    /// The file grows as keys are added. A changed value takes effect only if no other process has the file open, and
+    /// the stored keys fit.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> OpenOptions {
         self.settings.max_identities = max_identities;
         self
     }
 
-    /// Sets how many calls of this process can wait for permits at the same time. By default 10,000; with 0 none can
-    /// wait.
+    /// Sets how many calls of this process can wait for permits at once. Default: 10,000. With 0, none can wait.
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> OpenOptions {
         self.settings.max_waiters = max_waiters;
@@ -64,26 +63,27 @@ impl OpenOptions {
         self
     }
 
-    /// Sets what a call answers if a stopped process holds the lock, or the file cannot be used.
+    /// Sets how calls are decided if a paused process holds the lock, or the file is unavailable. Default:
+    /// [`OnStoreError::Allow`], which fails open.
     #[must_use]
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> OpenOptions {
         self.settings.on_failure = on_store_error.into();
         self
     }
 
-    /// Sets a function that receives warnings. By default they go to the crate `log`.
+    /// Sets a callback for warnings. By default they go to the `log` crate.
     ///
-    /// It must not use the limiter that is being opened.
+    /// The callback must not use the limiter that is being opened.
     #[must_use]
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> OpenOptions {
         self.settings.warn = Arc::new(warn);
         self
     }
 
-    /// Opens a limiter, as [`HostLimiter::open`] does.
+    /// Opens the limiter `name` in the directory `path` with these options. See [`HostLimiter::open`].
     ///
     /// # Errors
-    /// As for [`HostLimiter::open`].
+    /// If a policy is out of range, the directory or file cannot be used, or the system is not Linux.
     pub fn open(&self, path: impl AsRef<Path>, name: &str, policies: &[Policy]) -> Result<HostLimiter, OpenError> {
         HostLimiter::with_options(path.as_ref(), name, policies, self)
     }

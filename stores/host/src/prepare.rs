@@ -1,5 +1,5 @@
-//! What a process does that opens a file alone: it creates the lock again and reads Unix time. If the table may not be in
-//! order, or has version 1, it also checks and converts every key.
+//! Initialization by the only process that has a file open: it recreates the lock and reads Unix time. If the table may
+//! be inconsistent or has version 1, it also validates and converts every key.
 
 use crate::clock::{boot_ms, unix_ms};
 use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
@@ -19,7 +19,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// Gets a file ready. `found` is how it begins, nothing if it is new.
+/// Prepares a file for use. `found` is its header, or `None` if it is new.
 pub(crate) fn prepare(
     path: &Path,
     file: File,
@@ -61,12 +61,12 @@ fn prepare_content(
         table.state.seed = [random.hash_one(0), random.hash_one(1)];
         table.clear();
     }
-    // When a machine stops, only some pages of the file may have reached the disk.
+    // After a machine crash, only some pages of the file may have reached the disk.
     let is_current = found.is_none_or(|found| (found.version, found.boot_id) == (this.version, this.boot_id));
     if is_current && is_consistent(&table, now_ms) && table.state.keys <= request.max_identities {
         table.state.max_identities = request.max_identities;
     } else {
-        // If this process dies from here on, the next one starts again, and none takes the file for version 1.
+        // If this process dies from here on, the next one starts over, and none mistakes the file for version 1.
         map.file().write_all_at(&Start { boot_id: [0; 16], ..this }.to_bytes(), 0)?;
         check_keys(&mut locked, request, now_ms)?;
     }
@@ -75,7 +75,8 @@ fn prepare_content(
     Ok(map)
 }
 
-/// Returns whether no change is unfinished, the state is whole, the file was not cut and the clock was not set back.
+/// Returns whether no change is unfinished, the state is intact, the file was not truncated and the clock was not set
+/// back.
 fn is_consistent(table: &Table<'_>, now_ms: u64) -> bool {
     let state = &*table.state;
     let is_intact = state.checksum == state.sum() && state.used <= state.slots && state.chains < state.slots;
@@ -83,7 +84,7 @@ fn is_consistent(table: &Table<'_>, now_ms: u64) -> bool {
     !table.needs_repair() && is_intact && state.latest_ms <= now_ms + 1
 }
 
-/// Keeps the keys that are whole, brings them up to date, and gives back the room behind the last one.
+/// Keeps and upgrades the intact keys, and frees the space after the last one.
 fn check_keys(locked: &mut Locked<'_>, request: &OpenRequest<'_>, now_ms: u64) -> io::Result<()> {
     let mut table = locked.table()?;
     let keys = || table.slots.iter().filter(|slot| slot.content == KEY);
@@ -94,7 +95,7 @@ fn check_keys(locked: &mut Locked<'_>, request: &OpenRequest<'_>, now_ms: u64) -
     table.state.max_identities = max_identities;
     table.repair(|table, at| expiry_if_intact(table, request.records, at).filter(|end| has_room || *end > now_ms));
     for at in 1..table.state.used as usize {
-        // A key for which there is no room stays as it is, and can still be read.
+        // A key for which there is no space keeps its old form, which is still readable.
         while let Some(Err(slots)) = upgrade_key(&mut locked.table()?, request.records, at, now_ms)
             && locked.grow(slots).is_ok()
         {}
@@ -118,8 +119,8 @@ fn choose_max_identities(request: &OpenRequest<'_>, stored: u32, keys: u32) -> u
     kept
 }
 
-/// Gives the long logs of a key their trees, and replaces times in the future, which are there if the machine's clock
-/// was set back. Returns nothing if the slot has no key, and as an error the slots that the file must have first.
+/// Moves a key's long logs into trees, and clamps future timestamps, which occur if the machine's clock was set back.
+/// Returns `None` if the slot has no key. The error is the number of slots that the file needs first.
 fn upgrade_key(table: &mut Table<'_>, records: &Records, at: usize, now_ms: u64) -> Option<Result<(), u64>> {
     table.slots.get(at).filter(|slot| slot.content == KEY)?;
     if !with_row(table, records, RowSource::At(at), |row| Some(row.plan_moves() || row.state.past_ms() > now_ms))? {

@@ -1,5 +1,5 @@
-//! Room on the disk, or in memory. It is reserved before it is touched: a write to a mapped page for which there is no
-//! room would end the process.
+//! Space on disk or in memory. It is reserved before it is touched, because a write to a mapped page without backing
+//! space would kill the process.
 
 use crate::layout::{SLOTS_AT, bytes_of};
 use crate::map::max_file_bytes;
@@ -13,10 +13,10 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 pub(crate) const FIRST_SLOTS: u32 = 96;
 /// Slots in a page of 4 KiB.
 const PAGE: u64 = 32;
-/// A file takes an eighth more than it needs, but at most 1 MiB: others wait for the lock meanwhile.
+/// A file grows by an extra eighth, but at most 1 MiB, because others wait for the lock meanwhile.
 const MAX_STEP: u64 = 8_192;
 
-/// Gives a file at least this many slots, and some more if there is room; returns how many.
+/// Grows a file to at least this many slots, with headroom if space allows. Returns the new number.
 pub(crate) fn grow(file: &File, needed: u64) -> io::Result<u32> {
     let attempt = |slots: u64| {
         let slots = u32::try_from(slots.next_multiple_of(PAGE)).map_err(|_| io::ErrorKind::FileTooLarge)?;
@@ -25,7 +25,7 @@ pub(crate) fn grow(file: &File, needed: u64) -> io::Result<u32> {
     attempt(needed + (needed / 8).min(MAX_STEP)).or_else(|_| attempt(needed))
 }
 
-/// Gives a file room for this many slots.
+/// Reserves space for this many slots.
 pub(crate) fn reserve(file: &File, slots: u32) -> io::Result<()> {
     let (bytes, metadata) = (bytes_of(slots.into()), file.metadata()?);
     let length = metadata.len();
@@ -38,14 +38,14 @@ pub(crate) fn reserve(file: &File, slots: u32) -> io::Result<()> {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
     let disk = fstatvfs(file)?;
-    // Asked first, because an attempt that fails can fill the disk for a moment. Some file systems do not know their size.
+    // Check first, because a failed attempt can briefly fill the disk. Some file systems do not report their size.
     if disk.f_blocks > 0 && bytes.saturating_sub(length) > disk.f_bavail.saturating_mul(disk.f_frsize) {
         return Err(io::ErrorKind::StorageFull.into());
     }
     loop {
         match fallocate(file, FallocateFlags::empty(), from, bytes - from) {
             Err(Errno::INTR) => {}
-            // Some file systems cannot do it.
+            // Some file systems lack `fallocate`, so write zeros instead.
             Err(Errno::OPNOTSUPP) => break,
             result => return Ok(result?),
         }

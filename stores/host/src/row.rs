@@ -1,4 +1,4 @@
-//! The state of one key on its way from the table to a decision and back.
+//! The unpacked state of one key: read from the table, updated by a decision and written back.
 
 use crate::grants::{Grants, LogContext};
 use crate::table::{Record, Table, parts_for};
@@ -19,17 +19,17 @@ pub(crate) struct Row<'r, 'a> {
     freed: u64,
 }
 
-/// Whose row is used.
+/// Which row to load.
 #[derive(Clone, Copy)]
 pub(crate) enum RowSource<'a> {
     New(&'a StoredKey),
     /// The key in this slot.
     At(usize),
-    /// The same, with all later times replaced by this one. A block stays.
+    /// The key in this slot, with later timestamps clamped to this one. A block is kept.
     AtUntil(usize, u64),
 }
 
-/// Reads a row and passes it to `action`; returns nothing if it is damaged.
+/// Reads a row and passes it to `action`. Returns `None` if it is corrupt.
 pub(crate) fn with_row<T>(
     table: &mut Table<'_>,
     records: &Records,
@@ -57,7 +57,7 @@ pub(crate) fn with_row<T>(
     action(&mut row).filter(|_| !place.is_damaged.get())
 }
 
-/// Returns when the key in a slot ends; nothing if any part of it is damaged.
+/// Returns when the key in a slot expires, or `None` if any part of it is corrupt.
 pub(crate) fn expiry_if_intact(table: &mut Table<'_>, records: &Records, at: usize) -> Option<u64> {
     with_row(table, records, RowSource::At(at), |row| {
         let is_sorted = row.state.logs().all(|log| {
@@ -95,7 +95,7 @@ impl Row<'_, '_> {
         has_trees && self.state.logs().fold(false, |any, log| log.grants.plan_move() | any)
     }
 
-    /// Makes the new record, and leaves room in it for the trees.
+    /// Serializes the new record, leaving space for the trees.
     pub(crate) fn pack(&mut self) {
         let mut trees = 0;
         for (count, log) in (1..).zip(self.state.logs()) {
@@ -116,10 +116,10 @@ impl Row<'_, '_> {
         self.state.write(|byte| self.record.push(byte));
     }
 
-    /// Tests whether the file has room for what `pack` has made.
+    /// Checks whether the file has space for the packed record.
     ///
     /// # Errors
-    /// The slots that it must have.
+    /// The number of slots that the file needs.
     pub(crate) fn has_room(&self) -> Result<(), u64> {
         let table = self.place.table.borrow();
         if let Some(key) = self.new_key {
@@ -129,7 +129,7 @@ impl Row<'_, '_> {
         table.has_room(0, self.taken + parts_for(slot.key_length, self.record.len()), self.freed + slot.parts())
     }
 
-    /// Stores what `pack` has made. The file must have room for it.
+    /// Stores the packed record. The file must have space for it.
     pub(crate) fn store(&mut self) -> Option<()> {
         let (at, ends_at) = (self.place.at, self.state.ends_at());
         if self.place.is_damaged.get() {
@@ -144,7 +144,7 @@ impl Row<'_, '_> {
         for (index, log) in self.state.logs().take(trees).enumerate() {
             log.grants.write(table, at, log.total)?.write(&mut self.record[1 + index * TREE_BYTES..]);
         }
-        // From the moment of the change on, the nodes that it leaves out belong to nobody.
+        // Once the update is committed, the nodes that it drops are orphans until they are freed.
         if self.freed > 0 {
             table.begin_relinking();
         }

@@ -22,9 +22,9 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Time between two warnings that there is no room.
+/// The minimum interval between two out-of-space warnings.
 const WARNING_MS: u64 = 60_000;
-/// A refund makes a record at most so much longer: by the levels of four buckets.
+/// The most that a refund can grow a record: by the levels of four buckets.
 const REFUND_BYTES: usize = 4 * 7;
 
 pub(crate) struct Store {
@@ -34,7 +34,7 @@ pub(crate) struct Store {
     max_identities: u32,
     /// How long a key can be in use after its last allowed call.
     period_ms: u64,
-    /// The name and the folder, for a warning.
+    /// The name and the directory, for warnings.
     title: String,
     warner: Warner,
     warn_at_ms: AtomicU64,
@@ -43,9 +43,9 @@ pub(crate) struct Store {
 /// What an operation does next with the table.
 enum Next<T> {
     Return(T),
-    /// Give the lock back, so that others are not held up, and go on.
+    /// Release the lock so that others can proceed, then continue.
     Continue,
-    /// Make room for this many slots, and start again. Keys that have ended at `now_ms` may go for it.
+    /// Grow the file to this many slots and retry. Keys that have expired by `now_ms` may be swept to make space.
     Grow {
         slots: u64,
         now_ms: u64,
@@ -90,12 +90,12 @@ impl Store {
         &self.records
     }
 
-    /// Does an operation under the limits of `records`, at the current time if none is given. `wait` bounds the whole wait
-    /// for the lock; zero is one try, which goes on with the last wait that failed.
+    /// Applies an operation under the limits of `records`, at the current time if none is given. `wait` bounds the
+    /// total wait for the lock. Zero means a single attempt, which continues the last failed wait.
     ///
     /// # Errors
-    /// `Silence` if one owner had the lock all the time. `Busy` if it had several, or this thread was held up. `Error` if
-    /// the file cannot be used.
+    /// A timeout if one owner held the lock throughout. `Busy` if it changed hands, or this thread was delayed. `Error`
+    /// if the file cannot be used.
     pub(crate) fn apply(
         &self,
         records: &Records,
@@ -121,7 +121,7 @@ impl Store {
         })
     }
 
-    /// Runs an operation under the lock. `operation` returns nothing if it finds the table damaged.
+    /// Runs an operation under the lock. `operation` returns `None` if it finds the table corrupt.
     fn run<T>(
         &self,
         wait: Duration,
@@ -174,7 +174,7 @@ impl Store {
         }
     }
 
-    /// Does an action that exceeds no limit. The supervisor answers the others.
+    /// Applies an action whose cost is within every limit. The supervisor handles the others.
     fn act(
         &self,
         records: &Records,
@@ -184,7 +184,7 @@ impl Store {
         wait: Duration,
     ) -> Result<Decision, Failure> {
         let (key, cost) = (StoredKey::new(key), action.cost());
-        // A peek takes from the row too, to see whether there would be room. It stores nothing.
+        // A peek takes from the row too, to see whether there would be space. It stores nothing.
         let (action, stores) =
             if let Action::Peek(cost) = action { (Action::Take(cost), false) } else { (action, true) };
         let (mut time, mut is_first) = (now_ms, true);
@@ -205,7 +205,7 @@ impl Store {
             with_row(table, records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, |row| {
                 let decision = row.state.act(action, now_ms, sweep_time);
                 if !action.has_changed(&decision) {
-                    // Only a log that is out of order denies without a wait.
+                    // Only a corrupt, unsorted log denies without a wait.
                     return (decision.retry_after_ms != Some(0)).then_some(Next::Return(decision));
                 }
                 row.plan_moves();
@@ -241,7 +241,7 @@ impl Store {
             let parts = parts_for(key.length(), (table.slots[at].length as usize).saturating_add(REFUND_BYTES));
             let room = table.has_room(0, parts, parts);
             with_row(table, records, RowSource::At(at), |row| {
-                // Asked first, because a refund writes to a tree at once.
+                // Check first, because a refund writes to a tree immediately.
                 if let Err(slots) = room {
                     return Some(Next::Grow { slots, now_ms, without_space: 0 });
                 }

@@ -1,7 +1,7 @@
-//! When keys that have their full limit again are removed.
+//! Incremental removal of keys whose limit has fully recovered.
 //!
 //! A sweep has a number, a time and the next slot to test. Each call tests a few slots. Operations whose result depends
-//! on the sweep finish it in slices, and give the lock back between them.
+//! on the sweep finish it in batches, and release the lock between them.
 
 use crate::layout::KEY;
 use crate::table::Table;
@@ -83,7 +83,7 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Does a slice of a sweep because a key finds no room; returns false if it is too early for one.
+    /// Advances a sweep to make space for a key. Returns false if it is too early for another sweep.
     pub(crate) fn sweep_for_room(&mut self, now_ms: u64) -> Option<bool> {
         if self.is_sweeping() {
             return self.sweep_slice(MANY).map(|()| true);
@@ -96,7 +96,7 @@ impl Table<'_> {
         Some(true)
     }
 
-    /// Returns the time from which on a new key that finds no room starts a sweep; 0 if any call does.
+    /// Returns the earliest time at which a new key in a full table starts a sweep; 0 if any call does.
     pub(crate) fn full_until(&self) -> u64 {
         match self.state.full_pause_until {
             0 => 0,
@@ -104,12 +104,12 @@ impl Table<'_> {
         }
     }
 
-    /// Notes that a key may end earlier than the last sweep saw.
+    /// Notes that a key may expire earlier than the last sweep saw.
     pub(crate) fn invalidate_first_end(&mut self) {
         (self.state.full_until, self.state.first_end) = (0, 0);
     }
 
-    /// Forgets the times of all sweeps.
+    /// Resets the sweep schedule.
     pub(crate) fn reset_sweep_times(&mut self) {
         let state = &mut *self.state;
         (state.next_sweep, state.sweep_time, state.full_until, state.full_pause_until) = (0, 0, 0, 0);

@@ -1,9 +1,9 @@
 //! A hash table of keys and their records, in slots of a file.
 //!
 //! A process can be killed between any two writes. A change inside one slot saves the old slot first. A change of links
-//! between slots sets `relinking` first. The next owner of the lock restores the slot, or links all slots again.
+//! between slots sets `relinking` first. The next owner of the lock restores the slot, or relinks all slots.
 //!
-//! A function that returns nothing instead of a result has found the file damaged. `repair` then keeps what is whole.
+//! A function that returns `None` has found the file corrupt. `repair` then keeps what is intact.
 
 mod repair;
 #[cfg(test)]
@@ -16,7 +16,7 @@ use siphasher::sip::SipHasher24;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 
-/// The bytes of a key. Only those that were written for a file of version 1 can be more than there is room for.
+/// The serialized state of a key. Only one written for a version 1 file can exceed the inline capacity.
 pub(crate) type Record = SmallVec<[u8; 1024]>;
 
 /// Slots that stay free, because a change takes its new slots before it frees the old ones.
@@ -30,7 +30,7 @@ pub(crate) struct Table<'a> {
     pub(crate) version: u32,
 }
 
-/// Writes a mark after everything before it in the program, and before everything after it.
+/// Writes a crash-recovery mark. The fences keep the compiler from moving other writes across it.
 fn mark(at: &AtomicU32, value: u32) {
     #[cfg(test)]
     tests::die_if_due();
@@ -87,7 +87,7 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Splits one chain in two. So the table grows by small steps, and no call has to move all keys.
+    /// Splits one chain in two. The table grows in small steps, so no call has to rehash all keys.
     fn add_chain(&mut self) -> Option<()> {
         let new = self.state.chains;
         let old = new - (1 << new.checked_ilog2()?);
@@ -140,10 +140,10 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Tests whether the file has room for a change that adds keys, takes further slots, and then frees some.
+    /// Checks whether the file has space for a change that adds keys, takes further slots, and then frees some.
     ///
     /// # Errors
-    /// The slots that it must have.
+    /// The number of slots that the file needs.
     pub(crate) fn has_room(&self, keys: u64, taken: u64, freed: u64) -> Result<(), u64> {
         let others = if self.version == 1 {
             self.state.max_identities.into()
@@ -192,7 +192,7 @@ impl Table<'_> {
     pub(crate) fn update(&mut self, at: usize, record: &[u8], ends_at: u64) -> Option<()> {
         let slot = *self.slots.get(at)?;
         let (first, rest) = split(slot.key_length, record);
-        // From the moment of the change on, its old parts belong to nobody.
+        // Once the update is committed, the old parts are orphans until they are freed.
         if slot.more != 0 {
             self.begin_relinking();
         }
@@ -267,7 +267,7 @@ impl Table<'_> {
         Some(())
     }
 
-    /// Passes on the slot of each node of a key's trees, children first.
+    /// Visits the slot of each node of a key's trees, children first.
     fn each_node(&mut self, key: usize, mut each: impl FnMut(&mut Self, usize) -> Option<()>) -> Option<()> {
         let mut record = Record::new();
         self.read(key, &mut record)?;

@@ -1,7 +1,7 @@
 //! The older grants of a long log: a tree of slots in which a grant is found by its position.
 //!
-//! The range of positions alone says which nodes there are. So whatever is written outside of it is not seen until the
-//! key's record has the new range, and a process can die at any time before that.
+//! The range of positions alone determines which nodes exist. A write outside it is invisible until the key's record
+//! has the new range, so a process can safely die at any time before that.
 
 use crate::layout::{NODE, Slot};
 use crate::table::{Table, narrow};
@@ -17,7 +17,7 @@ const BEFORE_AT: usize = 8 * LEAF;
 /// No file has room for a log that reaches this position.
 const MAX_END: u64 = 1 << 40;
 
-/// A record that begins with this byte plus n has n trees first, of so many bytes each.
+/// A record that begins with this byte plus n starts with n trees of `TREE_BYTES` each.
 pub(crate) const WITH_TREES: u8 = 0x80;
 pub(crate) const TREE_BYTES: usize = 24;
 
@@ -29,7 +29,7 @@ pub(crate) struct Tree {
     pub(crate) positions: Range<u64>,
 }
 
-/// A node of this level covers 2 to the power of so many positions. Leaves have level 0.
+/// Returns the log2 of the number of positions that a node of this level covers. Leaves have level 0.
 fn bits(level: u32) -> u32 {
     LEAF.ilog2() + level * CHILDREN.ilog2()
 }
@@ -67,7 +67,7 @@ impl Slot {
         self.bytes[at..].first_chunk().copied().unwrap_or([0; N])
     }
 
-    /// Writes a number, before everything that follows in the program.
+    /// Writes a number. The fence keeps the compiler from moving later writes before it.
     fn set<const N: usize>(&mut self, at: usize, bytes: [u8; N]) {
         #[cfg(test)]
         crate::table::tests::die_if_due();
@@ -83,7 +83,7 @@ pub(crate) fn split(record: &[u8]) -> Option<(&[[u8; TREE_BYTES]], &[u8])> {
     Some((trees.as_chunks().0, rest))
 }
 
-/// Each function takes the slot of the tree's key, and returns nothing if the tree is damaged.
+/// Each function takes the slot of the tree's key, and returns `None` if the tree is corrupt.
 impl Tree {
     pub(crate) fn read(bytes: &[u8; TREE_BYTES], table: &Table<'_>) -> Option<Tree> {
         let short = |at: usize| bytes[at..].first_chunk().copied().map(u32::from_le_bytes);
@@ -117,7 +117,7 @@ impl Tree {
         Some(Grant { time: u64::from_le_bytes(leaf.get(8 * index)), before })
     }
 
-    /// Overwrites a grant. The time comes last, so that a log whose grants move up is in order after each write.
+    /// Overwrites a grant. The time is written last, so that a log whose grants shift stays sorted after each write.
     pub(crate) fn set(&self, table: &mut Table<'_>, key: usize, position: u64, grant: Grant) -> Option<()> {
         let (leaf, index) = (self.node(table, key, position, 0)?, in_leaf(position));
         table.slots[leaf].set(BEFORE_AT + 4 * index, grant.before.to_le_bytes());
@@ -142,13 +142,13 @@ impl Tree {
         self.set(table, key, position, grant)
     }
 
-    /// Returns the tree of some of the positions. It has no other nodes than this one.
+    /// Returns the subtree that covers the positions `kept`. It allocates no nodes.
     pub(crate) fn part(&self, table: &Table<'_>, key: usize, kept: &Range<u64>, total: u32) -> Option<Tree> {
         let Some(top) = levels(kept).checked_sub(1) else { return Some(Tree::default()) };
         Some(Tree { root: narrow(self.node(table, key, kept.start, top)?), total, positions: from_root(kept) })
     }
 
-    /// Passes on the slot of each node that the part `kept` does not have, children first.
+    /// Visits the slot of each node outside the subtree `kept`, children first.
     pub(crate) fn each_node_outside<'a>(
         &self,
         table: &mut Table<'a>,

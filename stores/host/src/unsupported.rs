@@ -1,4 +1,4 @@
-//! The store on systems that have none. It cannot be opened, so nothing else is ever called.
+//! A stub for unsupported systems. It cannot be opened, so nothing else is ever called.
 
 use crate::options::OpenOptions;
 use ratelimit_core::driver::{Failure, Operation, Reply};

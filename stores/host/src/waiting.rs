@@ -1,7 +1,7 @@
 //! Calls that wait for permits.
 //!
-//! The queue is one of this process. Another process can give permits back without waking anyone here, so a call may
-//! wait until its next try.
+//! The queue is local to this process. A refund in another process wakes nobody here, so a call may sleep until its
+//! next attempt.
 
 use crate::any::AnyLimiter;
 use crate::limiter::HostLimiter;
@@ -14,21 +14,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl HostLimiter {
-    /// Waits until `cost` permits are taken, like `Limiter::consume`. It needs the runtime tokio.
+    /// Waits until `cost` permits are available and takes them. A `timeout` of `None` waits indefinitely. Needs a tokio
+    /// runtime.
     ///
-    /// The calls of a process get their permits in the order in which they came. Processes have no order among them.
+    /// Calls within one process are served FIFO; there is no order across processes.
     ///
     /// # Errors
-    /// If `cost` is out of range, the limiter is closed, or too many calls wait.
+    /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     #[cfg(feature = "tokio")]
     pub async fn consume(&self, key: impl AsKey, cost: u64, timeout: Option<Duration>) -> Result<Decision, WaitError> {
         self.consume_with(key, cost, timeout, tokio::time::sleep).await
     }
 
-    /// Does the same as `consume`, with any timer, like [`Limiter::consume_with`](ratelimit_core::Limiter::consume_with).
+    /// Waits until `cost` permits are available and takes them, on any async runtime: `sleep` is that runtime's timer.
+    /// A `timeout` of `None` waits indefinitely.
     ///
     /// # Errors
-    /// If `cost` is out of range, the limiter is closed, or too many calls wait.
+    /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     pub async fn consume_with<S: Future>(
         &self,
         key: impl AsKey,
@@ -39,10 +41,10 @@ impl HostLimiter {
         Waiting::new(key, cost, timeout)?.wait(self, sleep).await
     }
 
-    /// Does the same as `consume`, and blocks the thread while it waits.
+    /// Blocks the thread until `cost` permits are available, and takes them. A `timeout` of `None` waits indefinitely.
     ///
     /// # Errors
-    /// If `cost` is out of range, the limiter is closed, or too many calls wait.
+    /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     pub fn consume_blocking(
         &self,
         key: impl AsKey,
@@ -52,7 +54,8 @@ impl HostLimiter {
         Waiting::new(key, cost, timeout)?.wait_blocking(self)
     }
 
-    /// Ends all calls of this process that wait, and lets later ones fail at once. All other calls go on.
+    /// Cancels this process's calls that are waiting for permits, and makes later ones fail immediately. Other
+    /// operations keep working.
     pub fn close(&self) {
         self.queue().close();
     }
@@ -87,17 +90,17 @@ impl Permits for HostLimiter {
 }
 
 impl AnyLimiter {
-    /// Waits until `cost` permits are taken, and blocks the thread.
+    /// Blocks the thread until `cost` permits are available, and takes them. A `timeout` of `None` waits indefinitely.
     ///
     /// # Errors
-    /// If `cost` is out of range, the limiter is closed, or too many calls wait.
+    /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     pub fn consume_blocking(
         &self,
         key: impl AsKey,
         cost: u64,
         timeout: Option<Duration>,
     ) -> Result<Decision, WaitError> {
-        // Not by the limiter in memory itself, which does not notice a fork.
+        // Not delegated to the in-memory limiter, which does not detect a fork.
         Waiting::new(key, cost, timeout)?.wait_blocking(self)
     }
 

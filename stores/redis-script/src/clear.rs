@@ -1,6 +1,7 @@
-//! Deletes all keys of a limiter through a client that knows the nodes of a cluster, but does not tell them.
+//! Deletes all keys of a limiter through a client that routes to the nodes of a Redis Cluster, but does not expose
+//! them.
 //!
-//! A command reaches a node by the tag of its key. Each node that is cleared says which tags lead to other nodes.
+//! A command reaches a node through the hash tag of its key. Each cleared node reports which tags lead to other nodes.
 
 use crate::errors::UNEXPECTED_REPLY;
 use crate::through::{Client, command, failure};

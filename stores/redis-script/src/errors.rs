@@ -1,10 +1,10 @@
-//! The errors of a server that need more than a warning. They are known by their words, because clients drop their codes or
-//! wrap them, and so does Redis 6 for the commands of a script.
+//! Server errors that need special handling. They are matched by their text, because clients drop or wrap error codes,
+//! and so does Redis 6 for a script's commands.
 
-/// The answer has another form than the script gives it.
+/// The reply is not in the script's format.
 pub const UNEXPECTED_REPLY: &str = "the answer is none of the script";
 
-/// A client has not sent a command, because all its connections were in use. That says nothing about the server.
+/// The client did not send a command, because all its connections were in use. That says nothing about the server.
 pub const NOT_SENT: &str = "the client has not answered earlier commands";
 
 /// Returns an error without the arguments that a server or client quotes: they can be a password or a key.
@@ -12,7 +12,7 @@ pub fn without_arguments(error: &str) -> &str {
     [", with args", ", command was"].iter().fold(error, |error, quote| error.split(quote).next().unwrap_or(error))
 }
 
-/// Returns whether the server has no room for a write.
+/// Returns whether the server rejected a write for lack of memory.
 pub fn is_out_of_memory(error: &str) -> bool {
     error.contains("command not allowed when used memory")
 }

@@ -1,4 +1,4 @@
-//! The names of keys in the server: `rl1:login:627ce3045dd7:{ada}`.
+//! Redis key names, such as `rl1:login:627ce3045dd7:{ada}`.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -9,13 +9,13 @@ use ratelimit_core::{KeyRef, Policy};
 /// The polynomial of the CRC-16 that gives a key its slot.
 const POLYNOMIAL: u16 = 0x1021;
 
-/// Returns how the names of all keys of a limiter begin: the number of the format, the plain letters of the limiter's
-/// name, and a part of the SHA-256 of its name and policies.
+/// Returns the prefix of all keys of a limiter: the format version, the plain letters of the limiter's name, and a part
+/// of the SHA-256 of its name and policies.
 pub(crate) fn prefix(name: &str, policies: &[Policy]) -> String {
     format!("rl1:{}:{}:", plain_letters(name), hex(&identity(name, policies)[..6]))
 }
 
-/// Returns the name of an identity's key. The braces make a cluster choose the node by the identity alone.
+/// Returns the Redis key for an identity. The hash tag makes a Redis Cluster choose the node by the identity alone.
 pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
     let key = StoredKey::new(key);
     let digest = if key.kind() < 2 { String::new() } else { hex(key.bytes()) };
@@ -24,7 +24,8 @@ pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
     [prefix.as_bytes(), kind.as_bytes(), bytes, b"}"].concat()
 }
 
-/// Returns the same name as text. If it is not UTF-8, this is a name of the same slot, which the script turns back.
+/// Returns the Redis key as a string. A key that is not UTF-8 becomes an alias in the same slot, which the script
+/// decodes.
 pub(crate) fn plain_name(prefix: &str, key: KeyRef<'_>) -> String {
     String::from_utf8(name(prefix, key)).unwrap_or_else(|error| {
         let name = error.as_bytes();
@@ -32,7 +33,7 @@ pub(crate) fn plain_name(prefix: &str, key: KeyRef<'_>) -> String {
     })
 }
 
-/// Returns the slot of a cluster that has the key with this name.
+/// Returns the Redis Cluster hash slot of a key.
 pub fn slot(name: &[u8]) -> u16 {
     let after_brace = name.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
     let tag = after_brace.split(|byte| *byte == b'}').next().filter(|tag| !tag.is_empty());
@@ -44,7 +45,7 @@ fn crc(bytes: &[u8]) -> u16 {
     bytes.iter().fold(0, |crc, byte| (0..8).fold(crc ^ (u16::from(*byte) << 8), shift))
 }
 
-/// Returns letters and digits that have a slot. After any beginning, the CRC run backwards gives the two last bytes.
+/// Returns an alphanumeric hash tag for a slot. For any prefix, running the CRC backwards gives the last two bytes.
 fn tag_of(slot: u16) -> String {
     let before_shifts = (0..16).fold(slot, |crc, _| ((crc ^ ((crc & 1) * POLYNOMIAL)) >> 1) | (crc << 15));
     let complete = |number: u64| {

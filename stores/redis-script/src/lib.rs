@@ -1,7 +1,8 @@
-//! What every way to a limit in Redis or Valkey has in common: the Lua script, its arguments and answers, and the names of
-//! keys. It does no I/O and needs only `alloc`.
+//! The Redis protocol of a limit, shared by all clients: the Lua script, its arguments and replies, and the key names.
+//! It does no I/O and needs only `alloc`.
 //!
-//! The items are for `ratelimit-redis` and the bindings, and are no part of the released interface.
+//! This crate is internal to `ratelimit-redis` and the bindings, and has no stable API. To use Redis, open a `Handle`
+//! from the `ratelimit-any` crate.
 
 #![no_std]
 #![forbid(unsafe_code)]

@@ -1,4 +1,4 @@
-//! The script that decides: its text, its argument and its answers.
+//! The Lua script: assembles its source, encodes its argument and decodes its replies.
 
 use crate::key;
 use alloc::string::String;
@@ -15,29 +15,29 @@ const ALGORITHMS: [&str; 3] = [lua!("fixed_window"), lua!("token_bucket"), lua!(
 const NUMBER_BYTES: usize = 7;
 /// Bytes of a decision in binary form.
 pub const DECISION_BYTES: usize = 6 * NUMBER_BYTES;
-/// A larger number is sent as this one. Only a decision that no limiter has made can have one.
+/// Larger numbers are clamped to this. Only a decision that no limiter made can contain one.
 const LARGEST: u64 = (1 << 53) - 1;
 
-/// What an operation needs.
+/// How an operation is carried out.
 #[derive(Debug)]
 pub enum Plan<'a> {
     /// One run of the script.
     Run(KeyRef<'a>, ScriptRequest),
     /// All keys of the limiter are deleted.
     Clear,
-    /// Nothing: it counts 0.
+    /// No command is needed: the reply is a count of 0.
     Nothing,
 }
 
-/// What is asked for a key.
+/// The parameters of one script run for a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScriptRequest {
     /// The operation.
     pub verb: Verb,
     cost: u32,
-    /// The length of a block, or the time of the decision that is given back.
+    /// The duration of a block, or the time of the decision being refunded or released.
     given_ms: u64,
-    /// Replaces the server's clock.
+    /// Overrides the server's clock.
     now_ms: Option<u64>,
 }
 
@@ -59,9 +59,9 @@ pub enum Verb {
 /// The script for the policies of a limiter.
 #[derive(Clone, Debug)]
 pub struct Script {
-    /// How the names of the limiter's keys begin.
+    /// The prefix of the limiter's keys.
     pub prefix: Arc<str>,
-    /// The name under which a server keeps the text.
+    /// The SHA-1 of the source, for `EVALSHA`.
     pub hash: Arc<str>,
     /// The Lua code.
     pub text: Arc<str>,
@@ -69,12 +69,12 @@ pub struct Script {
 }
 
 impl Script {
-    /// Returns the script for a connection that carries any bytes.
+    /// Returns the script for a binary-safe connection.
     pub fn binary(name: &str, policies: &[Policy]) -> Script {
         Script::new(lua!("binary"), name, policies)
     }
 
-    /// Returns the script for a client that carries only text.
+    /// Returns the script for a client that only carries strings.
     pub(crate) fn plain(name: &str, policies: &[Policy]) -> Script {
         Script::new(lua!("plain"), name, policies)
     }
@@ -90,24 +90,25 @@ impl Script {
         Script { prefix, hash: hex(&Sha1::from(&text).digest().bytes()).into(), text: text.into(), policies }
     }
 
-    /// Returns the script of a view: the same keys and text, with other numbers.
+    /// Returns the script of a view: the same keys and source, with other limits.
     #[must_use]
     pub fn with_policies(&self, policies: &[Policy]) -> Script {
         Script { policies: policies.iter().map(Policy::data).collect(), ..self.clone() }
     }
 
-    /// Returns whether the calls of two views can be one command.
+    /// Returns whether the calls of two views can be coalesced into one command.
     pub fn has_limits_of(&self, other: &Script) -> bool {
         self.policies.iter().map(|policy| policy.limit).eq(other.policies.iter().map(|policy| policy.limit))
     }
 
-    /// Returns the refusal of a cost that a policy can never allow, without its time. The script is not asked for one.
+    /// Returns the denial, without a timestamp, of a cost that exceeds a policy's limit. Such a call never reaches the
+    /// script.
     pub fn exceeds_limit(&self, cost: u32) -> Option<Decision> {
         let policy = self.policies.iter().position(|policy| u64::from(cost) > policy.limit)?;
         self.decision(Kind::ExceedsLimit, policy.try_into().ok()?, cost)
     }
 
-    /// Returns what an operation needs. `now_ms` replaces the server's clock.
+    /// Plans an operation. `now_ms` overrides the server's clock.
     pub fn plan<'a>(&self, operation: Operation<KeyRef<'a>>, now_ms: Option<u64>) -> Plan<'a> {
         let (key, verb, cost, given_ms) = match operation {
             Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),
@@ -135,7 +136,7 @@ impl Script {
         Plan::Run(key, ScriptRequest { verb, cost, given_ms, now_ms })
     }
 
-    /// Returns the argument that asks `times` times for each key.
+    /// Encodes the argument that applies `request` to each key `times` times.
     pub fn binary_argument(&self, request: ScriptRequest, times: u8) -> Vec<u8> {
         let mut argument = Vec::with_capacity(64);
         argument.push(request.verb as u8);
@@ -162,7 +163,7 @@ impl Script {
         call.into_iter().chain(self.policies.iter().flat_map(policy)).map(|number| number.min(LARGEST))
     }
 
-    /// Returns the replies for so many calls, or nothing if the answer is none of the script.
+    /// Decodes the replies to `calls` calls. Returns `None` if the response is not in the script's format.
     pub fn binary_replies(&self, request: ScriptRequest, calls: usize, response: &[u8]) -> Option<Vec<Reply>> {
         let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
         let mut numbers = response.chunks_exact(NUMBER_BYTES).map(number);

@@ -1,4 +1,4 @@
-//! A limit in Redis, reached through a client of the user's.
+//! The backend that reaches Redis through the user's own client.
 
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
@@ -14,18 +14,19 @@ use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Shared, Task, Times, Transport};
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
-/// A client of Redis. It has the connections, and finds the node of a cluster.
+/// A user's Redis client. It owns the connections, and routes each command to the right node of a Redis Cluster.
 pub trait Client: Shared {
-    /// Sends a command once, at the latest when the task is polled. Returns the answer, or the message of an error.
+    /// Sends a command, at the latest when the task is polled, and must not retry it. Returns the reply or an error
+    /// message.
     ///
-    /// Each command is `EVAL` or `EVALSHA` with one key, its fourth word. Each answer is ASCII text and no JSON.
+    /// Each command is `EVAL` or `EVALSHA` with one key, its fourth word. Each reply is ASCII, and never valid JSON.
     fn send(&self, command: Vec<String>) -> Task<Result<String, String>>;
 
-    /// Runs a task in the background, at most for so long.
+    /// Runs a task in the background for at most `at_most_ms`.
     fn spawn(&self, task: Task<()>, at_most_ms: u64);
 }
 
-/// Returns the counts of a limit: the same as `redis://` has for this name and these policies. Does no I/O.
+/// Returns a backend that shares its counters with `redis://` for the same name and policies. Does no I/O.
 ///
 /// # Errors
 /// If a policy is out of range.
@@ -50,7 +51,7 @@ struct Server {
 
 impl Through {
     fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
-        // The first call brings the text, so that a burst behind it is not sent twice.
+        // The first call carries the source, so that a burst behind it need not be retried.
         let with_text = !self.server.has_text.swap(true, Relaxed) || self.server.forbids_hashes.load(Relaxed);
         let response = self.run(with_text, &key, request);
         Box::pin(async move {

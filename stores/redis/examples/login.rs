@@ -1,4 +1,4 @@
-//! Limits attempts to log in, for all machines that use one Redis server.
+//! Limits login attempts across all machines that use one Redis server.
 //!
 //! Run it in two terminals: `cargo run --package ratelimit-redis --example login -- redis://127.0.0.1:6379 ada`
 
@@ -15,7 +15,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return Err("write the address of the server and the name of a user".into());
     };
     let redis = Redis::new(&address)?;
-    // A login without a limit would be a risk, so this process counts alone while the server fails.
+    // Failing open would leave the login unprotected, so use the local fallback while the server is down.
     let options = SharedOptions::new().on_store_error(OnStoreError::Local);
     let limiter = options.open(&Policy::parse_stack("3/minute; sliding 20/day")?, "login", &redis)?;
     for attempt in 1..=5 {

@@ -1,4 +1,4 @@
-//! Reads the address of a server, in the forms that clients for Redis use.
+//! Parses Redis URLs, in the forms that common Redis clients accept.
 
 use crate::login::{File, Login};
 use crate::tls::Tls;
@@ -10,14 +10,14 @@ use std::fmt;
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
 
-/// What the nodes of an address are.
+/// The deployment that a URL names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// One server.
     Server,
     /// Sentinels that know the current server of this service.
     Sentinel(String),
-    /// Some nodes of a cluster. They know the others.
+    /// Seed nodes of a Redis Cluster, from which the others are discovered.
     Cluster,
 }
 
@@ -29,7 +29,7 @@ pub(crate) enum Node {
 }
 
 impl Node {
-    /// Returns a node that this one has named. Without a host it means its own.
+    /// Returns a node that this one has reported. An empty host means the same host as this node.
     pub(crate) fn neighbor(&self, host: &str, port: u16) -> Node {
         match self {
             Node::Tcp(own, _) if host.is_empty() => Node::Tcp(own.clone(), port),
@@ -48,7 +48,7 @@ impl fmt::Display for Node {
     }
 }
 
-/// Where the data is, and what it takes to get in.
+/// A parsed URL: the nodes, the credentials and the connection options.
 pub(crate) struct Address {
     pub(crate) kind: Kind,
     pub(crate) nodes: Vec<Node>,
@@ -61,7 +61,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    /// Reads an address. No error shows a part that can contain the password.
+    /// Parses a URL. Errors never include a part that could contain the password.
     pub(crate) fn parse(url: &str) -> Result<Address, OpenError> {
         let (scheme, rest) =
             url.trim().split_once("://").ok_or_else(|| invalid(&format!("has no scheme; write {FORMS}")))?;
@@ -143,7 +143,7 @@ impl Address {
     }
 }
 
-/// Writes the address without logins and options.
+/// Formats the URL without credentials and options.
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.tls.is_some() { "rediss" } else { "redis" };
@@ -158,7 +158,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// The part of an address after `?`. What other clients need there and this one does not is ignored.
+/// The query string. Unknown options are ignored, so that a URL written for another client works.
 struct Options(BTreeMap<String, String>);
 
 impl Options {
@@ -192,7 +192,7 @@ impl Options {
         Ok(file)
     }
 
-    /// Returns the user and the password. Those before the host count more than those after `?`.
+    /// Returns the user and the password. Those before the host take precedence over those in the query string.
     fn login(&self, prefix: &str, user: &str, password: &str) -> Result<Login, OpenError> {
         let or_option = |first, name| {
             let option = self.get(&format!("{prefix}{name}")).unwrap_or_default();
@@ -235,7 +235,7 @@ fn node(host: &str, default_port: u16) -> Result<Node, OpenError> {
         None => host.split_once(':').map_or((host, None), |(host, port)| (host, Some(port))),
     };
     let port = port.map_or(Ok(default_port), str::parse).ok().filter(|port| *port > 0);
-    // The text can be a part of the password, so the error does not show it.
+    // This could be part of the password, so the error does not show it.
     let port = port.ok_or_else(|| {
         invalid("has a port that is no number from 1 to 65535; in a password, write / as %2F, ? as %3F and # as %23")
     })?;

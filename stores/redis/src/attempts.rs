@@ -1,4 +1,4 @@
-//! Tries that overlap, so that one silent server does not hold up the next try.
+//! Overlapping attempts, so that one unresponsive server does not delay the next attempt.
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -12,12 +12,13 @@ use tokio::time::timeout;
 /// How long one of several addresses is tried alone.
 const HEAD_START: Duration = Duration::from_millis(200);
 
-/// Returns after how long a silence a new connection is made. A very short deadline must not cause one for each call.
+/// Returns how long a connection may stall before it is replaced. The floor keeps a very short deadline from causing a
+/// reconnect for each call.
 pub(crate) fn reconnect_after_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(500)
 }
 
-/// Returns how long connecting, or waiting for a late answer, goes on.
+/// Returns the timeout for connecting, and for waiting for a late reply.
 pub(crate) fn lifetime_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(10_000)
 }
@@ -30,7 +31,8 @@ pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Resul
     timeout(Duration::from_millis(time_ms), work).await.unwrap_or_else(|_| Err(timeout_error(time_ms)))
 }
 
-/// Starts each try when the one before has failed or is slow. Returns the first success, or the most telling error.
+/// Starts each attempt when the previous one has failed or is slow. Returns the first success, or the most informative
+/// error.
 pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<T>>>) -> io::Result<T> {
     let (mut tries, mut running, mut cause) = (tries.into_iter(), FuturesUnordered::new(), None);
     loop {
@@ -44,7 +46,7 @@ pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<
     }
 }
 
-/// Tries of the same thing. They go on when the calls that needed them have ended.
+/// Concurrent attempts at the same operation. They outlive the calls that started them.
 pub(crate) struct Attempts<T> {
     running: FuturesUnordered<BoxFuture<'static, io::Result<T>>>,
     began_ms: u64,
@@ -59,7 +61,8 @@ impl<T: 'static> Attempts<T> {
         !self.running.is_empty()
     }
 
-    /// Returns whether none runs and the last one began `pause_ms` ago, or the last one has been silent for too long.
+    /// Returns whether to start another attempt: none is running and the last began `pause_ms` ago, or the last has
+    /// stalled.
     pub(crate) fn is_due(&self, pause_ms: u64, deadline_ms: u64) -> bool {
         now_ms().saturating_sub(self.began_ms)
             >= if self.is_running() { reconnect_after_ms(deadline_ms) } else { pause_ms }
@@ -70,7 +73,7 @@ impl<T: 'static> Attempts<T> {
         self.running.push(within(lifetime_ms(deadline_ms), attempt).boxed());
     }
 
-    /// Returns the result of a try that has ended. A success ends the others.
+    /// Returns the result of a finished attempt. A success cancels the others.
     pub(crate) fn poll(&mut self, context: &mut Context<'_>) -> Option<io::Result<T>> {
         let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) else { return None };
         if result.is_ok() {

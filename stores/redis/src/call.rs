@@ -10,28 +10,28 @@ use tokio::sync::oneshot;
 
 pub(crate) struct RedisCall {
     pub(crate) script: Arc<Script>,
-    /// The name of the key in the server.
+    /// The Redis key.
     pub(crate) key: Arc<[u8]>,
     pub(crate) request: ScriptRequest,
     pub(crate) deadline_ms: u64,
     pub(crate) send_until_ms: u64,
-    /// How often it came back without having been executed.
+    /// How often it was requeued without having been executed.
     pub(crate) retries: u8,
     pub(crate) redirect: Option<Box<Redirect>>,
     pub(crate) reply: oneshot::Sender<Result<Reply, StoreError>>,
 }
 
-/// Where a node of a cluster has sent a call.
+/// The target of a `MOVED` or `ASK` redirect.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Redirect {
     pub(crate) node: Node,
-    /// The slot is still moving, so the node needs `ASKING` first.
+    /// The slot is still migrating, so the node needs `ASKING` first.
     pub(crate) is_asking: bool,
 }
 
 impl RedisCall {
     pub(crate) fn end(self, result: Result<Reply, StoreError>) {
-        // The caller may have gone.
+        // The caller may have cancelled.
         let _ = self.reply.send(result);
     }
 
@@ -39,7 +39,7 @@ impl RedisCall {
         RedisCall { retries: self.retries.saturating_add(1), redirect, ..self }
     }
 
-    /// Returns the call if it may still be sent, and ends it otherwise.
+    /// Returns the call if it may still be sent, and fails it otherwise.
     pub(crate) fn unless_expired(self, now_ms: u64) -> Option<RedisCall> {
         if now_ms <= self.send_until_ms {
             return Some(self);
@@ -55,7 +55,7 @@ pub(crate) fn fail(calls: impl IntoIterator<Item = RedisCall>, error: &StoreErro
     }
 }
 
-/// Ends the calls that may no longer be sent.
+/// Fails the calls that may no longer be sent.
 pub(crate) fn fail_expired(calls: &mut VecDeque<RedisCall>, now_ms: u64) {
     *calls = calls.drain(..).filter_map(|call| call.unless_expired(now_ms)).collect();
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-/// How many keys the server looks at in one step. Other calls are answered between the steps.
+/// The `COUNT` of each `SCAN`. The server handles other calls between the steps.
 const STEP: usize = 1000;
 
 /// Deletes all keys whose names match the pattern. The deadline is for each step.

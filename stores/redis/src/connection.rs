@@ -1,7 +1,7 @@
-//! Opens a socket to a server, and logs in.
+//! Connects and authenticates to a server.
 //!
-//! The crate `redis` writes commands and reads answers. Its connections are not used, because they do not tell whether a
-//! command was written, and only one that was not may be sent again.
+//! The `redis` crate encodes commands and parses replies. Its connections are not used, because they do not report
+//! whether a command was written, and only an unwritten command is safe to retry.
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::first_success;
@@ -29,7 +29,7 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Connects to a server that has counts.
+    /// Connects to a data node, as opposed to a Sentinel.
     pub(crate) async fn to_server(address: &Address, node: &Node) -> io::Result<Connection> {
         let mut commands = Vec::from_iter(address.login.command()?);
         if address.database != 0 {
@@ -86,7 +86,7 @@ impl Connection {
         self.responses.poll_next_unpin(context).map(|response| response.expect("the stream has no end"))
     }
 
-    /// Returns the next answer. An error that the server answers is an error here.
+    /// Returns the next reply. An error reply becomes an `Err`.
     pub(crate) async fn response(&mut self) -> io::Result<Value> {
         match std::future::poll_fn(|context| self.poll_response(context)).await? {
             Value::ServerError(error) => Err(io::Error::other(error_text(&error))),

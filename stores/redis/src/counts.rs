@@ -1,4 +1,4 @@
-//! The counts of one limiter.
+//! The Redis backend of one limiter.
 
 use crate::attempts::lifetime_ms;
 use crate::call::RedisCall;
@@ -33,7 +33,8 @@ impl RedisCounts {
         if let Operation::Decide { cost, take, .. } = operation
             && let Some(mut denial) = self.script.exceeds_limit(cost)
         {
-            // A failed server is tried with peeks, also by a limit of 0. Its views have to learn that it is back.
+            // The circuit breaker probes with peeks, even under a limit of 0. Send them, so that views learn of the
+            // recovery.
             if let (Plan::Run(key, request), 1, false) = (plan, cost, take) {
                 drop(self.query(key, request, times));
             }
@@ -62,7 +63,7 @@ impl RedisCounts {
         replied.unwrap_or_else(|_| Err(StoreError::new("the runtime was shut down"))).boxed()
     }
 
-    /// It goes on without its caller, because half of it would be of no use.
+    /// Keeps running if the caller cancels, because a partial clear is useless.
     fn clear(&self, deadline_ms: u64) -> Answer<Reply> {
         let pattern = format!("{}*", self.script.prefix);
         let task = tokio::spawn(clear(self.link.address.clone(), self.link.discovery_nodes(), pattern, deadline_ms));
@@ -86,7 +87,7 @@ impl Backend for RedisCounts {
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
         self.context.send(|| {
             if Handle::try_current().is_err() {
-                // As in `runtime.block_on(counts.reset(key))`.
+                // The future was created outside the runtime, as in `runtime.block_on(counts.reset(key))`.
                 let (counts, operation) = (self.clone(), operation.map(|key| OwnedKey::new(*key)));
                 return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
             }

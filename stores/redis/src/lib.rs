@@ -1,4 +1,6 @@
-//! Rate limits that many machines share through Redis or Valkey.
+//! The Redis store: distributed rate limiting through Redis or Valkey.
+//!
+//! To use it, open a `Handle` from the `ratelimit-any` crate with a `redis://` URL. [`Redis::new`] lists the URL forms.
 
 #![forbid(unsafe_code)]
 
@@ -24,32 +26,32 @@ use ratelimit_shared::{Counts, OpenError, Store};
 use std::fmt;
 use std::sync::Arc;
 
-/// A Redis or Valkey server, a server behind Sentinels, or a cluster.
+/// A store in Redis or Valkey: a single server, a Sentinel deployment or a Redis Cluster.
 ///
-/// All limiters of a store use one connection to each server. It is made at the first call, and made again when it is lost. The calls
-/// need a Tokio runtime with I/O and time.
+/// All limiters of a store share one connection per server. It is opened on the first call, and reopened when it is
+/// lost. Calls need a tokio runtime with I/O and timers enabled.
 ///
-/// A clone is the same store.
+/// Clones share the connections.
 #[derive(Clone)]
 pub struct Redis {
     link: Arc<Link>,
 }
 
 impl Redis {
-    /// Returns the store at an address, such as `redis://:password@host:6379/0`. Does not connect yet.
+    /// Creates a store from a URL such as `redis://:password@host:6379/0`. Does not connect yet.
     ///
-    /// | address | server |
+    /// | URL | deployment |
     /// |---|---|
-    /// | `redis://user:password@host:6379/0` | one server; all but the host can be left out |
+    /// | `redis://user:password@host:6379/0` | one server; everything but the host is optional |
     /// | `rediss://host:6379` | the same with TLS |
-    /// | `unix:///path/to/redis.sock` | one server of this machine |
-    /// | `redis+sentinel://host:26379,host2:26379/service` | the current server of a service, from its Sentinels |
-    /// | `redis+cluster://host:7000,host2:7000` | a cluster, known from some of its nodes |
+    /// | `unix:///path/to/redis.sock` | one server on a Unix socket |
+    /// | `redis+sentinel://host:26379,host2:26379/service` | a service's current primary, found through its Sentinels |
+    /// | `redis+cluster://host:7000,host2:7000` | a Redis Cluster, discovered from these seed nodes |
     ///
-    /// `valkey` means the same as `redis`.
+    /// `valkey` is an alias of `redis` in every scheme.
     ///
     /// # Errors
-    /// If the address is in no such form. The message says what to write, and never shows the password.
+    /// If the URL is invalid. The message says how to correct it, and never includes the password.
     pub fn new(url: &str) -> Result<Redis, OpenError> {
         Ok(Redis { link: Arc::new(Link::new(Address::parse(url)?)) })
     }

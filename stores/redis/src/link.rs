@@ -1,4 +1,4 @@
-//! What the limiters of a store hold: the way to the task that talks to the servers.
+//! The channel from a store's limiters to the router task.
 
 use crate::address::{Address, Node};
 use crate::call::RedisCall;
@@ -35,17 +35,17 @@ impl Link {
             tokio::spawn(Router::new(self.address.clone(), process.routes.clone(), calls).run());
             inbox
         });
-        // A call that is dropped ends with an error.
+        // If the send fails, dropping the call fails it.
         let _ = inbox.send(call);
     }
 
-    /// Returns the state of the server that has a slot, or that of the search for it.
+    /// Returns the health of the server that owns a slot, or that of discovery while no server is known.
     pub(crate) fn health(&self, slot: impl FnOnce() -> u16) -> Arc<Health> {
         let routes = self.process().routes.load();
         routes.find(slot).map_or(&routes.search, |peer| &peer.health).clone()
     }
 
-    /// Returns the nodes that know the servers.
+    /// Returns the nodes that can be queried for the topology.
     pub(crate) fn discovery_nodes(&self) -> Vec<Node> {
         self.process().routes.load().discovery_nodes.clone()
     }

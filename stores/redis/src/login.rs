@@ -1,17 +1,17 @@
-//! Users and passwords. Files are read for each connection, so what they hold can be renewed.
+//! Credentials. Files are reread for each connection, so a password can be rotated.
 
 use redis::{Cmd, cmd};
 use std::{fs, io};
 
 pub(crate) struct Login {
     pub(crate) user: Option<String>,
-    /// The password, if it stands in the address.
+    /// The password, if the URL contains it.
     pub(crate) text: Option<String>,
     pub(crate) file: Option<File>,
 }
 
 impl Login {
-    /// Returns the command that logs in, if there is a password.
+    /// Returns the `AUTH` command, if there is a password.
     pub(crate) fn command(&self) -> io::Result<Option<Cmd>> {
         let content = self.file.as_ref().map(File::read).transpose()?;
         let first_line = content.as_ref().and_then(|content| content.split(|byte| b"\r\n".contains(byte)).next());
@@ -20,7 +20,7 @@ impl Login {
     }
 }
 
-/// A file that an option of the address names.
+/// A file named by a URL option.
 #[derive(Clone)]
 pub(crate) struct File {
     pub(crate) option: String,

@@ -1,4 +1,4 @@
-//! Finds the servers that have the keys, from Sentinels or from the nodes of a cluster.
+//! Topology discovery: finds the primaries through Sentinels or the nodes of a Redis Cluster.
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::{first_success, lifetime_ms, within};
@@ -11,9 +11,9 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::sleep;
 
 pub(crate) struct Topology {
-    /// The first slot of each range, in order, and its server. It is never empty.
+    /// The first slot of each range, ascending, and its primary. Never empty.
     pub(crate) primaries: Vec<(u16, Node)>,
-    /// The nodes that can be asked the next time.
+    /// The nodes to query next time.
     pub(crate) discovery_nodes: Vec<Node>,
 }
 
@@ -23,7 +23,7 @@ impl Topology {
     }
 }
 
-/// Returns the layout from the first of the nodes that knows it.
+/// Returns the topology from the first node that reports it.
 pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>) -> io::Result<Topology> {
     first_success(nodes.iter().map(|node| query(&address, node)).collect()).await
 }
@@ -64,16 +64,16 @@ async fn query_cluster(address: &Address, node: &Node) -> io::Result<Topology> {
     if topology.primaries.is_empty() { Err(io::Error::other("no node of the cluster has slots")) } else { Ok(topology) }
 }
 
-/// A reason to ask the Sentinels again.
+/// A reason to query the Sentinels again.
 pub(crate) enum SentinelEvent {
     /// The Sentinel with this index has a new primary. The others may not know it yet.
     Failover(usize),
-    /// A Sentinel was not listened to for a while.
+    /// The subscription was interrupted, so events may have been missed.
     Gap,
 }
 
-/// Listens to a Sentinel for ever. After a planned failover the old primary takes writes for some seconds, and loses
-/// them, so no error would show it.
+/// Stays subscribed to a Sentinel's failover events. After a planned failover the old primary accepts writes for a few
+/// seconds and then loses them, so no error would reveal the change.
 pub(crate) async fn watch(
     address: Arc<Address>,
     index: usize,
@@ -85,7 +85,7 @@ pub(crate) async fn watch(
         if let Ok(mut sentinel) = connected {
             let mut response =
                 sentinel.query(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
-            // Also after an error: a user without the right to subscribe asks once a second.
+            // Also after an error, so that a user without permission to subscribe polls once a second.
             let _ = events.send(SentinelEvent::Gap);
             while let Ok(message) = response {
                 if let Ok((_, _, text)) = from_redis_value_ref::<(String, String, String)>(&message)

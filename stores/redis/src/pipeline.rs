@@ -1,6 +1,6 @@
-//! The calls on one connection: they are written in order, without waiting for the answers before them.
+//! Pipelining on one connection: calls are written FIFO, without waiting for earlier replies.
 //!
-//! A call is sent again only if it was not written, or the server has said that it did not execute it.
+//! A call is retried only if it was not written, or the server reported that it did not execute it.
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::reconnect_after_ms;
@@ -16,19 +16,19 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-/// Bytes of commands and their answers that can be on their way: about 6,000 calls for different keys. Further calls
-/// wait in the process, where their deadline can still end them.
+/// The cap on bytes of commands and replies in flight: about 6,000 calls for different keys. Further calls queue in the
+/// process, where they can still expire.
 const MAX_BYTES: usize = 1 << 20;
-/// Most calls in one command. The server does nothing else in the meantime, about a millisecond.
+/// The most calls coalesced into one command, which blocks the server for about a millisecond.
 const MAX_COALESCED: usize = 128;
-/// Most calls that are written at once. Then answers are read.
+/// The most calls written before replies are read again.
 const BATCH: usize = 512;
-/// How often a call is sent again.
+/// The most retries of one call.
 const MAX_RETRIES: u8 = 6;
-/// Errors replace a connection at most once in this time.
+/// Error replies cause at most one reconnect in this interval.
 const ERRORS_MS: u64 = 1_000;
 
-/// A command without an answer.
+/// A command in flight.
 struct Sent {
     calls: Vec<RedisCall>,
     bytes: usize,
@@ -56,16 +56,16 @@ pub(crate) struct Pipeline {
     written: u64,
     sent: VecDeque<Sent>,
     bytes: usize,
-    /// Calls to send again. To keep the order, nothing is written until those behind them are answered too.
+    /// Calls to retry. To keep FIFO order, nothing is written until the calls behind them have their replies too.
     returned: Vec<RedisCall>,
-    /// The hashes of the scripts whose text was sent.
+    /// The hashes of the scripts whose source was sent.
     loaded: HashSet<Arc<str>>,
     may_use_hashes: bool,
     opened_ms: u64,
     has_responded: bool,
     stalled_since_ms: u64,
     errors_since_ms: Option<u64>,
-    /// Errors call for a new connection.
+    /// Whether error replies call for a reconnect.
     is_stale: bool,
 }
 
@@ -115,8 +115,8 @@ impl Pipeline {
         self.sent.iter().flat_map(|sent| &sent.calls).map(|call| call.deadline_ms)
     }
 
-    /// Puts the calls that the server has not executed before the waiting ones. If that cuts a command, nothing more
-    /// may be written.
+    /// Requeues the calls that the server has not executed, ahead of the waiting ones. That can truncate a command,
+    /// after which nothing more may be written.
     pub(crate) fn requeue_unexecuted(&mut self, waiting: &mut VecDeque<RedisCall>) {
         let complete = self.sent.partition_point(|sent| sent.end <= self.written);
         let unwritten = self.sent.drain(complete..).flat_map(|sent| sent.calls);
@@ -125,7 +125,7 @@ impl Pipeline {
         }
     }
 
-    /// Ends the calls whose outcome is unknown.
+    /// Fails the calls whose outcome is unknown.
     pub(crate) fn fail(&mut self, error: &StoreError) {
         fail(self.sent.drain(..).flat_map(|sent| sent.calls), error);
     }
@@ -164,7 +164,7 @@ impl Pipeline {
         if redirect.as_ref().is_some_and(|redirect| redirect.is_asking) {
             self.add(&cmd("ASKING"), Vec::new());
         }
-        // Behind a proxy the text may have gone to another server, so a call that came back twice brings its own.
+        // Behind a proxy the source may have gone to another server, so a call that was retried twice carries its own.
         let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *retries >= 2;
         let (named, times) = match u8::try_from(calls.len()) {
             Ok(times) if calls.iter().all(|call| call.key == *key) => (&calls[..1], times),
@@ -190,7 +190,7 @@ impl Pipeline {
         self.sent.push_back(Sent { calls, bytes, end: self.written + self.unwritten.len() as u64 });
     }
 
-    /// Passes on the answers that have arrived. Calls that belong to another node go to `redirected`.
+    /// Delivers the replies that have arrived. Calls that belong to another node go to `redirected`.
     pub(crate) fn read(&mut self, context: &mut Context<'_>, redirected: &mut Vec<RedisCall>) -> io::Result<()> {
         while let Poll::Ready(response) = self.connection.poll_response(context)? {
             let error = if let Value::ServerError(error) = &response { Some(error_text(error)) } else { None };
@@ -205,7 +205,7 @@ impl Pipeline {
             } else if let Value::BulkString(response) = response
                 && let Some(replies) = first.script.binary_replies(first.request, calls.len(), &response)
             {
-                // A server that cannot write still answers peeks and refusals, so only a grant ends the errors.
+                // A read-only server still serves peeks and denials, so only a grant proves that it has recovered.
                 if matches!(first.request.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
@@ -217,7 +217,7 @@ impl Pipeline {
         Ok(())
     }
 
-    /// Acts on an error that the server answered. Redis 6 wraps those of a script's commands in a text of its own.
+    /// Handles an error reply. Redis 6 wraps errors from a script's commands in a message of its own.
     fn handle_error_reply(&mut self, calls: Vec<RedisCall>, error: &str, redirected: &mut Vec<RedisCall>) {
         let RedisCall { script, retries, .. } = &calls[0];
         if is_out_of_memory(error) {
@@ -254,8 +254,7 @@ impl Pipeline {
     }
 }
 
-/// Takes the next calls, as one list for each command. A call joins only the last command for its key, which keeps the
-/// order.
+/// Coalesces the next calls into commands. A call joins only the last command for its key, which preserves their order.
 fn join(waiting: &mut VecDeque<RedisCall>, joins_keys: bool) -> Vec<Vec<RedisCall>> {
     let (count, now_ms) = (waiting.len().min(BATCH), now_ms());
     let mut commands: Vec<Vec<RedisCall>> = Vec::new();
@@ -277,7 +276,7 @@ fn join(waiting: &mut VecDeque<RedisCall>, joins_keys: bool) -> Vec<Vec<RedisCal
     commands
 }
 
-/// Reads an error such as `MOVED 3999 10.0.0.1:7000`.
+/// Parses an error such as `MOVED 3999 10.0.0.1:7000`.
 fn redirect(error: &str, from: &Node) -> Option<Redirect> {
     let mut words = error.split(' ');
     let code = words.next().filter(|code| matches!(*code, "MOVED" | "ASK"))?;

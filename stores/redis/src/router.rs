@@ -1,4 +1,4 @@
-//! The one task of a store. It owns the sockets, and gives each call to the server that has its key.
+//! The single task of a store. It owns the sockets, and routes each call to the server that owns its key.
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::Attempts;
@@ -20,28 +20,28 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// How often silence and deadlines are looked at while there are calls.
+/// How often stalls and deadlines are checked while calls are in flight.
 const TICK: Duration = Duration::from_millis(25);
-/// Least time between two lookups, once the servers are known.
+/// The minimum interval between two lookups, once the servers are known.
 const LOOKUP_PAUSE_MS: u64 = 100;
 
 /// Which server has which keys.
 pub(crate) struct Routes {
-    /// The first slot of each range, in order. It is empty until the servers are known.
+    /// The first slot of each range, ascending. Empty until the servers are known.
     ranges: Vec<(u16, Arc<Peer>)>,
     pub(crate) discovery_nodes: Vec<Node>,
-    /// The state of the lookups.
+    /// The health of topology discovery.
     pub(crate) search: Arc<Health>,
 }
 
 impl Routes {
-    /// Returns what the address alone says.
+    /// Returns the initial routes, from the URL alone.
     pub(crate) fn first(address: &Arc<Address>) -> Routes {
         let server = (address.kind == Kind::Server).then(|| (0, Peer::new(address, &address.nodes[0])));
         Routes { ranges: Vec::from_iter(server), discovery_nodes: address.nodes.clone(), search: Arc::default() }
     }
 
-    /// Returns the server of a slot. For a slot that has none it is a neighbor, whose error says so.
+    /// Returns the server of a slot. An unassigned slot maps to a neighbor, whose error reply explains the problem.
     pub(crate) fn find(&self, slot: impl FnOnce() -> u16) -> Option<&Arc<Peer>> {
         let slot = if self.ranges.len() > 1 { slot() } else { 0 };
         let index = self.ranges.partition_point(|(first, _)| *first <= slot).saturating_sub(1);
@@ -57,7 +57,7 @@ pub(crate) struct Router {
     hints: RoutingHints,
     lookups: Attempts<Topology>,
     needs_lookup: bool,
-    /// The index of the informant that is asked first.
+    /// The index of the discovery node to query first.
     discovery_index: usize,
     events: UnboundedReceiver<SentinelEvent>,
     _watchers: JoinSet<()>,
@@ -97,14 +97,14 @@ impl Router {
     pub(crate) async fn run(mut self) {
         let mut calls = Vec::new();
         while poll_fn(|context| self.poll(context, &mut calls)).await {
-            // Meanwhile the runtime learns of closed sockets, and other tasks add their calls.
+            // Yielding lets the runtime notice closed sockets, and other tasks add their calls to the batch.
             yield_now().await;
             calls.extend((0..self.inbox.len()).map_while(|_| self.inbox.try_recv().ok()));
             self.route(mem::take(&mut calls));
         }
     }
 
-    /// Works until there are new calls; returns false at the end.
+    /// Drives the connections until there are new calls. Returns false on shutdown.
     fn poll(&mut self, context: &mut Context<'_>, calls: &mut Vec<RedisCall>) -> Poll<bool> {
         for server in &mut self.servers {
             server.poll(context, &mut self.hints);
@@ -157,12 +157,12 @@ impl Router {
         &mut self.servers[index]
     }
 
-    /// Looks up the servers whenever there is a sign that they have changed.
+    /// Refreshes the topology whenever there is a sign that it has changed.
     fn follow_servers(&mut self, context: &mut Context<'_>) {
         let redirected = mem::take(&mut self.hints.redirected);
         let has_moved = redirected.iter().flat_map(|call| &call.redirect).any(|redirect| !redirect.is_asking);
         if (mem::take(&mut self.hints.has_connection_fault) || has_moved) && !self.needs_lookup {
-            // The last informant may be cut off from the others.
+            // The node that was queried last may be partitioned from the others.
             (self.needs_lookup, self.discovery_index) = (true, self.discovery_index.wrapping_add(1));
         }
         if !redirected.is_empty() {

@@ -1,4 +1,4 @@
-//! The calls for one server. Its connection is made at the first call, and replaced when it is lost or silent.
+//! The calls for one server. Its connection is opened on the first call, and replaced when it is lost or stalls.
 
 use crate::address::Kind;
 use crate::attempts::{Attempts, lifetime_ms, timeout_error};
@@ -17,13 +17,13 @@ use std::task::Context;
 pub(crate) struct RoutingHints {
     /// A connection has failed or was replaced.
     pub(crate) has_connection_fault: bool,
-    /// Calls that name their next node.
+    /// Calls that got a `MOVED` or `ASK` reply.
     pub(crate) redirected: Vec<RedisCall>,
     /// Calls that wait until the servers are looked up.
     pub(crate) unrouted: VecDeque<RedisCall>,
 }
 
-/// A connection that was silent. It is still read, so that the limiter learns what late answers took.
+/// A connection that stalled. It is still read, so that late grants can be rolled back.
 struct Retired {
     pipeline: Pipeline,
     since_ms: u64,
@@ -46,7 +46,7 @@ impl Server {
         self.waiting.is_empty() && self.retired.is_empty() && self.current.as_ref().is_none_or(Pipeline::is_idle)
     }
 
-    /// Does all that can be done without waiting.
+    /// Makes as much progress as possible without blocking.
     pub(crate) fn poll(&mut self, context: &mut Context<'_>, hints: &mut RoutingHints) {
         self.retired.retain_mut(|Retired { pipeline, .. }| {
             if let Err(error) = pipeline.read(context, &mut hints.redirected) {
@@ -78,7 +78,7 @@ impl Server {
         context.waker().wake_by_ref();
     }
 
-    /// Acts on the time that has passed.
+    /// Retires a stalled connection, and fails the calls that have timed out.
     pub(crate) fn tick(&mut self, now_ms: u64, hints: &mut RoutingHints) {
         if let Some(mut pipeline) = self.current.take_if(|pipeline| pipeline.is_stalled(now_ms)) {
             pipeline.requeue_unexecuted(&mut self.waiting);
@@ -112,7 +112,7 @@ impl Server {
 
     fn not_connected(&mut self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
         let error = self.report(cause, hints);
-        // After a timeout the waiting calls are younger than the try, and have their own deadlines.
+        // After a timeout, the waiting calls are younger than the attempt and have their own deadlines.
         if cause.kind() != io::ErrorKind::TimedOut {
             for call in self.waiting.drain(..) {
                 if self.peer.address.kind != Kind::Server && call.retries == 0 {

@@ -1,4 +1,4 @@
-//! The settings of TLS. Its files are read for each connection, so renewed certificates are used.
+//! TLS configuration. Its files are reread for each connection, so renewed certificates are picked up.
 
 use crate::login::File;
 use ratelimit_core::driver::Health;
@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A server without TLS takes a handshake for a command: it waits for the rest, answers an error, or closes.
+/// A plaintext server parses a handshake as a command: it waits for the rest, replies with an error, or disconnects.
 const PLAIN_SERVER: &str = "if the server has no TLS at this port, write redis instead of rediss, and no ssl=true";
 /// After this time a handshake is named as the cause of a missed deadline.
 const SLOW: Duration = Duration::from_millis(200);
 
 tokio::task_local! {
-    /// The state that the callers of a connect read. Their deadlines end before it does.
+    /// The health on which a slow handshake is noted, because the callers' deadlines expire before the connect does.
     pub(crate) static HEALTH: Arc<Health>;
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct Tls {
     pub(crate) client: Option<(File, File)>,
 }
 
-/// Waits for a handshake, and tells the likely cause if the server does not take part.
+/// Waits for a handshake, and reports the likely cause if the server does not take part.
 pub(crate) async fn handshake<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let note = |cause: &str| HEALTH.try_with(|health| health.note(cause)).unwrap_or_default();
     let mut handshake = pin!(handshake);
@@ -49,7 +49,7 @@ pub(crate) async fn handshake<T>(handshake: impl Future<Output = io::Result<T>>)
     })
 }
 
-/// Reads the files. It blocks.
+/// Builds the client configuration. It reads files, so it blocks.
 pub(crate) fn configure(tls: &Tls) -> io::Result<ClientConfig> {
     let provider = provider();
     let algorithms = provider.signature_verification_algorithms;
@@ -71,7 +71,7 @@ pub(crate) fn configure(tls: &Tls) -> io::Result<ClientConfig> {
     config.map_err(|error| key.invalid(&format!("cannot be used with the certificate: {error}")))
 }
 
-/// Returns the program's provider of cryptography, if it has chosen one.
+/// Returns the program's default crypto provider if it has installed one, and ring otherwise.
 #[allow(deprecated, reason = "the other provider of rustls takes minutes to build and needs CMake on some systems")]
 fn provider() -> Arc<CryptoProvider> {
     CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))

@@ -14,23 +14,23 @@ use std::sync::Arc;
 /// reply is polled.
 #[doc(hidden)]
 pub trait Apply: fmt::Debug + Send + Sync {
-    /// As [`Counts::backend`].
+    /// Returns the backend of a built-in store, which the limiter then calls directly.
     fn backend(&self, _context: &BackendContext) -> Option<Arc<dyn Backend>> {
         None
     }
 
-    /// As [`Counts::apply`].
+    /// Starts an operation. It is called from any thread, in the context of a tokio runtime.
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply>;
 
-    /// As [`Counts::health`].
+    /// Returns the health of the server that owns `key`.
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health>;
 
-    /// As [`Counts::with_policies`].
+    /// Returns the same counters under the validated policies of a view, if the store supports views.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Apply>> {
         None
     }
 
-    /// As [`Counts::can_release`].
+    /// Returns whether the server that owns `key` supports `Release`.
     fn can_release(&self, _key: KeyRef<'_>) -> bool {
         true
     }

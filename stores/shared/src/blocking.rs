@@ -16,7 +16,7 @@ pub async fn run_blocking<T: Send + 'static>(function: impl FnOnce() -> T + Send
     let take_back = take.clone();
     let result = match catch_unwind(AssertUnwindSafe(|| spawn_blocking(move || take().map(|function| function())))) {
         Ok(task) => task.await.map_err(io::Error::other)?,
-        // tokio panics but leaves the task queued, so it would run long after its call has ended.
+        // tokio panics but leaves the task queued, so it could run long after its call has returned.
         Err(_) => take_back().and(None),
     };
     result.ok_or_else(|| io::Error::other("cannot start a background thread"))

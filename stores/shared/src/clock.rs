@@ -1,11 +1,11 @@
-//! The one clock for deadlines and for the state of servers.
+//! The clock shared by deadlines and health tracking.
 
 use ratelimit_core::Clock;
 use std::sync::LazyLock;
 
 static CLOCK: LazyLock<Clock> = LazyLock::new(Clock::system);
 
-/// Returns Unix time in milliseconds, from a clock that never goes back.
+/// Returns Unix time in milliseconds, from a monotonic clock.
 #[doc(hidden)]
 #[must_use]
 pub fn now_ms() -> u64 {

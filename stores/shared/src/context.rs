@@ -40,7 +40,7 @@ impl BackendContext {
             Err(error) => return Sent::Done(Err(Failure::Error(error.to_string()))),
         };
         let inside = runtime.as_ref().map(Handle::enter);
-        // Otherwise tokio hides a reply that has arrived from a task that has used up its budget.
+        // `unconstrained`, or tokio would hide a reply that has arrived from a task that has used up its budget.
         let mut reply = unconstrained(start());
         drop(inside);
         Sent::Later(Box::pin(poll_fn(move |context| {

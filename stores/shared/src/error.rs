@@ -4,53 +4,53 @@ use ratelimit_core::{Error, IncrementsError};
 use std::path::PathBuf;
 use std::{fmt, io};
 
-/// Why a limiter cannot be opened. A file that existed is unchanged.
+/// An error from opening a limiter. An existing file is left unchanged.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// A number of a policy or an option is out of range.
+    /// A number in a policy or an option is out of range.
     Config(Error),
     /// The name is empty.
     EmptyName,
-    /// The text is no value of [`OnStoreError`](crate::OnStoreError).
+    /// The string is not a valid [`OnStoreError`](crate::OnStoreError).
     UnknownOnStoreError {
-        /// The text.
+        /// The rejected string.
         value: String,
     },
-    /// The system is not Linux, or its processor is big-endian.
+    /// The file store needs Linux on a little-endian CPU.
     UnsupportedSystem,
-    /// The store cannot do this. The text says what, and what to write instead.
+    /// The store does not support this configuration. The message says what to use instead.
     Unsupported(String),
-    /// The address of a store is wrong. The text says what to write instead.
+    /// The store's URL is invalid. The message says how to correct it.
     Address(String),
-    /// An option is unknown, or its value is wrong. The text says what to write instead.
+    /// An option is unknown, or its value is invalid. The message says how to correct it.
     Option(String),
-    /// The system refused an operation on the folder or the file.
+    /// An I/O operation on the file store's directory or file failed.
     Io {
-        /// What was tried, such as "create the folder".
+        /// The operation that failed, such as "create the folder".
         action: &'static str,
-        /// The folder or file.
+        /// The directory or file.
         path: PathBuf,
-        /// The system's answer.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The file was not written by this library, or for another limit.
+    /// The file was not written by this library, or belongs to another limit.
     ForeignFile {
         /// The file.
         path: PathBuf,
     },
-    /// The file has a format of a later version of this library.
+    /// The file uses the format of a newer version of this library.
     NewerVersion {
         /// The file.
         path: PathBuf,
         /// The format's version.
         version: u32,
     },
-    /// Processes that cannot share a lock with this one use the file.
+    /// The file is in use by processes that cannot share a lock with this one.
     InUse {
         /// The file.
         path: PathBuf,
-        /// How they differ.
+        /// A description of those processes.
         by: &'static str,
     },
 }

@@ -1,4 +1,4 @@
-//! What happens when a store cannot be used.
+//! Failure handling: what a limiter does while its store is unavailable.
 
 use crate::clock::now_ms;
 use crate::error::OpenError;
@@ -8,20 +8,20 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// What a limiter answers while its store has failed. A store that is only busy never turns the limit off.
+/// How a limiter decides while its store has failed. A store that is only busy never makes the limiter fail open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum OnStoreError {
-    /// Allows the call, and logs a warning at most once a second.
+    /// Fails open: allows the call, and logs a warning at most once a second.
     #[default]
     Allow,
-    /// Denies the call for a second.
+    /// Fails closed: denies the call, with a retry time of one second.
     Deny,
-    /// Decides with a limiter of this process: the same policies, and counts of its own.
+    /// Uses the local fallback: an in-memory limiter with the same policies and its own counters.
     Local,
 }
 
-/// Reads `allow`, `deny` or `local`.
+/// Parses `allow`, `deny` or `local`.
 impl FromStr for OnStoreError {
     type Err = OpenError;
 
@@ -45,24 +45,24 @@ impl From<OnStoreError> for OnFailure {
     }
 }
 
-/// Returns the default options of a handle. Its warnings go to the crate `log`.
+/// Returns the default settings of a handle, with warnings going to the `log` crate.
 #[doc(hidden)]
 #[must_use]
 pub fn default_settings() -> Settings {
     Settings::new(|text| log::warn!(target: "ratelimit", "{text}"))
 }
 
-/// Receives warnings. Clones share the function.
+/// A callback for warnings. Clones share the callback.
 #[derive(Clone)]
 pub struct Warner(Arc<dyn Fn(&str) + Send + Sync>);
 
 impl Warner {
-    /// Takes the function.
+    /// Wraps a callback.
     pub fn new(warn: impl Fn(&str) + Send + Sync + 'static) -> Warner {
         Warner(Arc::new(warn))
     }
 
-    /// Passes a warning on.
+    /// Passes a warning to the callback.
     pub fn warn(&self, text: &str) {
         (self.0)(text);
     }
@@ -83,9 +83,9 @@ impl fmt::Debug for Warner {
 /// Options of a [`Fallback`].
 #[derive(Clone, Debug)]
 pub struct FallbackOptions {
-    /// What a call answers if the store cannot be used.
+    /// How calls are decided while the store is unavailable.
     pub on_store_error: OnStoreError,
-    /// How many keys a limiter of this process can store.
+    /// The maximum number of keys in the local fallback.
     pub max_identities: u64,
     /// Receives warnings.
     pub warner: Warner,
@@ -101,23 +101,23 @@ impl Default for FallbackOptions {
     }
 }
 
-/// Decides while a store cannot be used. For a limiter that you write yourself: `Shared` needs none.
+/// A circuit breaker and local fallback for a limiter that you write yourself. The built-in limiters have their own.
 ///
-/// After five failures in a row, the store is skipped except for one try a second.
+/// The breaker opens after five consecutive failures. It then lets one probe through each second.
 #[derive(Debug)]
 pub struct Fallback {
-    /// What cannot be used, for the warning: "file" or "store".
+    /// What the warning calls the failed resource: "file" or "store".
     what: &'static str,
     /// A handle whose store always fails.
     without_store: Arc<Supervisor>,
     health: Health,
-    /// Lets one warning pass each second.
+    /// Throttles warnings to one a second.
     warnings: Health,
     warner: Warner,
 }
 
 impl Fallback {
-    /// Makes one for a limiter with these policies. `what` is what fails, such as "store".
+    /// Creates the fallback for a limiter with these policies. `what` names the resource in warnings, such as "store".
     ///
     /// # Errors
     /// If a number is out of range.
@@ -133,17 +133,17 @@ impl Fallback {
         Ok(Fallback { what, without_store, health, warnings, warner: options.warner.clone() })
     }
 
-    /// Runs an operation on the store; returns nothing if it fails or the store is skipped.
+    /// Runs an operation on the store. Returns `None` if it fails or the circuit breaker is open.
     pub fn attempt<T, E: fmt::Display>(&self, operation: impl FnOnce() -> Result<T, E>) -> Option<T> {
         if self.is_skipped() { None } else { self.judge(operation()) }
     }
 
-    /// Returns whether the store must not be tried now.
+    /// Returns whether the circuit breaker is open. It returns false for one probe each second.
     pub fn is_skipped(&self) -> bool {
         self.health.skipped(DEFAULT_DEADLINE_MS, now_ms()).is_some() && !self.health.take_probe(now_ms())
     }
 
-    /// Counts the result of an operation, and logs a failure.
+    /// Reports the result of an operation to the circuit breaker, and logs a failure. Returns the value on success.
     pub fn judge<T, E: fmt::Display>(&self, result: Result<T, E>) -> Option<T> {
         match &result {
             Ok(_) => self.health.answered(now_ms(), false),
@@ -158,7 +158,7 @@ impl Fallback {
         result.ok()
     }
 
-    /// Returns whether a limiter of this process decides while the store cannot be used.
+    /// Returns whether the local fallback decides while the store is unavailable.
     pub fn is_local(&self) -> bool {
         self.without_store.settings().on_failure == OnFailure::Local
     }
@@ -174,19 +174,19 @@ impl Fallback {
         self.run(Operation::Remaining(key), Some(now_ms)).permits()
     }
 
-    /// Gives back what a decision without the store took; returns the permits.
+    /// Refunds a decision that was made without the store. Returns the number of permits refunded.
     pub fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64) -> u32 {
         let mut decision = *decision;
         decision.decided_by = DecidedBy::Local;
         self.run(Operation::Refund { key, decision }, Some(now_ms)).permits()
     }
 
-    /// Forgets a key that was counted without the store.
+    /// Resets a key in the local fallback.
     pub fn reset(&self, key: KeyRef<'_>) {
         self.run(Operation::Reset(key), None);
     }
 
-    /// Forgets every key that was counted without the store.
+    /// Resets every key in the local fallback.
     pub fn clear(&self) {
         self.run(Operation::Clear, None);
     }

@@ -1,4 +1,4 @@
-//! A store of the user's own, which is one function.
+//! A custom store that consists of one increment function.
 
 use crate::blocking::run_blocking;
 use crate::error::OpenError;
@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 type Function = dyn Fn(Hit) -> Answer<u64> + Send + Sync;
 
-/// Your own store: a function that adds 1 to a count in any database, and returns the new count.
+/// A custom store: a function that adds 1 to a counter in any database, and returns the new value.
 ///
-/// The function must be atomic for each key. It serves one fixed window, and calls that take one permit. Refused calls
-/// are counted too.
+/// The function must be atomic per key. The store supports one fixed window and checks of cost 1. Denied calls are
+/// counted too.
 ///
 /// ```
 /// use ratelimit_core::{Hit, Policy};
@@ -39,7 +39,7 @@ type Function = dyn Fn(Hit) -> Answer<u64> + Send + Sync;
 pub struct Increment(Arc<Function>);
 
 impl Increment {
-    /// Takes the function. [`Hit`] says what to count.
+    /// Creates a store from an async function. Its [`Hit`] argument identifies the counter to increment.
     pub fn new<F, A, E>(increment: F) -> Increment
     where
         F: Fn(Hit) -> A + Send + Sync + 'static,
@@ -52,7 +52,7 @@ impl Increment {
         }))
     }
 
-    /// Takes a function that blocks. It runs in a thread of the tokio runtime.
+    /// Creates a store from a blocking function, which runs in tokio's pool of blocking threads.
     pub fn blocking<F, E>(increment: F) -> Increment
     where
         F: Fn(Hit) -> Result<u64, E> + Send + Sync + 'static,

@@ -1,4 +1,8 @@
-//! Rate limits that many processes share through a store: a Redis server, connected processes or your own database.
+//! The building blocks of distributed rate limiting: the traits for a custom store, and the errors that all stores
+//! share.
+//!
+//! To use a store, open a `Handle` from the `ratelimit-any` crate. The `Shared` limiter in this crate keeps working,
+//! but has fewer operations.
 
 #[cfg(feature = "network")]
 mod apply;

@@ -1,4 +1,4 @@
-//! The limiter: the verbs of core's `Limiter`, over a store that answers later.
+//! `Shared`: the operations of core's `Limiter`, over an asynchronous store.
 
 use crate::error::OpenError;
 use crate::options::SharedOptions;
@@ -13,23 +13,26 @@ use std::time::Duration;
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
-/// A rate limiter that many processes share through a [`Store`]. It has the methods of
-/// [`Limiter`](ratelimit_core::Limiter), and decides the same. For views, charges and blocks use the crate `ratelimit-any`.
+/// An async rate limiter that many processes share through a [`Store`]. It makes the same decisions as
+/// [`Limiter`](ratelimit_core::Limiter).
 ///
-/// Each call takes one round trip to the store. While the store is busy, a limiter in this process decides; while it has
-/// failed, [`on_store_error`](SharedOptions::on_store_error) does. Such a decision is marked
-/// [`degraded`](Decision::degraded). If the caller drops a call, its permits are given back. The methods need a tokio
-/// runtime with time.
+/// In new code, use `Handle` from the `ratelimit-any` crate, which also has views, charges and blocks.
+///
+/// Each call takes one round trip to the store. If the store is only busy, the local fallback decides. If it has
+/// failed, [`on_store_error`](SharedOptions::on_store_error) applies. Either way the decision is marked
+/// [`degraded`](Decision::degraded). Dropping a call rolls back its permits. The methods need a tokio runtime with
+/// timers enabled.
 #[derive(Debug)]
 pub struct Shared(#[doc(hidden)] pub Arc<Supervisor>);
 
 impl Shared {
-    /// Makes a limiter. All processes that pass the same name, policies and store share it.
+    /// Creates a limiter with default options. Processes that pass the same name, policies and store share its
+    /// counters.
     ///
-    /// It returns at once, also if the store cannot be reached.
+    /// Returns immediately, even if the store is unreachable.
     ///
     /// # Errors
-    /// If the name is empty, a policy is out of range, or the store does not support it.
+    /// If the name is empty, or a policy is out of range or not supported by the store.
     pub fn new(policies: &[Policy], name: &str, store: &dyn Store) -> Result<Shared, OpenError> {
         SharedOptions::new().open(policies, name, store)
     }
@@ -45,115 +48,117 @@ impl Shared {
         Ok(Shared(Arc::new(Supervisor::alone(name, policies, backend, options.settings.clone())?)))
     }
 
-    /// Decides now, and takes one permit if allowed.
+    /// Takes one permit for `key` if the limit allows it. Does not wait for permits.
     pub async fn check(&self, key: impl AsKey) -> Decision {
         let check = Operation::Decide { key: key.as_key(), cost: 1, take: true };
         self.run(check, None).await.expect("every store can take one permit").decision()
     }
 
-    /// Decides now, and takes `cost` permits if allowed.
+    /// Takes `cost` permits for `key` if the limit allows all of them. Does not wait for permits.
     ///
     /// # Errors
-    /// If `cost` is not in `1 ..= 2^32-1`, or the store counts single calls only.
+    /// If `cost` is not in `1 ..= 2^32-1`, or the store only supports checks of cost 1.
     pub async fn check_cost(&self, key: impl AsKey, cost: u64) -> Result<Decision, CallError> {
         self.decide(key.as_key(), None, cost, true).await
     }
 
-    /// Decides at `now_ms`, and takes `cost` permits if allowed. For tests: other processes use the store's clock.
+    /// Takes `cost` permits at the time `now_ms` if the limit allows it. For tests: other processes use the store's
+    /// clock.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range. Then nothing changes.
+    /// If `now_ms` or `cost` is out of range. No permits are taken.
     pub async fn check_at(&self, key: impl AsKey, now_ms: u64, cost: u64) -> Result<Decision, CallError> {
         self.decide(key.as_key(), Some(now_ms), cost, true).await
     }
 
-    /// Checks each key in order; in Redis or a cluster all in about one round trip. A key that is repeated is checked again.
+    /// Checks each key in the order given. With Redis or a cluster, the batch takes about one round trip. A repeated
+    /// key is checked again.
     ///
     /// # Errors
-    /// If `cost` is not in `1 ..= 2^32-1`, or the store counts single calls only. Then nothing changes.
+    /// If `cost` is not in `1 ..= 2^32-1`, or the store only supports checks of cost 1. No permits are taken.
     pub async fn check_many<K: AsKey>(&self, keys: &[K], cost: u64) -> Result<Vec<Decision>, CallError> {
         self.0.start_many(keys, cost, None).finish(sleep).await
     }
 
-    /// Returns the decision that [`check`](Shared::check) would make, and takes nothing.
+    /// Returns the decision that [`check`](Shared::check) would make, without taking a permit.
     ///
     /// # Errors
-    /// If the store can only count.
+    /// If the store is increment-only.
     pub async fn peek(&self, key: impl AsKey) -> Result<Decision, CallError> {
         self.decide(key.as_key(), None, 1, false).await
     }
 
-    /// Returns the decision that [`check_cost`](Shared::check_cost) would make, and takes nothing.
+    /// Returns the decision that [`check_cost`](Shared::check_cost) would make, without taking permits.
     ///
     /// # Errors
-    /// If `cost` is not in `1 ..= 2^32-1`, or the store can only count.
+    /// If `cost` is not in `1 ..= 2^32-1`, or the store is increment-only.
     pub async fn peek_cost(&self, key: impl AsKey, cost: u64) -> Result<Decision, CallError> {
         self.decide(key.as_key(), None, cost, false).await
     }
 
-    /// Returns the decision that [`check_at`](Shared::check_at) would make, and takes nothing.
+    /// Returns the decision that [`check_at`](Shared::check_at) would make, without taking permits.
     ///
     /// # Errors
-    /// If `now_ms` or `cost` is out of range, or the store can only count.
+    /// If `now_ms` or `cost` is out of range, or the store is increment-only.
     pub async fn peek_at(&self, key: impl AsKey, now_ms: u64, cost: u64) -> Result<Decision, CallError> {
         self.decide(key.as_key(), Some(now_ms), cost, false).await
     }
 
-    /// Returns the largest cost that a check would allow now. It is 0 if there is none.
+    /// Returns the largest cost that a check would allow now, or 0 if it would allow none.
     ///
     /// # Errors
-    /// If the store can only count.
+    /// If the store is increment-only.
     pub async fn remaining(&self, key: impl AsKey) -> Result<u32, CallError> {
         self.run(Operation::Remaining(key.as_key()), None).await.map(Reply::permits)
     }
 
-    /// Does the same as [`remaining`](Shared::remaining), at `now_ms`. For tests.
+    /// Returns the largest cost that a check would allow at the time `now_ms`. For tests.
     ///
     /// # Errors
-    /// If `now_ms` is out of range, or the store can only count.
+    /// If `now_ms` is out of range, or the store is increment-only.
     pub async fn remaining_at(&self, key: impl AsKey, now_ms: u64) -> Result<u32, CallError> {
         self.run(Operation::Remaining(key.as_key()), Some(now_ms)).await.map(Reply::permits)
     }
 
-    /// Gives back what an allowed decision took, as [`Limiter::refund`](ratelimit_core::Limiter::refund) does; returns the
-    /// permits. It is 0 if the store cannot be used.
+    /// Refunds the permits of an allowed decision. Returns the number refunded, which is 0 if the store is unavailable.
+    /// See [`Limiter::refund`](ratelimit_core::Limiter::refund).
     ///
     /// # Errors
-    /// If the store can only count.
+    /// If the store is increment-only.
     pub async fn refund(&self, key: impl AsKey, decision: &Decision) -> Result<u32, CallError> {
         self.run(Operation::Refund { key: key.as_key(), decision: *decision }, None).await.map(Reply::permits)
     }
 
-    /// Does the same as [`refund`](Shared::refund), at `now_ms`. For tests.
+    /// Refunds the permits of an allowed decision at the time `now_ms`, and returns the number refunded. For tests.
     ///
     /// # Errors
-    /// If `now_ms` is out of range, or the store can only count.
+    /// If `now_ms` is out of range, or the store is increment-only.
     pub async fn refund_at(&self, key: impl AsKey, decision: &Decision, now_ms: u64) -> Result<u32, CallError> {
         self.run(Operation::Refund { key: key.as_key(), decision: *decision }, Some(now_ms)).await.map(Reply::permits)
     }
 
-    /// Forgets a key for all processes; returns whether it was stored. It is false if the store cannot be used.
+    /// Resets a key for all processes. Returns whether it was stored, or false if the store is unavailable.
     ///
     /// # Errors
-    /// If the store can only count.
+    /// If the store is increment-only.
     pub async fn reset(&self, key: impl AsKey) -> Result<bool, CallError> {
         self.run(Operation::Reset(key.as_key()), None).await.map(|reply| reply.count() > 0)
     }
 
-    /// Forgets every key, for all processes. The counts of [`stats`](Shared::stats) stay.
+    /// Resets every key for all processes. [`stats`](Shared::stats) is not affected.
     ///
     /// # Errors
-    /// If the store can only count.
+    /// If the store is increment-only.
     pub async fn clear(&self) -> Result<(), CallError> {
         self.run(Operation::Clear, None).await.map(drop)
     }
 
-    /// Returns the decisions of this process, counted since the limiter was made.
+    /// Returns statistics on this process's decisions since the limiter was created.
     pub fn stats(&self) -> Stats {
         self.0.stats()
     }
 
-    /// Returns the name.
+    /// Returns the limiter's name.
     pub fn name(&self) -> &str {
         self.0.name()
     }
@@ -163,19 +168,19 @@ impl Shared {
         self.0.policies()
     }
 
-    /// Waits until `cost` permits are taken, like `Limiter::consume`. `None` as the timeout waits for ever.
+    /// Waits until `cost` permits are available and takes them. A `timeout` of `None` waits indefinitely.
     ///
-    /// The calls of a process get their permits in the order in which they came. Processes have no order among them. If
-    /// the future is dropped, nothing is taken.
+    /// Calls within one process are served FIFO; there is no order across processes. Dropping the future takes no
+    /// permits.
     ///
     /// # Errors
-    /// If `cost` is out of range, the limiter is closed, or too many calls wait.
+    /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     pub async fn consume(&self, key: impl AsKey, cost: u64, timeout: Option<Duration>) -> Result<Decision, CallError> {
         self.0.queue().enter_process(process_id());
         self.0.wait(key.as_key(), cost, timeout).finish(sleep).await
     }
 
-    /// Waits until a write to the store has worked. For start-up and health checks.
+    /// Waits until a write to the store succeeds, for startup and health checks.
     ///
     /// # Errors
     /// [`CallError::NotReady`] with the cause, after the timeout.
@@ -183,7 +188,8 @@ impl Shared {
         self.0.start_ready(Some(timeout)).finish(sleep).await
     }
 
-    /// Ends all calls of this process that wait, and lets later ones fail at once. All other calls go on.
+    /// Cancels this process's calls that are waiting for permits, and makes later ones fail immediately. Other
+    /// operations keep working.
     pub fn close(&self) {
         self.0.close();
     }
@@ -193,7 +199,7 @@ impl Shared {
     }
 
     async fn run(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Result<Reply, CallError> {
-        // A loop of calls that are answered at once has to let other tasks run.
+        // A loop of calls that complete immediately must still yield to other tasks.
         consume_budget().await;
         self.0.start(operation, at_ms).finish(sleep).await
     }

@@ -1,4 +1,4 @@
-//! How a shared limiter is made.
+//! The builder for `Shared`.
 
 use crate::error::OpenError;
 use crate::fallback::{OnStoreError, default_settings};
@@ -10,7 +10,7 @@ use ratelimit_core::queue::timeout_ms;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Options of a [`Shared`] limiter, with defaults.
+/// A builder for a [`Shared`] limiter.
 #[derive(Clone, Debug)]
 pub struct SharedOptions {
     pub(crate) settings: Settings,
@@ -23,7 +23,7 @@ impl Default for SharedOptions {
 }
 
 impl SharedOptions {
-    /// Returns the defaults.
+    /// Returns the default options.
     #[must_use]
     pub fn new() -> SharedOptions {
         SharedOptions::default()
@@ -36,46 +36,47 @@ impl SharedOptions {
         self
     }
 
-    /// Sets what a call answers while the store has failed.
+    /// Sets how calls are decided while the store has failed. Default: [`OnStoreError::Allow`], which fails open.
     #[must_use]
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> SharedOptions {
         self.settings.on_failure = on_store_error.into();
         self
     }
 
-    /// Sets how long a denied key is denied without asking the store again. Default: one second, or until the refusal
-    /// ends. Another process can give permits back in this time. Zero asks the store each time.
+    /// Sets how long a denial is cached. Default: one second, or until the denial ends if that is sooner.
+    ///
+    /// Refunds by other processes go unnoticed for this long. Zero disables the deny cache.
     #[must_use]
     pub fn refusal_memory(mut self, refusal_memory: Duration) -> SharedOptions {
         self.settings.refusal_memory_ms = timeout_ms(Some(refusal_memory));
         self
     }
 
-    /// Sets how many keys this process can store while it decides without the store. Default: 100,000.
+    /// Sets the maximum number of keys in the local fallback. Default: 100,000.
     #[must_use]
     pub fn max_identities(mut self, max_identities: u64) -> SharedOptions {
         self.settings.max_identities = max_identities;
         self
     }
 
-    /// Sets how many calls of this process can [wait](Shared::consume). Default: 10,000.
+    /// Sets how many calls of this process can wait in [`consume`](Shared::consume) at once. Default: 10,000.
     #[must_use]
     pub fn max_waiters(mut self, max_waiters: u32) -> SharedOptions {
         self.settings.max_waiters = max_waiters;
         self
     }
 
-    /// Sets a function that receives warnings. By default they go to the crate `log`.
+    /// Sets a callback for warnings. By default they go to the `log` crate.
     #[must_use]
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> SharedOptions {
         self.settings.warn = Arc::new(warn);
         self
     }
 
-    /// Makes a limiter, as [`Shared::new`] does.
+    /// Creates a limiter with these options. Processes that pass the same name, policies and store share its counters.
     ///
     /// # Errors
-    /// As for [`Shared::new`].
+    /// If the name is empty, or a policy is out of range or not supported by the store.
     pub fn open(&self, policies: &[Policy], name: &str, store: &dyn Store) -> Result<Shared, OpenError> {
         Shared::with_options(policies, name, store, self)
     }

@@ -1,11 +1,11 @@
-//! A value that each process has for itself.
+//! Per-process values that are recreated after a fork.
 
 use arc_swap::ArcSwapOption;
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// A value that is made at its first use, and again after a fork: threads and connections do not survive it.
+/// A value that is created on first use, and again after a fork, because threads and connections do not survive one.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct PerProcess<T> {
@@ -29,10 +29,10 @@ impl<T> PerProcess<T> {
         let new = Arc::new((process, Arc::new(create())));
         let previous = arc_swap::Guard::into_inner(self.current.compare_and_swap(&current, Some(Arc::clone(&new))));
         match previous.filter(|previous| previous.0 == process) {
-            // Another thread was faster.
+            // Another thread won the race.
             Some(previous) => Arc::clone(&previous.1),
             None => {
-                // The value of the parent process is never dropped here: its threads would be waited for.
+                // Leak the parent's value: dropping it would wait for threads that do not exist in the child.
                 mem::forget(current);
                 Arc::clone(&new.1)
             }
@@ -47,10 +47,10 @@ impl<T> Drop for PerProcess<T> {
     }
 }
 
-/// The number of this process, or 0 before it is read.
+/// The cached process ID, or 0 before it is read.
 static PROCESS: AtomicU32 = AtomicU32::new(0);
 
-/// Returns the number of this process. Asking the system each time would take as long as a check in a folder.
+/// Returns the process ID. It is cached, because the system call takes as long as a check in the file store.
 #[doc(hidden)]
 #[inline]
 pub fn process_id() -> u32 {

@@ -1,4 +1,4 @@
-//! The threads that talk to stores, for programs that have no tokio runtime of their own.
+//! Background runtime threads, for programs that have no tokio runtime of their own.
 
 use crate::process::PerProcess;
 use std::sync::{Mutex, PoisonError, mpsc};

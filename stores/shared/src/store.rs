@@ -1,4 +1,4 @@
-//! What a store has to do.
+//! The traits that a store implements.
 
 use crate::context::BackendContext;
 use crate::error::OpenError;
@@ -10,40 +10,43 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// An answer that a store will give. It does not borrow from the call, so that a late answer can still be given back.
+/// The future that a store operation returns.
+///
+/// It borrows nothing from the call, so a grant that arrives after the deadline can still be rolled back.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
 
-/// A place that several processes reach, such as a Redis server. Many limiters can use one store.
+/// Storage that several processes can reach, such as a Redis server. One store can serve many limiters.
 pub trait Store: fmt::Debug + Send + Sync {
-    /// Returns the counts of one limiter. Processes that pass the same name and policies share them. Does no I/O.
+    /// Returns the counters of one limiter. It must do no I/O, and processes that pass the same name and policies must
+    /// get the same counters.
     ///
     /// # Errors
     /// If the store does not support the policies.
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError>;
 
-    /// Returns what warnings call the store, such as its address. It must not contain a password.
+    /// Returns the store's name in warnings, such as its URL. It must not contain a password.
     fn describe(&self) -> String {
         "your own store".to_owned()
     }
 }
 
-/// The counts of one limiter in a store. Each method is one atomic step for all processes.
+/// The counters of one limiter in a store. Each operation must be atomic across all processes.
 ///
-/// `now_ms` replaces the store's clock. Only tests set it.
+/// `now_ms` overrides the store's clock. Only tests set it.
 pub trait Counts: fmt::Debug + Send + Sync {
     /// Decides a call, and takes `cost` permits if it is allowed and `take` is set.
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision>;
 
-    /// Gives back what an allowed decision took; returns the permits.
+    /// Refunds the permits of an allowed decision, and returns the number refunded.
     fn refund(&self, key: KeyRef<'_>, decision: &Decision, now_ms: Option<u64>) -> Answer<u32>;
 
-    /// Forgets a key; returns whether it was stored.
+    /// Deletes a key, and returns whether it was stored.
     fn reset(&self, key: KeyRef<'_>) -> Answer<bool>;
 
-    /// Forgets every key of the limiter.
+    /// Deletes every key of the limiter.
     fn clear(&self) -> Answer<()>;
 
-    /// Returns whether the store can only count single calls. Then only `decide` with cost 1 is called, to take.
+    /// Returns whether the store is increment-only. If so, the limiter only calls `decide`, with cost 1 and `take` set.
     fn only_counts(&self) -> bool {
         false
     }
@@ -76,48 +79,49 @@ pub trait Counts: fmt::Debug + Send + Sync {
         }
     }
 
-    /// Returns the same counts under the valid policies of a view.
+    /// Returns the same counters under the validated policies of a view, if the store supports views.
     #[doc(hidden)]
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Counts>> {
         None
     }
 
-    /// Returns whether `apply` has `Charge`, `Release` and `Block`. If not, the limiter refuses these calls.
+    /// Returns whether `apply` supports `Charge`, `Release` and `Block`. If not, the limiter rejects these calls.
     #[doc(hidden)]
     fn has_quotas(&self) -> bool {
         false
     }
 
-    /// Returns whether the server that has a key knows `Release`.
+    /// Returns whether the server that owns the key supports `Release`.
     #[doc(hidden)]
     fn can_release(&self, _key: KeyRef<'_>) -> bool {
         self.has_quotas()
     }
 
-    /// Returns the state of the server that has a key, if the store reports to it. Otherwise the limiter keeps one.
+    /// Returns the health of the server that owns the key, if the store tracks it. Otherwise the limiter does.
     #[doc(hidden)]
     fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
         None
     }
 }
 
-/// Why a store gave no answer. The text goes to the log.
+/// A failed store operation. Its message is logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreError(pub(crate) Failure);
 
 impl StoreError {
-    /// Takes the reason, such as an error of a client library.
+    /// Reports that the store has failed, for a reason such as a client library's error. `on_store_error` then applies.
     pub fn new(reason: impl fmt::Display) -> StoreError {
         StoreError(Failure::Error(reason.to_string()))
     }
 
-    /// Takes the reason why a store that works has no room or no time for a call. Then a limiter in this process
-    /// decides, so the limit stays on.
+    /// Reports that the store is up but overloaded or out of memory. The local fallback then decides, so the limiter
+    /// does not fail open.
     pub fn busy(reason: impl fmt::Display) -> StoreError {
         StoreError(Failure::Busy(reason.to_string()))
     }
 
-    /// Ends a call whose deadline passed before it was sent. The limiter finds out whether the store is busy or silent.
+    /// Reports that the deadline passed before the call was sent. The limiter determines whether the store is busy or
+    /// has timed out.
     #[doc(hidden)]
     #[must_use]
     pub fn not_sent() -> StoreError {

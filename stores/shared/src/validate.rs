@@ -1,9 +1,9 @@
-//! What each limiter in a store needs.
+//! Validation common to all stores.
 
 use crate::error::OpenError;
 use ratelimit_core::{Field, Policy, Records};
 
-/// Validates what each limiter in a store has, before anything is opened.
+/// Validates a limiter's name, policies and key cap before anything is opened.
 ///
 /// # Errors
 /// If a number is out of range, or the name is empty.

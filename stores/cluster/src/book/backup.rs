@@ -1,7 +1,7 @@
-//! Blocks and debt, which every process keeps.
+//! Replication of blocks and debt to every process.
 //!
-//! A share is lost with its process. For permits that costs at most one limit, but a block or the debt of a bucket can be
-//! worth any number of limits. So each share of such a key has a backup. Backups are never added to each other.
+//! A share is lost with its process. For ordinary permits that costs at most one limit, but a block or a bucket's debt
+//! can be worth any number of limits. So each share of such a key carries a backup. Backups are never summed.
 
 use super::Books;
 use super::row::{Policies, Row};
@@ -13,7 +13,7 @@ use crate::node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What must not be lost of a key.
+/// The state of a key that must survive a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Backup {
     pub(crate) blocked_until_ms: Option<u64>,
@@ -21,7 +21,7 @@ pub(crate) struct Backup {
     pub(crate) debts: Vec<(NodeId, Buckets)>,
 }
 
-/// A share without its windows. Of two copies the greater one counts.
+/// The bucket states of a share. Of two copies, the greater one wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Buckets {
     pub(crate) clock_ms: u64,
@@ -32,7 +32,7 @@ pub(crate) struct Buckets {
 impl Buckets {
     /// Adds from another copy what was taken before this one begins.
     ///
-    /// A process that is cut off sees a full bucket and forgets what it took, but the debt of the others rests on that.
+    /// A partitioned process sees a full bucket and forgets what it took, but the others' debt depends on that.
     fn extend_back(&mut self, other: &Buckets) {
         for (taken, other) in self.taken.iter_mut().zip(&other.taken) {
             let begin = taken.first().map_or(u64::MAX, |(full_at, _)| *full_at);
@@ -42,7 +42,7 @@ impl Buckets {
 }
 
 impl Backup {
-    /// Returns how many bytes it has in a message at most.
+    /// Returns an upper bound on its encoded size.
     pub(super) fn size(&self) -> usize {
         let taken = self.debts.iter().flat_map(|(_, buckets)| &buckets.taken);
         16 + 32 * self.debts.len() + taken.map(|taken| 8 + 16 * taken.len()).sum::<usize>()
@@ -96,7 +96,8 @@ impl Row {
 
     /// Completes the buckets from the backups. Returns the processes whose shares have changed.
     ///
-    /// Only a missing process gets newer numbers: a backup can have a charge whose Grant was lost, and which is asked again.
+    /// Only a missing process gets newer numbers: a backup can include a charge whose Grant was lost, and which is
+    /// retried.
     fn restore(&mut self, policies: &Policies, is_missing: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
         let mut backups: Vec<_> = self.shares.iter().filter_map(|(_, share)| share.backup().cloned()).collect();
         backups.dedup();
@@ -119,7 +120,8 @@ impl Row {
 }
 
 impl Books {
-    /// Gives these processes the backup that a key needs now, and no others. Returns it, with those that had another one.
+    /// Assigns a key's current backup to `keepers`, and removes it from all others. Returns it, with the keepers whose
+    /// copy was outdated.
     pub(crate) fn renew_backup(
         &mut self,
         limit: &Limit,
@@ -139,7 +141,7 @@ impl Books {
         Some((backup, outdated))
     }
 
-    /// Stores the backup that the decider sent, with what the decider has restored of the keeper's own buckets.
+    /// Stores the backup that the leader sent, with what the leader has restored of the keeper's own buckets.
     pub(crate) fn keep_backup(&mut self, keeper: NodeId, limit: &Limit, key: StoredKey, backup: Option<Arc<Backup>>) {
         if let Ok(table) = self.table(limit) {
             table.edit(keeper, key, |share, rules| {
@@ -151,7 +153,8 @@ impl Books {
         }
     }
 
-    /// Lets the empty buckets of a share begin at time 0, so that no backup fills them with a charge that is asked again.
+    /// Starts a share's empty buckets at time 0, so that no backup fills them with a charge that is about to be
+    /// retried.
     pub(crate) fn expect_charge(&mut self, owner: NodeId, limit: &Limit, key: StoredKey) {
         let Ok(table) = self.table(limit) else { return };
         table.edit(owner, key, |share, _| {
@@ -168,7 +171,7 @@ impl Books {
         }
     }
 
-    /// Does the same for some keys.
+    /// Counts the debt that only backups have, for the given keys.
     pub(crate) fn restore<'a>(
         &mut self,
         limit: &Limit,

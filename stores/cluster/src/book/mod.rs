@@ -1,4 +1,7 @@
-//! The permits that each process received, and decisions over their sum.
+//! Permit accounting: what each process was granted, and decisions over the total.
+//!
+//! A *share* is what one process was granted for one key, and a *book* is all shares of one process. A follower keeps
+//! its own book. The leader keeps every book, so a new leader can rebuild the totals from the processes that remain.
 
 mod backup;
 mod row;
@@ -26,10 +29,10 @@ pub(crate) use slice::Cursor;
 use std::collections::{HashMap, HashSet};
 use table::Table;
 
-/// After so many keys the other limiters are swept in a later step, so that no step looks like a pause.
+/// After this many keys, the remaining work moves to a later step, so that no step looks like a pause.
 const MAX_KEYS_PER_STEP: usize = 50_000;
 
-/// How much a message can hold.
+/// The space left in a message.
 #[derive(Debug)]
 pub(crate) struct SizeBudget {
     pub(crate) bytes: usize,
@@ -37,7 +40,7 @@ pub(crate) struct SizeBudget {
     pub(crate) left_out: usize,
 }
 
-/// What a call has done.
+/// The result of applying a call.
 #[derive(Debug)]
 pub(crate) struct Done {
     pub(crate) answer: Outcome,
@@ -77,7 +80,7 @@ impl Books {
         Ok(table)
     }
 
-    /// Answers a call of a process.
+    /// Applies a call on behalf of the process `owner`.
     ///
     /// # Errors
     /// If the policies are not valid or a number is out of range.
@@ -99,21 +102,21 @@ impl Books {
         table.answer(key, Request { owner, action, view: view.as_ref(), now_ms })
     }
 
-    /// Adds what another process granted to this one.
+    /// Adds what the leader granted to this process.
     pub(crate) fn add(&mut self, owner: NodeId, limit: &Limit, key: StoredKey, change: &Change) {
         if let Ok(table) = self.table(limit) {
             table.edit(owner, key, |share, rules| share.add(rules, change));
         }
     }
 
-    /// Subtracts what a process did not use or gave back.
+    /// Subtracts what a process rolled back or refunded.
     pub(crate) fn subtract(&mut self, owner: NodeId, limit: &Limit, key: &StoredKey, change: &Change) {
         if let Some(table) = self.tables.get_mut(limit) {
             table.subtract(owner, key, change);
         }
     }
 
-    /// Forgets some keys of a limiter, or all.
+    /// Resets some keys of a limiter, or all of them.
     pub(crate) fn reset(&mut self, limit: &Limit, keys: Option<&[StoredKey]>) {
         match (self.tables.get_mut(limit), keys) {
             (Some(table), Some(keys)) => {
@@ -126,7 +129,7 @@ impl Books {
         }
     }
 
-    /// Returns the book of a process, without the keys that have no room.
+    /// Returns the book of a process, without the keys that exceed the size budget.
     pub(crate) fn of(&self, owner: NodeId, room: &mut SizeBudget) -> Book {
         let books = self.tables.iter().map(|(limit, table)| (limit.clone(), table.shares_of(owner, room)));
         books.filter(|(_, shares)| !shares.is_empty()).collect()
@@ -180,7 +183,7 @@ impl Books {
         self.tables.values().map(Table::len).sum()
     }
 
-    /// Removes keys of limiters that nobody calls any more. Returns the limiters.
+    /// Sweeps the limiters that are due, including idle ones. Returns the limiters that it swept.
     pub(crate) fn sweep_all(&mut self, now_ms: u64) -> Vec<Limit> {
         let is_due = |table: &Table| !table.has_own_time && table.next_sweep_ms <= now_ms;
         let mut due: Vec<_> = self.tables.iter_mut().filter(|(_, table)| is_due(table)).collect();

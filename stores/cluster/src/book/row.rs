@@ -40,12 +40,12 @@ pub(crate) struct Request<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Row {
     pub(crate) shares: Vec<(NodeId, Share)>,
-    /// The sum of the shares, as core decides over it. Empty if a share was replaced since.
+    /// The sum of the shares, as a record for core. Empty if a share has changed since.
     record: Vec<u8>,
     /// For each policy, whether a decision found a full bucket since the shares were added up. All older permits were
     /// counted then.
     found_full: [bool; 4],
-    /// From this time on the row changes no decision.
+    /// The time from which the row no longer affects any decision.
     ends_at_ms: u64,
 }
 
@@ -76,7 +76,7 @@ impl Row {
         self.shares.iter().map(|(_, share)| share).collect()
     }
 
-    /// Returns the time from which on the row changes no decision.
+    /// Returns the time from which the row no longer affects any decision.
     pub(crate) fn ends_at_ms(&mut self, policies: &Policies) -> u64 {
         self.add_up(policies);
         self.ends_at_ms
@@ -87,7 +87,7 @@ impl Row {
         read(&policies.rules, &self.record)
     }
 
-    /// Lets core answer a call, at `swept_ms` at the earliest, and books the result in the caller's share.
+    /// Has core decide a call, at `swept_ms` at the earliest, and records the result in the caller's share.
     pub(crate) fn answer(&mut self, policies: &Policies, request: Request<'_>, swept_ms: u64) -> Result<Done, Error> {
         let Request { owner, action, view, now_ms } = request;
         self.add_up(policies);
@@ -147,9 +147,10 @@ impl Row {
         Change { at_ms: decision.at_ms, parts }
     }
 
-    /// Subtracts from a share what core has given back of the permits from `at_ms`, and returns it.
+    /// Subtracts from a share what core has refunded or released of the permits from `at_ms`, and returns that change.
     ///
-    /// A bucket that was full since then can give back more than the share has. That counts again in the next sum.
+    /// A bucket that has been full since then can release more than the share holds. The excess counts again in the
+    /// next sum.
     fn refund_or_release(&mut self, owner: NodeId, policies: &Policies, before: &Sum, at_ms: u64) -> Change {
         let after = self.sum(policies);
         let share = self.share(owner, policies);
@@ -163,7 +164,7 @@ impl Row {
     }
 }
 
-/// Makes a charge do to the windows of a share what it did to the record: counts have a maximum, and logs a length.
+/// Adjusts a charge so that it changes a share's windows as it changed the record, where counts and logs are capped.
 fn fit_charge(change: &mut Change, view: &[Policy], before: &Sum, after: &Sum) {
     let at_ms = change.at_ms;
     for ((part, policy), (old, new)) in change.parts.iter_mut().zip(view).zip(before.states.iter().zip(&after.states)) {

@@ -1,4 +1,4 @@
-//! What a share has to know of a policy.
+//! The policy parameters that a share needs.
 
 use ratelimit_core::PolicyData;
 

@@ -1,4 +1,4 @@
-//! What the callers of one process received for one key.
+//! Shares: the permits granted to one process for one key.
 
 use super::backup::Backup;
 use super::rule::Rule;
@@ -6,7 +6,7 @@ use ratelimit_core::records::grant_to_merge;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What the callers of one process received for one key, as far as it still counts.
+/// The permits granted to one process for one key that have not expired yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Share {
     /// Time of the last permit.
@@ -23,7 +23,7 @@ pub(crate) enum State {
     Bucket(Vec<(u64, u64)>),
     /// Times and permits of a sliding window, oldest first.
     Log(Vec<(u64, u32)>),
-    /// Only for a process that knows quotas.
+    /// Only for a process that supports quotas.
     Backup(Arc<Backup>),
 }
 
@@ -59,7 +59,7 @@ impl Share {
         Share { clock_ms: 0, states: rules.iter().map(state).collect() }
     }
 
-    /// Returns how many bytes the share has in a message at most.
+    /// Returns an upper bound on the share's encoded size.
     pub(crate) fn size(&self) -> usize {
         let state = |state: &State| match state {
             State::Window(_) => 8,

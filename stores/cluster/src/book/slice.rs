@@ -1,4 +1,4 @@
-//! Reads the books a part at a time, while they change.
+//! Reads the books in chunks, while they keep changing.
 
 use super::row::Row;
 use super::{Books, MAX_KEYS_PER_STEP};
@@ -21,7 +21,7 @@ impl Cursor {
 }
 
 impl Books {
-    /// Returns whether the books need more than so many bytes.
+    /// Returns whether the encoded books exceed `bytes`.
     pub(crate) fn exceed(&self, bytes: usize) -> bool {
         let mut rows = self.tables.values().flat_map(|table| &table.rows);
         rows.try_fold(bytes, |left, (key, row)| left.checked_sub(size(key, row))).is_none()
@@ -50,7 +50,7 @@ impl Books {
         (books, None)
     }
 
-    /// Returns at most so many keys that have a backup, and what is left to read.
+    /// Returns up to `most` keys that have a backup, and what is left to read.
     pub(crate) fn backed_up(&self, at: Cursor, most: usize) -> (Vec<(Limit, StoredKey)>, Option<Cursor>) {
         let mut keys = Vec::new();
         for (read, (place, limit, key, row)) in self.rows_from(at).enumerate() {

@@ -8,11 +8,11 @@ use super::share::Share;
 
 /// The version of a record that holds every state. Core writes version 1 where that is enough.
 const VERSION: u8 = 2;
-/// Most permits of a window, and most units that a bucket misses.
+/// The caps on a window's permits and on a bucket's deficit in units.
 const MAX_PERMITS: u64 = u32::MAX as u64;
 pub(crate) const MAX_UNITS: u64 = 1 << 52;
 
-/// What a record says.
+/// A decoded record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sum {
     /// Time of the last permit, or the end of a block.
@@ -24,7 +24,7 @@ pub(crate) struct Sum {
 /// The state of a policy in a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Summed {
-    /// Permits in the window of the clock, or the units that a bucket misses at that time.
+    /// Permits in the window of the clock, or a bucket's deficit in units at that time.
     Number(u64),
     /// Times and permits, oldest first.
     Log(Vec<(u64, u32)>),
@@ -55,14 +55,14 @@ pub(crate) fn sum(rules: &[Rule], shares: &[&Share]) -> Vec<u8> {
         Rule::Bucket { refill, .. } => Summed::Number(missing(shares, index, refill, clock).min(MAX_UNITS)),
         Rule::Log { window_ms } => Summed::Log(merge(shares, index, clock, window_ms)),
     });
-    // A permit after the end of a block does not end it here: it may be from a decider whose clock is ahead.
+    // A permit after the end of a block does not end it here: it may come from a leader whose clock is ahead.
     write(&Sum { clock_ms: clock, is_blocked: block.is_some(), states: states.collect() })
 }
 
-/// Returns the units that a bucket misses at `now`.
+/// Returns a bucket's deficit in units at `now`.
 ///
-/// Since the last time at which it was full, it misses what was taken minus what was refilled. Processes that could not
-/// reach each other have different such times. The largest result counts all that was taken.
+/// The deficit is what was taken minus what was refilled since the bucket was last full. Processes that were
+/// partitioned disagree on when that was. The largest result accounts for everything taken.
 pub(crate) fn missing(shares: &[&Share], policy: usize, refill: u64, now: u64) -> u64 {
     let mut taken: Vec<_> = shares.iter().flat_map(|share| share.taken(policy)).copied().collect();
     taken.sort_unstable();

@@ -1,4 +1,4 @@
-//! The keys of one limiter, up to a number, and the sweeps that remove unused ones.
+//! The keys of one limiter, capped at `max_identities`, and the sweeps that remove idle ones.
 
 use super::row::{Policies, Request, Row};
 use super::rule::Rule;
@@ -32,7 +32,7 @@ pub(crate) struct Table {
     /// after the last such sweep; 0 before it.
     full_until_ms: u64,
     pause_until_ms: u64,
-    /// Whether a call brought its own time. Then only calls start sweeps.
+    /// Whether a call supplied its own time. If so, only calls start sweeps.
     pub(crate) has_own_time: bool,
     /// Keys that sweeps removed since `take_removed`, with the processes that had a share.
     removed: Vec<(StoredKey, Vec<NodeId>)>,
@@ -61,7 +61,7 @@ impl Table {
         })
     }
 
-    /// Answers a call of a process.
+    /// Applies a call to a key.
     pub(crate) fn answer(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         let (cost, needed) = match request.action {
             Action::Take { cost } | Action::Peek { cost } => (cost, cost),
@@ -89,7 +89,7 @@ impl Table {
         request.view.unwrap_or(&self.policies.records).policies()
     }
 
-    /// Gives back permits, if the process has a share of the key.
+    /// Refunds or releases permits, if the process has a share of the key.
     fn refund_or_release(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         self.full_until_ms = 0;
         match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
@@ -106,7 +106,7 @@ impl Table {
         row.forget_sum();
     }
 
-    /// Subtracts a change that a process did not use or gave back.
+    /// Subtracts a change that a process rolled back or refunded.
     pub(crate) fn subtract(&mut self, owner: NodeId, key: &StoredKey, change: &Change) {
         self.full_until_ms = 0;
         if let Some(row) = self.rows.get_mut(key) {
@@ -128,7 +128,7 @@ impl Table {
         (self.next_sweep_ms, self.swept_ms, self.full_until_ms, self.pause_until_ms) = (0, 0, 0, 0);
     }
 
-    /// Returns the shares of a process that have room in a message.
+    /// Returns the shares of a process that fit in a message.
     pub(crate) fn shares_of(&self, owner: NodeId, room: &mut SizeBudget) -> Vec<(StoredKey, Share)> {
         let shares = self.rows.iter().filter_map(|(key, row)| {
             let (_, share) = row.shares.iter().find(|(id, _)| *id == owner)?;
@@ -200,7 +200,7 @@ impl Table {
         self.rows.len() as u64 >= self.max_identities
     }
 
-    /// Removes the rows that change no decision, if it is time for that.
+    /// Removes the idle rows if a sweep is due.
     pub(crate) fn sweep_if_due(&mut self, now_ms: u64) {
         if now_ms < self.next_sweep_ms {
             return;
@@ -213,7 +213,7 @@ impl Table {
         self.next_sweep_ms = next(longest).min(next(longest.min(MAX_INTERVAL_MS)));
     }
 
-    /// Removes the rows that change no decision; returns how many.
+    /// Removes the idle rows, and returns how many.
     pub(crate) fn sweep(&mut self, now_ms: u64) -> usize {
         if self.is_partial {
             return 0;
@@ -250,7 +250,7 @@ impl Table {
         true
     }
 
-    /// Returns the time from which on a new key that finds no room starts a sweep.
+    /// Returns the earliest time at which a new key in a full table starts a sweep.
     fn room_at_ms(&self) -> u64 {
         match self.pause_until_ms {
             0 => 0,

@@ -1,4 +1,4 @@
-//! The calls of this process that have no reply yet, and what limiters are told about the state of the cluster.
+//! This process's pending calls, and the cluster's health as reported to the limiters.
 
 use crate::call::Reply;
 use crate::node::CallId;
@@ -8,14 +8,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// A decider that is silent for so long is about to be replaced. So the cluster is busy, and has not failed.
+/// A leader that is unresponsive for this long is about to be replaced, so the cluster counts as busy rather than
+/// failed.
 const REPLACED_MS: u64 = 500;
 
 pub(super) struct Callers {
     waiting: HashMap<CallId, oneshot::Sender<Reply>>,
     last: CallId,
     health: Arc<Health>,
-    /// Whether a decider has answered since the last report.
+    /// Whether a leader has replied since the last report.
     has_answer: bool,
     /// What was reported last.
     silent_since_ms: Option<u64>,
@@ -46,7 +47,7 @@ impl Callers {
     pub(super) fn reply(&mut self, id: CallId, reply: Reply) {
         self.has_answer |= !matches!(reply, Reply::NotSent | Reply::Refused(_));
         if let Some(caller) = self.waiting.remove(&id) {
-            // A caller that has just gone gives back what it finds.
+            // A caller that has just cancelled rolls back what it finds in the channel.
             let _ = caller.send(reply);
         }
     }
@@ -58,7 +59,7 @@ impl Callers {
         let was_silent = self.silent_since_ms.is_some();
         self.silent_since_ms = expects_more.then(|| self.silent_since_ms.filter(|_| !has_answer).unwrap_or(mono_ms));
         let is_busy = is_preparing || self.silent_since_ms.is_some_and(|since_ms| mono_ms - since_ms >= REPLACED_MS);
-        // A new decider ends the skipping, as an answer does.
+        // A new leader closes the circuit breaker, as a reply does.
         if has_answer || (self.is_busy && !is_busy) {
             self.health.answered(now_ms(), expects_more);
         } else if expects_more && !was_silent {

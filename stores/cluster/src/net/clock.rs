@@ -1,16 +1,16 @@
-//! The time of a step, and the pauses of this process.
+//! The time of a step, and detection of process pauses.
 
 use crate::node::Now;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// After a pause of this length, everything that this process knows of the others may be wrong.
+/// After a pause of this length, everything that this process knows about its peers may be stale.
 const PAUSE_MS: u64 = 500;
 
 #[derive(Debug)]
 pub(crate) struct Clock {
     start: Instant,
     last: Now,
-    /// How long the machine slept. The system's monotonic clock stops meanwhile.
+    /// How long the machine was suspended. The system's monotonic clock stops meanwhile.
     slept_ms: u64,
 }
 

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::Notify;
 
-/// A connection whose other end does not read is closed when so many bytes wait for it.
+/// A connection is closed when this many bytes are buffered for a peer that does not read.
 const MAX_WAITING: usize = 160 << 20;
 /// Bytes that are read in one step.
 const READ: usize = 32 << 10;
@@ -63,12 +63,12 @@ impl Connection {
         (connection, Incoming { socket: incoming, bytes: Vec::new() })
     }
 
-    /// Puts a frame behind those that wait. `flush` writes them.
+    /// Queues a frame. `flush` writes it.
     pub(crate) fn send(&self, frame: Frame) {
         lock(&self.frames).push(frame);
     }
 
-    /// Writes what waits, as far as the socket takes it. Does not block.
+    /// Writes queued frames until the socket would block.
     pub(crate) fn flush(&self) {
         loop {
             // Whoever has the lock looks at the frames again afterwards, so none is forgotten.
@@ -90,7 +90,7 @@ impl Connection {
         }
     }
 
-    /// Has the frames written soon, together with those that other tasks send until then.
+    /// Schedules a flush, which batches the frames that other tasks send until then.
     pub(crate) fn flush_later(&self) {
         self.rest.notify_one();
     }
@@ -110,7 +110,7 @@ impl Connection {
     /// Ends the connection. The tasks that read and write it end too.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::Relaxed);
-        // It fails if the other end was faster.
+        // Fails if the peer closed first.
         let _ = SockRef::from(self.socket.as_ref()).shutdown(Shutdown::Both);
         self.rest.notify_one();
     }
@@ -119,7 +119,7 @@ impl Connection {
         self.closed.load(Ordering::Relaxed)
     }
 
-    /// Completes the handshake of TLS. Appends what the other end sent after it.
+    /// Completes the TLS handshake. Appends what the peer sent after it.
     pub(crate) async fn handshake(&self, incoming: &mut Incoming, into: &mut Vec<u8>) -> io::Result<()> {
         self.flush();
         while self.with_tls(|tls| Ok(tls.is_handshaking()))? == Some(true) {
@@ -172,10 +172,10 @@ impl Connection {
         while !bytes.is_empty() {
             tls.read_tls(&mut bytes)?;
             let result = tls.process_new_packets();
-            // An answer of the handshake, or the reason why it fails.
+            // A handshake response, or the alert that explains a failure.
             while tls.wants_write() && tls.write_tls(&mut Socket(&self.socket)).is_ok() {}
             result.map_err(io::Error::other)?;
-            // The plaintext is complete here: it ends with an error that says that no more is there.
+            // `WouldBlock` only means that all plaintext so far has been read.
             match tls.reader().read_to_end(into) {
                 Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
                 _ => {}
@@ -224,7 +224,7 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The socket as rustls wants it. A call that would have to wait returns an error instead.
+/// Adapts the socket to `Write` for rustls. It returns an error instead of blocking.
 struct Socket<'a>(&'a OwnedWriteHalf);
 
 impl Write for Socket<'_> {

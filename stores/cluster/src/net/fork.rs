@@ -1,13 +1,14 @@
-//! Takes the sockets of a cluster away from the child of a fork.
+//! Keeps the child of a fork from inheriting the cluster's sockets.
 //!
-//! A child that kept them would hold its parent's port and connections open. The others would then take an ended parent
+//! A child that kept them would hold its parent's port and connections open. Peers would then mistake an exited parent
 //! for a paused one, and no process could listen at its address.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
 const FREE: i32 = -1;
 
-/// The descriptors. A lock could be held at the moment of a fork. A cluster has fewer than 100 sockets.
+/// The file descriptors. They are atomics, because a lock could be held during a fork. A cluster has fewer than 100
+/// sockets.
 #[cfg(unix)]
 static SOCKETS: [AtomicI32; 1_024] = [const { AtomicI32::new(FREE) }; 1_024];
 

@@ -1,11 +1,10 @@
-//! What a connection carries: frames of a length, a kind and the content.
+//! The framing of a connection: a length, a kind and the payload.
 
 use crate::node::{Message, NodeId};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// Most bytes of a frame: the longest message of a node, 64 MiB, and the names of two processes if a third one passes it
-/// on.
+/// The maximum frame size: the longest node message, 64 MiB, plus two node IDs if it is relayed.
 const MAX_FRAME: usize = (64 << 20) + 64;
 /// The kind of the first frame. Every version has to keep it.
 pub(crate) const INTRODUCTION: u8 = b'i';
@@ -16,11 +15,11 @@ const LENGTH: usize = 4;
 pub(crate) enum Frame {
     /// A message from node to node.
     Node(Message),
-    /// A message of foca, which finds out who is alive.
+    /// A message of foca, the failure detector.
     Member(Vec<u8>),
     /// The connections of the sender. Sent first, and after each change.
     Links(Vec<Link>),
-    /// For a process that the sender cannot reach. The receiver passes it on.
+    /// A message to relay to a process that the sender cannot reach.
     Relay(Relay),
     /// The first frame of each end, see `introduction.rs`.
     Introduction(Vec<u8>),
@@ -32,15 +31,15 @@ pub(crate) struct Link {
     pub(crate) member: Member,
     /// Where the process listens, as the sender sees it.
     pub(crate) address: SocketAddr,
-    /// Rises with each new connection, so that a short break is noticed.
+    /// Increases with each new connection, so that a brief disconnect is noticed.
     pub(crate) number: u64,
-    /// The optional messages in its introduction, for those that reach it only through the sender. These lists follow the
-    /// last link. Older releases neither write nor read them.
+    /// The optional features from its introduction, for peers that reach it only through the sender. These lists follow
+    /// the last link. Older releases neither write nor read them.
     #[serde(skip)]
     pub(crate) knows: Vec<String>,
 }
 
-/// A process as foca knows it. The number rises when it was reported as down and is alive.
+/// A process's identity in foca. `renewed` increases when it was wrongly reported as down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Member {
     pub(crate) id: NodeId,
@@ -54,7 +53,7 @@ pub(crate) struct Relay {
     pub(crate) content: Relayed,
 }
 
-/// What passes through a third process. Both ends number their side of the link; a new number is a new link.
+/// The payload of a relay. Both ends number their side of the link; a new number is a new link.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Relayed {
     /// Opens the side of the sender, and names the receiver's side as the sender knows it (0: not at all).
@@ -63,7 +62,7 @@ pub(crate) enum Relayed {
     Message { mine: u64, bytes: Vec<u8> },
 }
 
-/// The bytes are no frame, or a message could not be written.
+/// The bytes are not a valid frame, or a message could not be encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Damaged;
 
@@ -82,7 +81,7 @@ impl Frame {
         }
     }
 
-    /// Reads the first frame and returns it with its length; none if some of it has not arrived yet.
+    /// Decodes the first frame and returns it with its length, or `None` if it is incomplete.
     pub(crate) fn read(bytes: &[u8]) -> Result<Option<(Frame, usize)>, Damaged> {
         let Some(Part { kind, content, length }) = split(bytes, MAX_FRAME)? else { return Ok(None) };
         let frame = match kind {
@@ -112,7 +111,7 @@ fn write(kind: u8, content: &[u8], out: &mut Vec<u8>) -> Result<(), Damaged> {
     Ok(())
 }
 
-/// A frame that is not read yet.
+/// A frame whose payload is not decoded yet.
 pub(crate) struct Part<'a> {
     pub(crate) kind: u8,
     pub(crate) content: &'a [u8],
@@ -120,7 +119,7 @@ pub(crate) struct Part<'a> {
     pub(crate) length: usize,
 }
 
-/// Splits off the first frame. None if some of it has not arrived yet.
+/// Splits off the first frame, or returns `None` if it is incomplete.
 pub(crate) fn split(bytes: &[u8], max: usize) -> Result<Option<Part<'_>>, Damaged> {
     let Some((length, rest)) = bytes.split_first_chunk::<LENGTH>() else { return Ok(None) };
     let length = u32::from_le_bytes(*length) as usize;

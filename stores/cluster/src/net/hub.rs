@@ -1,7 +1,7 @@
 //! Connects the parts of a process: its node, its connections and its callers.
 //!
-//! Everything is under one lock, which is held for a step of the node and never while something waits. Frames get their
-//! order under the lock and are encoded and written after it.
+//! One lock guards everything. It is held for a step of the node, and never across a wait. Frames are ordered under the
+//! lock, and encoded and written after it is released.
 
 use crate::call::{ClusterCall, Reply};
 use crate::net::connection::{Connection, Incoming, lock};
@@ -19,7 +19,7 @@ use tokio::sync::{Notify, oneshot, watch};
 
 /// If two processes dial each other within this time, only one of the connections stays.
 const RACE_MS: u64 = 3_000;
-/// With more calls under way, their frames are collected before they are written.
+/// With more calls in flight, their frames are batched.
 const FEW_CALLS: usize = 3;
 
 pub(crate) struct Hub {
@@ -32,7 +32,7 @@ pub(crate) struct Hub {
     pub(crate) freed: Notify,
     /// The next tick is earlier than it was.
     pub(crate) earlier: Notify,
-    /// Is set when the process has left the cluster: whether its counts were kept.
+    /// Set once the process has left the cluster: whether its counters were handed over.
     pub(crate) left: watch::Sender<Option<bool>>,
 }
 
@@ -70,12 +70,12 @@ impl Hub {
         lock(&self.state).members.me()
     }
 
-    /// Returns whether the decider knows the messages for quotas.
+    /// Returns whether the leader supports the quota messages.
     pub(crate) fn has_quotas(&self) -> bool {
         lock(&self.state).node.has_quotas()
     }
 
-    /// Does something with the state, then writes what follows from it.
+    /// Runs `f` under the lock, then performs the resulting writes and notifications.
     fn enter<T>(&self, f: impl FnOnce(&mut State, Now) -> T) -> T {
         let mut state = lock(&self.state);
         let (now, pause_ms) = state.clock.read();
@@ -116,7 +116,7 @@ impl Hub {
         (id, receiver)
     }
 
-    /// The caller does not wait any more. Returns false if there is a reply already.
+    /// Cancels a call. Returns false if it already has a reply.
     pub(crate) fn cancel(&self, id: CallId) -> bool {
         self.enter(|state, now| {
             let is_waiting = state.calls.remove(id);
@@ -127,7 +127,7 @@ impl Hub {
         })
     }
 
-    /// Returns whether all addresses have to be tried, and the node be told with `searched`.
+    /// Returns whether a discovery round is due. Report its end with `searched`.
     pub(crate) fn take_search(&self) -> bool {
         std::mem::take(&mut lock(&self.state).searches)
     }
@@ -137,10 +137,10 @@ impl Hub {
         self.enter(|state, now| state.step(Input::Searched, now));
     }
 
-    /// Stops taking calls. `left` changes when another process has the book.
+    /// Stops accepting calls. `left` changes once another process has the book.
     pub(crate) fn leave(&self) {
         self.enter(|state, now| {
-            // A process that was lost may be back, or may have ended.
+            // A lost process may have come back, or exited.
             state.targets.start_again(now.mono_ms);
             state.step(Input::Leave, now);
         });
@@ -174,7 +174,7 @@ impl Hub {
         Duration::from_millis(wait.max(1))
     }
 
-    /// Replaces the addresses that the user gave.
+    /// Replaces the configured addresses.
     pub(crate) fn configure(&self, addresses: &[SocketAddr]) {
         self.enter(|state, now| state.targets.configure(addresses, now.mono_ms));
     }
@@ -188,7 +188,7 @@ impl Hub {
         })
     }
 
-    /// An address does not answer, or not yet.
+    /// Notes that an address has not responded yet, so that its process can be reached through a relay.
     pub(crate) fn mark_unresponsive(&self, address: SocketAddr) {
         self.enter(|state, now| {
             if let Some(id) = state.targets.at(address) {
@@ -198,7 +198,7 @@ impl Hub {
         });
     }
 
-    /// Dialling ended. `answered` is the process that listens there; `refused` means that none does.
+    /// Records the result of a dial. `answered` is the process that listens there; `refused` means that none does.
     pub(crate) fn dialled(&self, address: SocketAddr, answered: Option<NodeId>, refused: bool) {
         self.enter(|state, now| {
             let before = state.targets.at(address);
@@ -216,7 +216,7 @@ impl Hub {
         self.search.notify_one();
     }
 
-    /// Takes a connection into use. Returns nothing if there is one with this process already.
+    /// Registers a connection. Returns `None` if there already is one to this process.
     pub(crate) fn attach(
         &self,
         introduced: Introduced,

@@ -1,6 +1,6 @@
-//! The first frame of each end of a connection: who it is, and the proof that it belongs to the cluster.
+//! The handshake: each end's first frame identifies it, and proves that it belongs to the cluster.
 //!
-//! The process that dialled speaks first. One without the secret gets no answer, so it learns nothing.
+//! The dialling process speaks first. One without the secret gets no response, so it learns nothing.
 
 use crate::net::connection::{Connection, Incoming};
 use crate::net::frame::{Frame, INTRODUCTION, Member, Part, split};
@@ -15,34 +15,34 @@ use tokio::time::timeout;
 
 /// Every version starts its introduction with this text and its number.
 const MAGIC: &[u8] = b"ratelimit-cluster";
-/// Rises when processes of two versions cannot be in one cluster.
+/// Increases when two versions can no longer be in one cluster.
 pub(crate) const VERSION: u8 = 1;
-/// Names the messages ShortHello, ShortYes, Fetch and Slice in an introduction.
+/// The feature name for the messages ShortHello, ShortYes, Fetch and Slice.
 pub(crate) const SLICES: &str = "slices";
-/// Names the operation Quota, the message Backup, backups in shares and blocked decisions.
+/// The feature name for the operation Quota, the message Backup, backups in shares and blocked decisions.
 pub(crate) const QUOTAS: &str = "quotas";
 const MAX_INTRODUCTION: usize = 1_024;
-/// A stranger can keep a connection for this long.
+/// How long an unauthenticated connection may stay open.
 const DEADLINE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Introduction {
     pub(crate) cluster: String,
     pub(crate) member: Member,
-    /// The port on which the process listens, and its whole address if its user gave one.
+    /// The port on which the process listens, and its full address if `announce` is set.
     pub(crate) port: u16,
     pub(crate) announce: Option<SocketAddr>,
-    /// The optional messages that the process knows. It gets no others, because an unknown message ends a connection. The
-    /// list follows the other fields. The first release neither writes nor reads it.
+    /// The optional features that the process supports. It is sent no others, because an unknown message closes a
+    /// connection. The list follows the other fields. The first release neither writes nor reads it.
     #[serde(skip)]
     pub(crate) knows: Vec<String>,
 }
 
-/// Why a connection was not made. The text goes to the log.
+/// Why a handshake failed. The message is logged.
 #[derive(Debug)]
 pub(crate) enum HandshakeError {
     Io(io::Error),
-    /// The other end did not answer in time, or closed the connection.
+    /// The peer timed out or closed the connection.
     Silent,
     WrongSecret,
     OtherCluster(String),
@@ -93,8 +93,8 @@ pub(crate) struct Introduced {
     pub(crate) rest: Vec<u8>,
 }
 
-/// Introduces both ends to each other. A listener also waits for the first frame after that: the process that dialled
-/// sends none if it is connected already.
+/// Exchanges introductions. A listener also waits for the first frame after that, because the dialling process sends
+/// none if it is already connected.
 pub(crate) async fn introduce(
     socket: TcpStream,
     role: Role,
@@ -128,7 +128,7 @@ async fn exchange(
         return Ok(Introduced { connection, incoming, peer, rest });
     }
     let (peer, length) = match read(&connection, &mut incoming, &mut rest, tls, role.other(), me).await {
-        // It knows the secret, so it may learn what is wrong.
+        // The peer knows the secret, so it may learn what is wrong.
         Err(error @ (HandshakeError::OtherCluster(_) | HandshakeError::OtherVersion(_))) => {
             connection.send(Frame::Introduction(mine));
             connection.flush();

@@ -1,4 +1,4 @@
-//! Finds out which processes are alive, by the crate foca.
+//! Membership and failure detection, using the SWIM implementation of the `foca` crate.
 
 use crate::net::frame::Member;
 use crate::node::NodeId;
@@ -13,7 +13,7 @@ const MAX_PACKET: NonZeroUsize = NonZeroUsize::new(8 << 10).unwrap();
 const EVERY: NonZeroUsize = NonZeroUsize::new(3).unwrap();
 const REPEATS: NonZeroU8 = NonZeroU8::new(10).unwrap();
 
-/// A silent process is reported as down after 0.9 to 1.2 s.
+/// An unresponsive process is reported as down after 0.9 to 1.2 s.
 const CONFIG: foca::Config = foca::Config {
     probe_period: Duration::from_millis(300),
     probe_rtt: Duration::from_millis(100),
@@ -44,10 +44,10 @@ impl Identity for Member {
     }
 }
 
-/// What foca wants to be done.
+/// An action that foca requests.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// `is_question`: the other process answers at once.
+    /// `expects_reply` marks a ping, to which the peer responds immediately.
     Send {
         to: NodeId,
         bytes: Vec<u8>,
@@ -64,7 +64,7 @@ pub(crate) struct Members {
     io: Io,
 }
 
-/// Collects what foca wants.
+/// Collects foca's events and timers.
 #[derive(Default)]
 struct Io {
     now_ms: u64,
@@ -104,7 +104,7 @@ impl Members {
         *self.foca.identity()
     }
 
-    /// A process was found. If `ask` is set, it is asked for the others that it knows.
+    /// Adds a discovered process. If `ask` is set, also queries it for the members that it knows.
     pub(crate) fn found(&mut self, member: Member, ask: bool, now_ms: u64) -> Vec<Event> {
         self.run(now_ms, |foca, io| {
             foca.apply_many([foca::Member::alive(member)].into_iter(), true, &mut *io)?;
@@ -127,7 +127,7 @@ impl Members {
         self.run(now_ms, |foca, io| foca.leave_cluster(io))
     }
 
-    /// Moves all timers, because this process was paused.
+    /// Postpones all timers, because this process was paused.
     pub(crate) fn delay(&mut self, pause_ms: u64) {
         self.io.timers.iter_mut().for_each(|(at, _)| *at += pause_ms);
     }

@@ -1,15 +1,15 @@
-//! The connections of a process with the others of its cluster.
+//! The network layer: a process's connections to its peers.
 //!
-//! | file | does |
+//! | file | responsibility |
 //! |---|---|
 //! | `service` | listens, dials and reads, in tasks |
 //! | `hub`, `state` | connect node, connections and callers |
-//! | `callers` | who waits for a reply, and whether the cluster is busy |
-//! | `fork` | keeps the sockets from the child of a fork |
+//! | `callers` | the pending calls, and whether the cluster is busy |
+//! | `fork` | keeps the child of a fork from inheriting the sockets |
 //! | `targets` | which address to dial, and when |
-//! | `introduction`, `tls` | who the other end is, and whether it belongs to the cluster |
-//! | `connection`, `frame` | what is sent, and its bytes |
-//! | `members` | who is alive |
+//! | `introduction`, `tls` | the handshake and authentication |
+//! | `connection`, `frame` | buffering and framing |
+//! | `members` | membership and failure detection |
 //! | `clock` | the time, and pauses of this process |
 //! | `routes` | who can be reached, and through whom |
 

@@ -1,21 +1,21 @@
 //! Which processes can be reached, directly or through a third one.
 //!
-//! Each process tells its neighbours with whom it is connected. If two processes have no connection, but a third one is
-//! connected to both, it passes their messages on. Both ends number their side of such a link. A message with another
+//! Each process advertises its connections to its neighbours. If two processes have no connection, but a third is
+//! connected to both, it relays their messages. Both ends number their side of such a link. A message with another
 //! number belongs to an older link and is dropped.
 
 use crate::net::frame::{Link, Relay, Relayed};
 use crate::node::NodeId;
 use std::collections::BTreeMap;
 
-/// What follows from a change.
+/// The effect of a routing change.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Change {
     Up(NodeId),
     Down(NodeId),
     Opened(NodeId),
     Closed(NodeId),
-    /// Send this to a neighbour, which passes it on.
+    /// Send this to a neighbour, which relays it.
     Relay(NodeId, Relay),
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct Routes {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// The connection with it, and the connections that it told.
+    /// The direct connection to it, and the connections that it advertised.
     direct: Option<Link>,
     links: Vec<Link>,
     /// Whether foca counts it as alive.
@@ -45,7 +45,7 @@ struct Peer {
     /// Whether dialling it failed, so that a relay is needed.
     needs_relay: bool,
     relay: Option<Side>,
-    /// What the node knows.
+    /// The state last reported to the node.
     is_up: bool,
     open: Option<Open>,
 }
@@ -91,7 +91,7 @@ impl Routes {
         self.path(id).is_some()
     }
 
-    /// Returns whether a process has listed these optional messages, here or at a neighbour.
+    /// Returns whether a process has advertised an optional feature, directly or through a neighbour.
     pub(crate) fn knows(&self, id: NodeId, messages: &str) -> bool {
         let links = self.peers.values().flat_map(|peer| peer.direct.iter().chain(&peer.links));
         links.filter(|link| link.member.id == id).any(|link| link.knows.iter().any(|known| known == messages))
@@ -121,7 +121,7 @@ impl Routes {
         self.settle()
     }
 
-    /// A neighbour told its connections.
+    /// A neighbour advertised its connections.
     pub(crate) fn told(&mut self, from: NodeId, links: Vec<Link>) -> Vec<Change> {
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.links = links;
@@ -143,7 +143,7 @@ impl Routes {
         self.settle()
     }
 
-    /// Repeats what may have been lost.
+    /// Resends the relay requests that have no response yet.
     pub(crate) fn tick(&mut self) -> Vec<Change> {
         let unanswered = |(&to, peer): (&NodeId, &Peer)| {
             let side = peer.relay.filter(|side| side.theirs == 0)?;
@@ -152,7 +152,7 @@ impl Routes {
         self.peers.iter().filter_map(unanswered).collect()
     }
 
-    /// Something for this process came through a neighbour. Returns the message if there is one.
+    /// Handles a frame that a neighbour relayed to this process. Returns the message if there is one.
     pub(crate) fn received(&mut self, relay: Relay) -> (Vec<Change>, Option<Vec<u8>>) {
         let (me, from) = (self.me, relay.from);
         let Some(peer) = self.peers.get_mut(&from) else { return (Vec::new(), None) };
@@ -184,7 +184,7 @@ impl Routes {
         })
     }
 
-    /// Compares what the node knows with what is the case.
+    /// Reconciles the state reported to the node with the current routes.
     fn settle(&mut self) -> Vec<Change> {
         let (mut changes, mut opens) = (Vec::new(), Vec::new());
         let ids: Vec<NodeId> = self.peers.keys().copied().collect();

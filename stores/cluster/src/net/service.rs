@@ -1,4 +1,4 @@
-//! The tasks of a process: it listens, dials the others, reads what they send and keeps time.
+//! The background tasks of a process: listening, dialling, reading and timers.
 
 use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
@@ -17,27 +17,28 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-/// Connections whose other end is not known yet. One more ends the oldest of them.
+/// The cap on unauthenticated connections. One more evicts the oldest.
 const MAX_HANDSHAKES: usize = 64;
 /// Names are resolved again after this time, and sooner while one cannot be resolved.
 const RESOLVE: Duration = Duration::from_secs(60);
 const RESOLVE_SOON: Duration = Duration::from_secs(5);
-/// A process that does not answer a dial for so long is reached through another one, if that is possible.
+/// A process that does not respond to a dial within this time is reached through a relay, if possible.
 const RELAY_AFTER: Duration = Duration::from_millis(300);
-/// Dialling ends after this time.
+/// The timeout of a dial.
 const DIAL: Duration = Duration::from_secs(3);
-/// The first search waits so long for a process that does not answer.
+/// How long initial discovery waits for an unresponsive process.
 const SEARCH: Duration = Duration::from_millis(1_500);
-/// The first search lasts at least so long, because the list of this process may lack those that have it in theirs.
+/// The minimum duration of initial discovery, so that peers that list this process, but are not on its list, can find
+/// it.
 const TO_BE_FOUND: Duration = Duration::from_millis(500);
 /// A warning is not repeated within this time.
 const REPEAT_WARNING: Duration = Duration::from_secs(60);
 
-/// A port that another process has is tried again after this time. The wait is short after a connection ended.
+/// Backoff for binding a port that another process holds. It restarts at the minimum when a connection closes.
 const MIN_BIND_WAIT: Duration = Duration::from_millis(5);
 const MAX_BIND_WAIT: Duration = Duration::from_secs(1);
 
-/// What a user gave, and the port that was taken.
+/// The configuration, and the port that was bound.
 #[derive(Debug)]
 pub(crate) struct Settings {
     pub(crate) cluster: String,
@@ -50,7 +51,7 @@ pub(crate) struct Settings {
     pub(crate) port: u16,
     /// Whether the user chose this port, so that the lists of other processes can contain it.
     pub(crate) can_be_listed: bool,
-    /// The address that the user gave, if another process has it.
+    /// The configured listen address, if another process holds it.
     pub(crate) taken: Option<SocketAddr>,
     /// Where the parent listens, in the child of a fork.
     pub(crate) parent: Option<SocketAddr>,
@@ -82,7 +83,7 @@ impl Service {
         service
     }
 
-    /// Gives the counts to another process, then ends all connections and tasks. Returns whether no counts were lost.
+    /// Hands the counters to a peer, then stops all connections and tasks. Returns whether no counters were lost.
     pub(crate) async fn leave(self: Arc<Self>, deadline: Duration) -> bool {
         let mut left = self.hub.left.subscribe();
         self.hub.leave();
@@ -146,8 +147,7 @@ impl Service {
         }
     }
 
-    /// Takes the address that the user gave as soon as the process that has it is gone, so that new processes find the
-    /// cluster there.
+    /// Binds the configured address as soon as its holder is gone, so that new processes find the cluster there.
     async fn take_over(self: Arc<Self>, address: SocketAddr) {
         let mut wait = MAX_BIND_WAIT;
         loop {
@@ -161,7 +161,7 @@ impl Service {
         }
     }
 
-    /// Finds out who has dialled this process.
+    /// Authenticates an incoming connection.
     async fn welcome(self: Arc<Self>, socket: TcpStream, address: SocketAddr) {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         match introduce(socket, Role::Listener, self.settings.tls.as_ref(), &self.me()).await {
@@ -170,7 +170,7 @@ impl Service {
                     self.spawn(self.clone().serve(joined));
                 }
             }
-            // A program that looks for open ports, or a process that is connected already.
+            // A port scanner, or a process that is already connected.
             Err(HandshakeError::Silent | HandshakeError::Io(_)) => {}
             Err(error) => self.warn(&format!("refused a connection from {}: {error}", address.ip())),
         }
@@ -202,7 +202,7 @@ impl Service {
         }
     }
 
-    /// Tells the node when all dials have ended. One that takes long goes on.
+    /// Tells the node that discovery is complete. A slow dial continues in the background.
     async fn end_search(self: Arc<Self>, mut ended: mpsc::Receiver<()>) {
         let _ = timeout(SEARCH, ended.recv()).await;
         if self.settings.can_be_listed {
@@ -275,7 +275,7 @@ impl Service {
         self.hub.dialled(address, Some(id), false);
         if let Some(joined) = attached {
             self.spawn(self.clone().serve(joined));
-            // The search ends when the others are known too.
+            // Discovery is complete only when this peer's own peers are known too.
             let _ = timeout(SEARCH, told).await;
         }
     }

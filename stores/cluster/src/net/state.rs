@@ -1,4 +1,4 @@
-//! What follows from the events of a process: steps of its node, frames for others, and new events.
+//! Dispatches the events of a process: to its node, to its peers as frames, and as further events.
 
 use crate::net::callers::Callers;
 use crate::net::clock::Clock;
@@ -15,11 +15,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// A connection is broken if a question of foca and everything else stay without an answer for so long. A paused process
-/// notices its pause earlier.
+/// A connection is considered broken if nothing arrives for this long after a ping. A paused process detects its own
+/// pause sooner.
 const PING_TIMEOUT_MS: u64 = 900;
 
-/// What a process knows and has under way. The hub locks it.
+/// All mutable state of a process. The hub's lock guards it.
 pub(super) struct State {
     pub(super) id: NodeId,
     pub(super) node: Node,
@@ -31,7 +31,7 @@ pub(super) struct State {
     pub(super) last_number: u64,
     pub(super) tick_ms: u64,
     pub(super) clock: Clock,
-    /// Whether all addresses have to be tried before the node decides.
+    /// Whether discovery has to run before the node can lead.
     pub(super) searches: bool,
     /// Connections that got frames in this step.
     pub(super) written: Vec<Arc<Connection>>,
@@ -45,9 +45,9 @@ pub(super) struct Attached {
     pub(super) number: u64,
     pub(super) since_ms: u64,
     pub(super) dialled_by: NodeId,
-    /// When foca asked something, if nothing arrived since.
+    /// When foca sent a ping, if nothing has arrived since.
     pub(super) pinged_ms: Option<u64>,
-    /// Is told when the first list of connections has arrived.
+    /// Notified when the first list of connections arrives.
     pub(super) told: Option<oneshot::Sender<()>>,
 }
 
@@ -75,9 +75,9 @@ impl State {
         self.node.wake_at_ms().min(self.members.wake_at_ms())
     }
 
-    /// This process was paused. The others have closed their connections or will, and may have been replaced.
+    /// Recovers from a pause. Peers have closed their connections or will, and may have been replaced.
     pub(super) fn start_again(&mut self, pause_ms: u64, now: Now) {
-        // What was missed during the pause is no fault of the others.
+        // Timeouts that expired during the pause must not count against the peers.
         self.members.delay(pause_ms);
         let ids: Vec<NodeId> = self.attached.keys().copied().collect();
         for id in ids {
@@ -132,7 +132,7 @@ impl State {
         }
     }
 
-    /// Notes where a process listens. A younger process at an address shows that the one before it has ended.
+    /// Records where a process listens. A younger process at an address proves that the previous one has exited.
     pub(super) fn learn(&mut self, id: NodeId, address: SocketAddr, now: Now) {
         if let Some(before) =
             self.targets.at(address).filter(|before| *before < id && !self.routes.is_connected(*before))
@@ -142,7 +142,7 @@ impl State {
         self.targets.learn(id, address, now.mono_ms);
     }
 
-    /// Tells all neighbours with whom this process is connected.
+    /// Advertises this process's connections to all neighbours.
     pub(super) fn broadcast_links(&mut self) {
         let links = self.routes.links();
         let ids: Vec<NodeId> = self.attached.keys().copied().collect();
@@ -181,13 +181,13 @@ impl State {
         }
     }
 
-    /// A neighbour tells its connections. Processes that are new here are dialled.
+    /// Handles a neighbour's list of connections. Unknown processes are dialled.
     fn told(&mut self, from: NodeId, mut links: Vec<Link>, now: Now) {
         let Some(attached) = self.attached.get_mut(&from) else { return };
         let (ip, told) = (attached.ip, attached.told.take());
         links.retain(|link| link.member.id != self.id);
         for link in &mut links {
-            // It is on the neighbour's machine, which may be another one than this.
+            // A loopback address refers to the neighbour's machine, which may not be this one.
             if link.address.ip().is_loopback() && !ip.is_loopback() {
                 link.address.set_ip(ip);
             }
@@ -204,7 +204,7 @@ impl State {
         }
     }
 
-    /// Does what foca wants.
+    /// Carries out foca's requests.
     pub(super) fn events(&mut self, events: Vec<Event>, now: Now) {
         for event in events {
             match event {

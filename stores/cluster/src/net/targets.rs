@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 /// An address is dialled again after an eighth of the time since it was lost, within these bounds.
 const MIN_WAIT_MS: u64 = 100;
 const MAX_WAIT_MS: u64 = 60_000;
-/// The upper bound for an address that a user gave. A process that starts there may know no other one, so it has to be
-/// reached during its first search.
+/// The upper bound for a configured address. A process that starts there may know no peer, so it has to be reached
+/// during its initial discovery.
 const LISTED_WAIT_MS: u64 = 200;
-/// An address that no user gave is forgotten after this time without a connection.
+/// A learned address is forgotten after this time without a connection.
 const FORGET_MS: u64 = 3_600_000;
 
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ struct Target {
 }
 
 impl Targets {
-    /// Replaces the addresses that the user gave.
+    /// Replaces the configured addresses.
     pub(crate) fn configure(&mut self, addresses: &[SocketAddr], now_ms: u64) {
         for target in self.0.values_mut() {
             target.is_configured = false;
@@ -37,7 +37,7 @@ impl Targets {
         }
     }
 
-    /// Another process tells where this one listens.
+    /// Records the address that a peer reported for the process `id`.
     pub(crate) fn learn(&mut self, id: NodeId, address: SocketAddr, now_ms: u64) {
         let target = self.add(address, now_ms);
         if target.id != Some(id) {
@@ -62,12 +62,12 @@ impl Targets {
         }
     }
 
-    /// A process has left in order. Its address stays only if a user gave it.
+    /// Forgets a process that left gracefully. Its address stays only if it is configured.
     pub(crate) fn forget(&mut self, id: NodeId) {
         self.0.retain(|_, target| target.is_configured || target.id != Some(id));
     }
 
-    /// Has every address dialled now, also those that are dialled already.
+    /// Makes every address due now, including those with a dial in flight.
     pub(crate) fn start_again(&mut self, now_ms: u64) {
         for target in self.0.values_mut() {
             (target.is_dialled, target.lost_ms, target.due_ms) = (false, now_ms, now_ms);

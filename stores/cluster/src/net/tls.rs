@@ -14,13 +14,13 @@ use rustls::{Connection, DigitallySignedStruct, Error, SignatureScheme};
 use std::fmt;
 use std::sync::Arc;
 
-/// Fewest bytes of a secret. Shorter ones can be guessed from a recorded handshake.
+/// The minimum length of a secret. Shorter ones can be brute-forced from a recorded handshake.
 const MIN_SECRET: usize = 32;
 
 /// Bytes of a proof, and of the key that both ends of a connection compute from it.
 pub(crate) const PROOF: usize = 32;
 
-/// The certificate of a process, its private key and the authority that signs the cluster's certificates, as PEM text.
+/// A process's certificate, its private key and the cluster's CA, in PEM format.
 #[derive(Clone, Default)]
 pub(crate) struct Certificates {
     pub(crate) cert: Vec<u8>,
@@ -28,7 +28,7 @@ pub(crate) struct Certificates {
     pub(crate) ca: Vec<u8>,
 }
 
-/// The end of a connection that a process is.
+/// Which end of a connection a process is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Dialler,
@@ -119,7 +119,7 @@ impl Tls {
     }
 
     fn new(mut client: ClientConfig, mut server: ServerConfig, secret: Option<hmac::Key>) -> Tls {
-        // Connections last long, so nothing is stored to repeat a handshake quickly.
+        // Connections are long-lived, so session resumption is not worth its state.
         client.resumption = Resumption::disabled();
         client.enable_sni = false;
         server.send_tls13_tickets = 0;
@@ -139,8 +139,8 @@ impl Tls {
         Ok(connection)
     }
 
-    /// Returns what the process with this role sends to prove that it knows the secret. The key that the connection exports
-    /// (RFC 9266) differs for each connection, so a proof cannot be passed on.
+    /// Returns what the process with this role sends to prove that it knows the secret. The exported key (RFC 9266)
+    /// differs for each connection, so a proof cannot be replayed.
     pub(crate) fn proof(&self, connection: &Connection, role: Role) -> Result<[u8; PROOF], Error> {
         let mut proof = [0; PROOF];
         if let Some(secret) = &self.secret {
@@ -149,7 +149,7 @@ impl Tls {
         Ok(proof)
     }
 
-    /// Returns whether the other end, which has this role, knows the secret. Takes the same time for every wrong proof.
+    /// Verifies in constant time that the peer, which has this role, knows the secret.
     pub(crate) fn is_proof(&self, connection: &Connection, role: Role, proof: &[u8]) -> Result<bool, Error> {
         match &self.secret {
             Some(secret) => Ok(hmac::verify(secret, &signed(connection, role)?, proof).is_ok()),
@@ -222,8 +222,8 @@ impl ServerCertVerifier for AnyCertificate {
     }
 }
 
-/// Accepts a certificate that the authority signed, for any name: processes are reached by addresses that they tell
-/// each other.
+/// Accepts a certificate from the CA for any name, because processes are reached at addresses that they learn from each
+/// other.
 #[derive(Debug)]
 struct AnyName(Arc<WebPkiServerVerifier>);
 

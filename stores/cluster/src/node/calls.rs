@@ -1,23 +1,23 @@
-//! Calls of this process, and questions of its followers.
+//! Handles this process's calls and its followers' requests.
 
 use super::message::{Body, NodeId, Outcome, Session, WireDecision};
 use super::{CallId, Mode, Node, Output};
 use crate::book::{Change, Done};
 use crate::call::{ClusterCall, Limit, Operation, Reply, StoredKey};
 
-/// Most calls that are under way to the decider, or decided in one step. More would delay the signs of life, so that a
-/// burst looked like a pause.
+/// The most calls in flight to the leader, or decided in one step. More would delay the heartbeats, so that a burst
+/// would look like a pause.
 pub(super) const MAX_IN_FLIGHT: usize = 512;
 
 const OLDER_LEADER: &str = "the process that decides is of an older release, which has no with_limits, charge, settle or block; update all processes";
 
-/// A call that has no answer yet.
+/// A call that has no reply yet.
 #[derive(Debug)]
 pub(super) struct Pending {
     pub(super) call: ClusterCall,
     /// After this time in `mono_ms` it is not sent.
     until_ms: u64,
-    /// Whether the caller is gone. The decider may still grant the permits.
+    /// Whether the caller has cancelled. The leader may still grant the permits.
     pub(super) is_cancelled: bool,
 }
 
@@ -36,7 +36,7 @@ impl Node {
         }
     }
 
-    /// Ends the calls that are too late, or decides some of those that have waited.
+    /// Expires overdue calls, or decides a batch of the waiting ones.
     pub(super) fn drain_backlog(&mut self) {
         if self.decides_at_once() {
             return (0..MAX_IN_FLIGHT.min(self.backlog.len())).for_each(|_| self.decide_next());
@@ -48,7 +48,7 @@ impl Node {
         });
     }
 
-    /// Passes the oldest calls to the decider, if there is one.
+    /// Forwards the oldest calls to the leader, if there is one.
     pub(super) fn forward_next(&mut self) {
         match self.mode {
             Mode::Following(leader, session) => {
@@ -73,7 +73,7 @@ impl Node {
         }
     }
 
-    /// Removes the oldest call from the backlog. If it is too late, it ends here.
+    /// Removes the oldest call from the backlog, and expires it if it is overdue.
     fn take_oldest(&mut self) -> Option<(CallId, Pending)> {
         let (id, pending) = self.backlog.pop_first()?;
         if pending.until_ms < self.now.mono_ms {
@@ -83,7 +83,7 @@ impl Node {
         Some((id, pending))
     }
 
-    /// Does what a follower wants, if it still follows in this session.
+    /// Handles a follower's message, if it still follows in this session.
     pub(super) fn serve(&mut self, follower: NodeId, session: Session, body: Body) {
         match body {
             _ if !self.has_joined(follower, session) => {}
@@ -93,7 +93,7 @@ impl Node {
         }
     }
 
-    /// Answers a question of a follower.
+    /// Replies to a follower's request.
     fn answer(&mut self, follower: NodeId, session: Session, ask: u64, call: &ClusterCall) {
         self.decide(follower, call, |node, answer, taken| {
             let body = match (answer, taken) {
@@ -104,8 +104,8 @@ impl Node {
         });
     }
 
-    /// Decides a call of any process. Followers forget keys that were removed, before they get the answer. The backup
-    /// comes after it, because it includes the call.
+    /// Decides a call of any process. Followers learn of removed keys before they get the reply. The backup is sent
+    /// after it, because it includes the call.
     fn decide(&mut self, owner: NodeId, call: &ClusterCall, respond: impl FnOnce(&mut Node, Outcome, Option<Change>)) {
         let Ok(Done { mut answer, taken, renews_backup }) = self.books.answer(owner, call, self.now.unix_ms) else {
             return respond(self, Outcome::Failed, None);
@@ -126,7 +126,7 @@ impl Node {
         }
     }
 
-    /// Removes unused keys, also of limiters that nobody calls any more.
+    /// Removes idle keys, including those of limiters that are no longer called.
     pub(super) fn sweep(&mut self) {
         for limit in self.books.sweep_all(self.now.unix_ms) {
             self.announce_removed(&limit);
@@ -148,7 +148,7 @@ impl Node {
         }
     }
 
-    /// Uses what the decider sent in this session.
+    /// Handles a message that the leader sent in this session.
     pub(super) fn on_leader_message(&mut self, body: Body) {
         self.is_served = true;
         match body {

@@ -1,4 +1,4 @@
-//! What processes send each other, as bytes.
+//! The messages between nodes, and their wire format.
 
 use crate::book::{Backup, Change, Cursor, Share};
 use crate::call::{ClusterCall, Limit, StoredKey};
@@ -16,7 +16,7 @@ pub(crate) const MAX_BYTES: usize = 64 << 20;
 /// Bytes of a message that books can use.
 pub(crate) const MAX_BOOKS: usize = MAX_BYTES - (1 << 20);
 
-/// Names a process. The smallest id is the oldest process. A restarted process has a new one.
+/// Identifies a process. The smallest ID is the oldest process. A restarted process has a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct NodeId {
     /// Unix time in milliseconds at which the process started.
@@ -25,7 +25,7 @@ pub(crate) struct NodeId {
     pub(crate) random: u64,
 }
 
-/// Counts the times at which a process started to look for a decider or to follow one. The first one is 1.
+/// An epoch that increases each time a process starts to look for a leader or to follow one. The first is 1.
 pub(crate) type Session = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub(crate) struct Message {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
-    /// Looks for a decider.
+    /// Looks for a leader.
     Hello(Arc<Greeting>),
     /// Follows the sender of a Hello.
     Yes(Arc<Greeting>),
@@ -47,27 +47,27 @@ pub(crate) enum Body {
     Welcome,
     /// Tells a follower that the sender does not count it any more.
     End,
-    /// Asks the decider. `ask` is unique in the session.
+    /// A request to the leader. `ask` is unique in the session.
     Ask { ask: u64, call: ClusterCall },
     /// The call is allowed and its permits are counted.
     Grant { ask: u64, decision: WireDecision, change: Change },
-    /// Any other answer to an Ask.
+    /// Any other response to an Ask.
     Answer { ask: u64, answer: Outcome },
-    /// Gives back a Grant whose caller is gone.
+    /// Rolls back a Grant whose caller has cancelled.
     Undo { limit: Limit, key: StoredKey, change: Change },
-    /// Looks for other deciders.
+    /// Looks for other leaders, such as after a network partition.
     Probe,
-    /// Forgets some keys of a limiter, or all.
+    /// Resets some keys of a limiter, or all of them.
     Reset { limit: Limit, keys: Option<Vec<StoredKey>> },
-    /// Hello without the books, which are large. It and the next three are only for a process that knows slices.
+    /// Hello without the books, which are large. This and the next three are only for a process that supports slices.
     ShortHello { leaving: bool },
     /// Yes without the books.
     ShortYes { leaving: bool },
     /// Asks for the next slice of the books, and for the shares of some keys.
     Fetch { at: Cursor, keys: Vec<(Limit, StoredKey)> },
-    /// A part of the sender's book, then of those that it passes on. The last slice has no `next`.
+    /// A chunk of the sender's book, then of those that it hands over. The last slice has no `next`.
     Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Cursor> },
-    /// Replaces the backup that a follower keeps of a key. Only for a process that knows quotas.
+    /// Replaces a follower's backup of a key. Only for a process that supports quotas.
     Backup { limit: Limit, key: StoredKey, backup: Option<Arc<Backup>> },
 }
 
@@ -85,11 +85,11 @@ pub(crate) struct Greeting {
 /// The permits that the callers of one process received.
 pub(crate) type Book = Vec<(Limit, Vec<(StoredKey, Share)>)>;
 
-/// An answer to an Ask that takes nothing.
+/// The result of a call. On the wire it is the response to an Ask that takes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Decision(WireDecision),
-    /// The permits that were given back, and what to subtract from the book.
+    /// The number of permits refunded, and what to subtract from the book.
     Refunded(u32, Change),
     /// Whether the key was stored.
     Reset(bool),
@@ -107,7 +107,7 @@ pub(crate) struct WireDecision(pub(crate) Decision);
 type Fields = (u8, u8, u32, u32, u32, u64, Option<u64>, u64, bool);
 
 const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
-/// Is added to the kind if the key is blocked. Only for a process that knows quotas.
+/// A flag in the kind, set if the key is blocked. Only for a process that supports quotas.
 const BLOCKED: u8 = 0x80;
 
 impl From<WireDecision> for Fields {
@@ -132,12 +132,12 @@ impl From<Fields> for WireDecision {
     }
 }
 
-/// Why bytes are no message.
+/// Why a message cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MessageError {
     /// The sender has another version of the format.
     Version(u8),
-    /// The bytes are cut, too long or no message.
+    /// The bytes are truncated, too long or malformed.
     Damaged,
 }
 

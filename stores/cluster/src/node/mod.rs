@@ -1,6 +1,7 @@
-//! The rules of one process, as a function of its state, an input and the time. There is no I/O and no clock here.
+//! The protocol of one process, as a state machine over inputs and time. There is no I/O and no clock here.
 //!
-//! One process decides and the others ask it. `docs/reference/cluster.md` describes the states.
+//! One process is the leader, and the others forward their calls to it. `Mode` lists the states, and `states.rs` has
+//! the transitions between them.
 
 mod calls;
 mod message;
@@ -20,7 +21,7 @@ use peers::Peers;
 use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
 
-/// A process that took no step for this time was paused. Others report a process as down after a longer time.
+/// A process that took no step for this long was paused. Peers take longer than this to report it as down.
 const PAUSE_MS: u64 = 500;
 /// Longest time between two steps while nothing happens.
 const TICK_MS: u64 = 200;
@@ -30,45 +31,45 @@ const TICK_MS: u64 = 200;
 pub(crate) struct Now {
     /// Unix time in milliseconds, for decisions.
     pub(crate) unix_ms: u64,
-    /// Milliseconds of a clock that never goes back, for timers. Any start.
+    /// Monotonic milliseconds from an arbitrary origin, for timers.
     pub(crate) mono_ms: u64,
 }
 
-/// Names a call of this process. The caller of `step` chooses it, each time a larger one.
+/// Identifies a call of this process. The caller of `step` assigns increasing values.
 pub(crate) type CallId = u64;
 
-/// What happens to a process.
+/// An event that drives the state machine.
 #[derive(Clone, Debug)]
 pub(crate) enum Input {
-    /// Each address of the list was tried once, at the start or after [`Output::Search`]. Before this a process does not
-    /// decide.
+    /// Each configured address was tried once, at startup or after [`Output::Search`]. A process cannot lead before
+    /// this.
     Searched,
     /// A process was found, or reported as alive again.
     Up(NodeId),
     /// A process was reported as down.
     Down(NodeId),
-    /// A process no longer runs: its port refuses connections, or another one has it.
+    /// A process has exited: its port refuses connections, or another process holds it.
     Ended(NodeId),
-    /// A process was found whose introduction lists the messages for slices.
+    /// A process was found that supports the slice messages.
     KnowsSlices(NodeId),
-    /// The same for the messages for quotas.
+    /// A process was found that supports the quota messages.
     KnowsQuotas(NodeId),
-    /// Messages can be sent to a process and come from it, in order, until the next `Closed`.
+    /// Messages to and from a process are delivered FIFO until the next `Closed`.
     Opened(NodeId),
-    /// A connection ended. Messages that were under way may be lost.
+    /// A connection closed. Messages in flight may be lost.
     Closed(NodeId),
     Received(NodeId, Message),
-    /// A caller asks. After this time in `mono_ms` the call is not sent.
+    /// A new call, and the time in `mono_ms` after which it is no longer sent.
     Call(CallId, ClusterCall, u64),
-    /// A caller does not wait any more. If the permits were taken, they are given back.
+    /// A caller has cancelled. Any permits that it was granted are rolled back.
     Cancel(CallId),
-    /// It is time: see [`Node::wake_at_ms`].
+    /// A timer is due: see [`Node::wake_at_ms`].
     Tick,
-    /// Stop taking calls, and give the book to another process.
+    /// Stop accepting calls, and hand the book to another process.
     Leave,
 }
 
-/// What a process does. Outputs are in order.
+/// An action for the network layer. Outputs must be performed in sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Output {
     Send(NodeId, Message),
@@ -79,14 +80,15 @@ pub(crate) enum Output {
     Left,
 }
 
-/// What a process does for others.
+/// The role of a process. It starts in `Waiting`, and returns there when it loses its leader, was paused, finds an
+/// older leader or starts to leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
-    /// It looks for a decider.
+    /// It is looking for a leader.
     Waiting,
-    /// It asks this process, in this session of it.
+    /// It forwards its calls to this leader, in this session of the leader.
     Following(NodeId, Session),
-    /// It decides for itself and its followers.
+    /// It is the leader, and decides for itself and its followers.
     Leading,
     /// It has left.
     Left,
@@ -103,10 +105,10 @@ pub(crate) struct Node {
     has_searched: bool,
     peers: Peers,
     books: Books,
-    /// Calls for which no decider was asked in this session, and those for which one was.
+    /// Calls that were not yet sent to a leader in this session, and those that were.
     backlog: BTreeMap<CallId, Pending>,
     in_flight: BTreeMap<CallId, Pending>,
-    /// Whether the decider has answered in this session. Before that it may still collect counts.
+    /// Whether the leader has replied in this session. Until then it may still be collecting counters.
     is_served: bool,
     /// Messages of followers that came before this process can decide them.
     early: Vec<(NodeId, Message)>,
@@ -145,7 +147,7 @@ impl Node {
         }
     }
 
-    /// Returns what follows from an input.
+    /// Advances the state machine by one input, and returns the resulting actions.
     pub(crate) fn step(&mut self, input: Input, now: Now) -> Vec<Output> {
         let was_paused = now.mono_ms.saturating_sub(self.now.mono_ms) >= PAUSE_MS;
         self.now = now;
@@ -198,7 +200,7 @@ impl Node {
         self.repeat_at_ms.min(self.now.mono_ms + if has_work { 0 } else { TICK_MS })
     }
 
-    /// Returns whether calls wait because the cluster searches, changes its decider or collects counts.
+    /// Returns whether calls have to wait for discovery, a leader change or the collection of counters.
     pub(crate) fn is_preparing(&self) -> bool {
         match self.mode {
             Mode::Waiting | Mode::Following(..) => !self.is_served && !self.is_leaving,
@@ -207,7 +209,7 @@ impl Node {
         }
     }
 
-    /// Returns whether another process has left in order.
+    /// Returns whether another process has left gracefully.
     pub(crate) fn has_left(&self, peer: NodeId) -> bool {
         self.peers.has_left(peer)
     }

@@ -9,7 +9,7 @@ const DEGRADED_MS: u64 = 600_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Peer {
-    /// Whether it is a member. A process that looks for a decider waits for the answers of all members.
+    /// Whether it is a member. A process that is looking for a leader waits for all members to respond.
     pub(super) is_up: bool,
     /// Whether messages reach it.
     pub(super) is_open: bool,
@@ -17,16 +17,16 @@ pub(super) struct Peer {
     pub(super) has_joined: bool,
     /// The session whose book is stored; 0 if none.
     pub(super) session: Session,
-    /// Its newest session, as far as it told.
+    /// The newest session that it has reported.
     pub(super) heard: Session,
     pub(super) is_leaving: bool,
     /// When it was lost without leaving.
     lost_at_ms: Option<u64>,
-    /// Whether its port shows that it no longer runs. A process that is only down may come back.
+    /// Whether its port shows that it has exited. A process that is only down may come back.
     has_ended: bool,
     pub(super) knows_slices: bool,
     pub(super) knows_quotas: bool,
-    /// Whether the log has said that it does not.
+    /// Whether its lack of quota support has been logged.
     pub(super) is_reported: bool,
     /// Whether it gets each backup again, because those from before it joined may not have arrived.
     pub(super) needs_backups: bool,
@@ -93,7 +93,7 @@ impl Peers {
         self.0.iter_mut().filter_map(|(id, peer)| Some((*id, peer.session, peer.transfer.as_mut()?)))
     }
 
-    /// Returns whether a process is missing that may only be paused or cut off.
+    /// Returns whether a process is missing that may only be paused or partitioned.
     pub(super) fn may_any_return(&self, now_ms: u64) -> bool {
         self.0.values().any(|peer| peer.is_lost(now_ms) && !peer.has_ended)
     }
@@ -127,7 +127,7 @@ impl Peers {
         self.iter().filter(|(_, peer)| peer.has_joined).map(|(id, peer)| (id, peer.session)).collect()
     }
 
-    /// Starts a new session: nobody has answered. Without `keep_books` the books are forgotten too.
+    /// Starts a new session, in which no peer has joined yet. Without `keep_books`, the books are dropped too.
     pub(super) fn start_session(&mut self, keep_books: bool) {
         for peer in self.0.values_mut() {
             (peer.has_joined, peer.transfer) = (false, None);

@@ -1,4 +1,4 @@
-//! Charges, blocks and views among processes: who keeps their backups, and what older releases get instead.
+//! Charges, blocks and views in a cluster: who keeps their backups, and what older releases get instead.
 
 use super::calls::MAX_IN_FLIGHT;
 use super::message::{Body, Book, Outcome, Session, WireDecision};
@@ -7,7 +7,8 @@ use crate::call::{Action, Limit, Operation, StoredKey};
 use std::sync::Arc;
 
 impl Node {
-    /// Returns whether the decider knows the messages for quotas. While there is none, all processes must know them.
+    /// Returns whether the leader supports the quota messages. While there is no leader, all processes must support
+    /// them.
     pub(crate) fn has_quotas(&self) -> bool {
         match self.mode {
             Mode::Leading => true,
@@ -41,7 +42,7 @@ impl Node {
         }
     }
 
-    /// Does the same for the keys of a slice and of its round.
+    /// Restores from backups the keys of a slice and of its round.
     pub(super) fn use_backups_of(&mut self, books: &[(NodeId, Session, Book)]) {
         let is_missing = |id| id != self.id && !self.peers.is_open(id);
         for (limit, shares) in books.iter().flat_map(|(.., book)| book) {
@@ -52,7 +53,7 @@ impl Node {
         }
     }
 
-    /// Notes in the book which charges the last decider has not answered.
+    /// Marks in the book the charges to which the previous leader did not reply.
     pub(super) fn expect_charges(&mut self) {
         for pending in self.in_flight.values() {
             if let Operation::Quota { key, action: Action::Charge { .. }, .. } = &pending.call.operation {
@@ -87,7 +88,7 @@ impl Node {
     }
 }
 
-/// Makes a message one that all releases read. Returns whether it had backups.
+/// Downgrades a message so that all releases can read it. Returns whether it had backups.
 pub(super) fn remove_quotas(body: &mut Body) -> bool {
     let has_backup =
         |book: &Book| book.iter().flat_map(|(_, shares)| shares).any(|(_, share)| share.backup().is_some());
@@ -106,7 +107,7 @@ pub(super) fn remove_quotas(body: &mut Body) -> bool {
         _ => return false,
     };
     for (_, shares) in others.iter_mut().map(|(.., book)| book).chain(own).flatten() {
-        // A share with only a backup stays, so that the decider tells when the key is swept.
+        // A share with only a backup stays, so that the leader reports when the key is swept.
         shares.iter_mut().for_each(|(_, share)| share.set_backup(None));
     }
     true

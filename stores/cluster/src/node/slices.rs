@@ -1,9 +1,9 @@
-//! Large books move in slices, while the decider goes on deciding.
+//! Transfers large books in slices, while the leader keeps deciding.
 //!
-//! A large book in one message would stop both processes for so long that they count as paused. So its greeting comes
-//! without it, and the decider fetches it in rounds. Each round also asks for the keys of the calls that wait. They are
-//! decided when all processes have answered, so a decision counts every share of its key. Nothing is decided while a slice
-//! is under way, so a slice is never older than the shares that it replaces.
+//! A large book in one message would stall both processes long enough to count as paused. So the greeting omits it, and
+//! the leader fetches it in rounds. Each round also requests the keys of the waiting calls. Those are decided once all
+//! processes have responded, so a decision counts every share of its key. Nothing is decided while a slice is in
+//! flight, so a slice is never older than the shares that it replaces.
 
 use super::calls::MAX_IN_FLIGHT;
 use super::message::{Body, Book, NodeId, Session};
@@ -14,7 +14,7 @@ use crate::call::{Limit, StoredKey};
 /// Bytes of a slice: about 1,500 keys. Smaller books go with their greeting.
 pub(super) const SLICE_BYTES: usize = 64 << 10;
 
-/// A book that has not arrived whole.
+/// A book that is still being transferred.
 #[derive(Debug)]
 pub(super) struct Transfer {
     next: Cursor,
@@ -55,7 +55,7 @@ impl Node {
         self.peers.iter().any(|(_, peer)| peer.transfer.is_some())
     }
 
-    /// Decides the calls whose keys are complete, and asks for the next slices.
+    /// Decides the calls whose keys are complete, and requests the next slices.
     pub(super) fn fetch(&mut self) {
         if self.mode != Mode::Leading {
             return;
@@ -110,7 +110,7 @@ impl Node {
         self.send(to, session, Body::Slice { books, next });
     }
 
-    /// Stores a slice. After the last one a process that leaves may stop.
+    /// Stores a slice. After the last one, a leaving process may exit.
     pub(super) fn on_slice(&mut self, from: NodeId, books: &[(NodeId, Session, Book)], next: Option<Cursor>) {
         let requested = self.peers.get(from).transfer.take_if(|transfer| transfer.turn == Turn::Asked);
         let Some(mut transfer) = requested else { return };
@@ -118,7 +118,7 @@ impl Node {
             transfer.sessions = books.iter().map(|(id, session, _)| (*id, *session)).collect();
             books.iter().take(1).for_each(|(.., book)| self.compare_clocks(book));
         }
-        // A Grant that was lost with its connection must not stay counted when the call is asked again.
+        // A Grant that was lost with its connection must not stay counted when the call is retried.
         for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
             self.books.forget_share(from, limit, key);
         }

@@ -1,4 +1,4 @@
-//! How a process changes between waiting, following and deciding.
+//! Leader election: the transitions between waiting, following and leading.
 
 use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
 use super::{Mode, Node, Output};
@@ -11,11 +11,12 @@ const HELLO_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;
 /// Clocks that differ by more than this are reported.
 const MAX_AHEAD_MS: u64 = 1_000;
-/// Keys of a book that make the next Hello one millisecond later, so that large books do not fill the connections.
+/// Each this many keys in a book delay the next Hello by a millisecond, so that large books do not flood the
+/// connections.
 const KEYS_PER_MS: usize = 100;
 
 impl Node {
-    /// Starts a new session that looks for a decider.
+    /// Starts a new session that looks for a leader.
     pub(super) fn enter_waiting(&mut self) {
         if self.mode == Mode::Left {
             return;
@@ -32,8 +33,8 @@ impl Node {
         self.repeat_at_ms = self.now.mono_ms;
     }
 
-    /// Forgets what this process counted for others, and tells its followers. A process that leaves keeps the books, to
-    /// pass them on.
+    /// Drops what this process counted for others, and tells its followers. A leaving process keeps the books, to hand
+    /// them over.
     fn forget_others(&mut self) {
         for (follower, session) in self.peers.followers() {
             self.send(follower, session, Body::End);
@@ -63,7 +64,8 @@ impl Node {
         self.peers.get(peer).knows_slices && self.books.exceed(self.slice_bytes)
     }
 
-    /// Returns whose books this process passes on, with their sessions. A partial book counts as older than the whole one.
+    /// Returns whose books this process hands over, with their sessions. A partial book counts as older than a complete
+    /// one.
     pub(super) fn passed_on(&self) -> impl Iterator<Item = (NodeId, Session)> {
         let stored = self.peers.iter().map(|(id, peer)| (id, peer.session - Session::from(peer.is_partial)));
         stored.filter(|(_, session)| self.is_leaving && *session > 0)
@@ -156,7 +158,7 @@ impl Node {
             (Body::Welcome, Mode::Waiting | Mode::Following(..)) if is_answer && self.is_leaving => self.finish(),
             (Body::Welcome, Mode::Waiting) if is_answer => self.follow(from, session),
             (Body::Probe, Mode::Leading) if self.is_older(from) => self.enter_waiting(),
-            // This process waits for a decider that does not count it.
+            // The leader does not count this process as a follower, so rejoin.
             (Body::Probe, Mode::Following(leader, _)) if leader == from => self.enter_waiting(),
             (body @ (Body::Ask { .. } | Body::Undo { .. }), Mode::Waiting) if is_answer => {
                 self.early.push((from, Message { from: session, to, body }));
@@ -202,7 +204,7 @@ impl Node {
                 self.follow(from, session);
             }
             Mode::Waiting if is_new => {
-                // An answer of an older session no longer holds. Ask again.
+                // Its response from an older session no longer holds, so greet it again.
                 self.peers.get(from).has_joined = false;
                 self.repeat_at_ms = self.now.mono_ms;
             }
@@ -210,7 +212,7 @@ impl Node {
         }
     }
 
-    /// Returns whether another process decides before this one. A process that leaves counts as the youngest.
+    /// Returns whether another process has priority as leader. A leaving process counts as the youngest.
     fn is_older(&mut self, other: NodeId) -> bool {
         (self.peers.get(other).is_leaving, other) < (self.is_leaving, self.id)
     }
@@ -250,7 +252,7 @@ impl Node {
         }
     }
 
-    /// Warns if permits of a process are from the future. Its keys get new permits only when that time has come.
+    /// Warns about clock skew if a process has permits from the future. Its keys get no new permits until that time.
     pub(super) fn compare_clocks(&self, book: &Book) {
         let shares = book.iter().flat_map(|(_, shares)| shares);
         // A charge in a block has the time of its end.
@@ -269,13 +271,13 @@ impl Node {
         self.forget_others();
     }
 
-    /// Decides from now on, if each reachable process has answered.
+    /// Becomes the leader if every reachable process has responded.
     pub(super) fn lead_if_complete(&mut self) {
         if self.mode != Mode::Waiting || !self.peers.have_answered() {
             return;
         }
         if self.is_leaving {
-            // Nobody has confirmed the counts. So it stops only if no process can need them.
+            // No peer has confirmed the counters, so stop only if no process can need them.
             if (self.has_searched || self.books.len() == 0) && !self.peers.may_any_return(self.now.mono_ms) {
                 self.finish();
             }

@@ -46,7 +46,7 @@ async fn a_cluster_that_searches_is_busy_and_sends_no_late_call() {
     assert_eq!(counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining, 4);
 }
 
-/// The file has all that a process of the first release sent to its decider. It took 3 permits of each limit, and left.
+/// The file has all that a process of the first release sent to its leader. It took 3 permits of each limit, and left.
 #[tokio::test]
 async fn a_process_of_the_first_release_hands_over_its_counts() {
     // Counts end by the real time, so the times of their grants are moved to now.

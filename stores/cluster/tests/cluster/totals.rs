@@ -61,7 +61,7 @@ fn a_killed_leader_costs_the_permits_of_its_own_callers() {
     let (ports, mut processes) = start::<3>();
     assert_eq!(check(&mut processes, 20), 60);
     processes.remove(0).kill();
-    assert_eq!(check(&mut processes, 100), 60, "the new decider knows the 40 permits of the others");
+    assert_eq!(check(&mut processes, 100), 60, "the new leader knows the 40 permits of the others");
     processes.push(Process::start(ports[0], &ports));
     assert_eq!(check(&mut processes, 100), 0);
 }
@@ -127,7 +127,7 @@ fn two_sides_of_a_cut_network_grant_a_limit_each_and_then_agree() {
     let mut processes = vec![start(0, 1), start(1, 0)];
     assert_eq!(check(&mut processes, 20), 40);
     proxies.iter().for_each(|proxy| proxy.cut(true));
-    // The side of the decider still counts all 40 permits, the other one its own 20.
+    // The side of the leader still counts all 40 permits, the other one its own 20.
     assert_eq!(check(&mut processes, 200), 60 + 80);
     proxies.iter().for_each(|proxy| proxy.cut(false));
     sleep(Duration::from_secs(3));

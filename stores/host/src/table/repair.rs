@@ -1,4 +1,4 @@
-//! What the next owner of the lock does after a death or damage: it keeps the keys that are whole, and links them again.
+//! Recovery after a crash or corruption: the next owner of the lock keeps the intact keys and relinks them.
 
 use super::{Table, mark, narrow};
 use crate::layout::FREE;
@@ -10,8 +10,8 @@ impl Table<'_> {
         self.state.saved.load(Ordering::Relaxed) != 0 || self.is_relinking()
     }
 
-    /// Finishes or undoes the change that another process left half done. `ends_at` returns the end of the key in a slot
-    /// if it is whole; other keys are removed.
+    /// Finishes or undoes the change that another process left half done. `ends_at` returns the expiry of the key in a
+    /// slot if it is intact; other keys are removed.
     pub(crate) fn repair(&mut self, ends_at: impl Fn(&mut Table<'_>, usize) -> Option<u64>) {
         let saved = self.state.saved.load(Ordering::Relaxed) as usize;
         if saved != 0 && saved < self.slots.len() {
@@ -52,7 +52,7 @@ impl Table<'_> {
         self.end_relinking();
     }
 
-    /// Lists the further slots of a key whose record can be read; nothing if one of them is there twice.
+    /// Lists the overflow slots of a readable key. Returns `None` if one of them appears twice.
     fn collect_parts(&mut self, at: usize, parts: &mut Vec<usize>) -> Option<()> {
         parts.clear();
         let mut last = at;

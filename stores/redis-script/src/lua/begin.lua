@@ -1,17 +1,18 @@
--- One atomic step of a shared limit: decides a call for each key, or gives permits back. The script consists of
--- struct.lua, binary.lua or plain.lua, this file, those of the algorithms that the limit uses, and step.lua.
+-- One atomic operation on a shared limit: decides a call for each key, or refunds permits. The script is the
+-- concatenation of struct.lua, binary.lua or plain.lua, this file, the limit's algorithms, and step.lua.
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/internals/redis-keys.md describes its fields.
--- ARGV  one text: the letter of the operation (`Verb` in script.rs), and numbers: how often it is done for each key,
+-- ARGV  one string: the letter of the operation (`Verb` in script.rs), and numbers: how often it is done for each key,
 --       whether a time replaces the server's clock, that time, the cost, and the length of a block or the time of the
---       decision that is given back. Then for each policy its algorithm, limit, window_ms and refill.
--- Returns the answers for all keys as one text of numbers. A decision has six: flags (1 allowed, 2 blocked), policy,
+--       decision being refunded. Then for each policy its algorithm, limit, window_ms and refill.
+-- Returns the replies for all keys as one string of numbers. A decision has six: flags (1 allowed, 2 blocked), policy,
 -- remaining, reset_after_ms, retry_after_ms and at_ms. The others have one: the permits, or 1 if the key was stored.
 --
 -- Every number is an integer below 2^53, which a Lua number holds exactly.
 --
--- The server runs all of this text for each command, and makes each function and table anew. With small functions that took
--- twice as long as the commands, so there are few. It calls only commands that the manual's ACL line has always had.
+-- The server runs the whole script for each command, and recreates each function and table. With many small functions
+-- that took twice as long as the commands, so there are few. The script calls only commands that the documented ACL has
+-- always allowed.
 
 local call = redis.call
 local operation, times, has_time, now_ms, asked, given_ms, policies_at = unpack_numbers('>c1I7I7I7I7I7', argument)
@@ -24,5 +25,5 @@ local gives_back = operation == 'r' or operation == 'l'
 --                           new key decides the same as the new state, and as the old; if it keeps more than its state,
 --                           a field and its value; if that is not all, a function that writes the rest
 --   if it denies the call   nil, and when it would allow it
---   if it gives back        the permits, and the new state
+--   if it refunds           the permits, and the new state
 local fixed_window, token_bucket, sliding_window

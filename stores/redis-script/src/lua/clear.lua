@@ -22,7 +22,7 @@ local function name(number)
   return prefix .. 'node{' .. number .. '}'
 end
 
--- Only a cluster refuses keys of two slots.
+-- Only a Redis Cluster rejects keys from two slots.
 if redis.pcall('UNLINK', name(1), name(2)) == 0 then
   return 'ok'
 end

@@ -14,7 +14,8 @@ local function read_log(key, field, is_stored)
   local log = is_stored and call('HGET', key, field)
   if log and #log >= 14 and (#log - 14) % 11 == 0 then
     local sum, first, last, skip = unpack_numbers('>I5I4I4I1', log)
-    -- A damaged range would keep the server busy. But refunds leave empty chunks, so a long one is valid if its ends exist.
+    -- A corrupt range would keep the server busy. But refunds leave empty chunks, so a long one is valid if its ends
+    -- exist.
     if sum < 2 ^ 32 and first <= last and (last - first <= 100000
       or call('HGET', key, string.format('%s:%d', field, first))
       and call('HGET', key, string.format('%s:%d', field, last - 1))) then
@@ -25,9 +26,9 @@ local function read_log(key, field, is_stored)
 end
 
 if not gives_back then
-  -- A place in the log is a chunk, an index there, and the permits from there on. From a place, this passes the grants up
-  -- to the time `over`, and further ones until at most `most` permits are left. Returns the next place, the time of its
-  -- grant, the time of the last one that was passed, and how many were.
+  -- A position in the log is a chunk, an index in it, and the permits from there on. This skips the grants up to the
+  -- time `over`, and further ones until at most `most` permits are left. Returns the next position, the time of its
+  -- grant, the time of the last skipped grant, and how many were skipped.
   local function pass(key, field, log, last, chunk, index, sum, over, most)
     local passed, passes = nil, 0
     while true do
@@ -37,7 +38,7 @@ if not gives_back then
       end
       local count = (#value - head) / 11
       if index == 0 and chunk < last and count >= 1 then
-        -- A log can have a thousand chunks, so one that is passed as a whole is not read grant by grant.
+        -- A log can have a thousand chunks, so one that is skipped entirely is not read grant by grant.
         local rest, time, permits = sum - unpack_numbers('>I5', value), unpack_numbers('>I7I4', value, #value - 10)
         if time <= over or rest + permits > most then
           index, sum, passed, passes = count, rest, time, passes + count

@@ -1,6 +1,6 @@
 local count = (#argument - policies_at + 1) / 28
 
--- A test that gives the time itself can be slower than the times say. So its keys stay longer.
+-- A test that supplies the time can run slower than its timestamps, so its keys get a longer TTL.
 local margin_ms = 60000
 if has_time == 0 then
   local time = call('TIME')
@@ -10,14 +10,14 @@ end
 
 local calls = #keys * times
 local answers = calls > 1 and {}
--- A block has an earlier turn for each key, which charges 0 at the block's end. Its answers are those of peeks.
+-- A block adds an earlier iteration for each key, which charges 0 at the block's end. It replies like a peek.
 for turn = operation == 'b' and -#keys or 0, calls - 1 do
   local key, answer = keys[turn % #keys + 1], nil
   local blocks = turn < 0
   local charges = blocks or operation == 'c'
   local takes = charges or operation == 't'
 
-  -- The field `s` has the key's clock and a state for each policy. A value that is none of ours counts as a new key.
+  -- The field `s` holds the key's clock and a state for each policy. An unrecognized value counts as a new key.
   local row = redis.pcall('HGET', key, 's')
   local clock, first_state
   if row and #row == 7 * (count + 1) then

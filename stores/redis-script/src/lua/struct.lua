@@ -1,9 +1,10 @@
--- Numbers as bytes. Some servers lack the library `struct`, and to read a missing name is an error in most.
+-- Packs numbers as bytes. Some servers lack the `struct` library, and on most, reading an undefined global is an error.
 local has_struct, pack, unpack_numbers = pcall(function()
   return struct.pack, struct.unpack
 end)
 
--- The same for the formats that the script uses: big-endian, unsigned (I), signed (i) or text (c), each with its size.
+-- A replacement for the formats that the script uses: big-endian unsigned (I), signed (i) or string (c), each with its
+-- size.
 if not has_struct then
   function pack(format, ...)
     local numbers, texts = { ... }, {}

@@ -8,7 +8,7 @@ use crate::node::{Input, Mode};
 const KEYS: usize = 300;
 const LIMITS: [&str; 3] = ["9/day", "sliding 9/hour", "bucket 9 + 1/day"];
 
-/// Three processes have each taken one permit of many keys. The decider has begun to leave, and the first slices are moving.
+/// Three processes have each taken one permit of many keys. The leader has begun to leave, and the first slices are moving.
 fn moving() -> Group {
     let mut group = Group::new(3, 1_000);
     for process in 0..3 {

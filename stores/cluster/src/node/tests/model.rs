@@ -181,7 +181,7 @@ impl Both {
 
     fn step(&mut self, step: Step) {
         let before = self.model.clone();
-        // A message of a new session shows that the decider has started it.
+        // A message of a new session shows that the leader has started it.
         if let Step::Receive(message) = step
             && let cluster_model::Mode::Following { decider: leader, session } =
                 self.model.processes[usize::from(message.to)].mode

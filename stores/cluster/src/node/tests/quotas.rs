@@ -269,7 +269,7 @@ fn any_action(random: &mut Random, grants: &mut Vec<Decision>) -> Action {
     }
 }
 
-/// Makes random calls in the last processes and on one record. Meanwhile the decider may start again or be replaced.
+/// Makes random calls in the last processes and on one record. Meanwhile the leader may start again or be replaced.
 fn compare(callers: usize, has_changes: bool) {
     for (seed, mut group) in (0..40).zip(std::iter::repeat_with(groups).flatten()) {
         let mut random = Random(seed);

@@ -77,7 +77,7 @@ fn a_reset_and_a_sweep_remove_a_key_in_all_processes() {
     assert_eq!(keys(&group), [2, 1, 1]);
     assert_eq!(group.call(2, &limit, None, Operation::Reset { key: key("ada") }), Reply::Reset(true));
     assert_eq!(keys(&group), [1, 0, 1]);
-    // Nobody calls, but the decider sweeps.
+    // Nobody calls, but the leader sweeps.
     later(&mut group, 3_000);
     assert_eq!(keys(&group), [0, 0, 0]);
     take(&mut group, 2, &limit, "eve");
