@@ -49,6 +49,7 @@ fn of_reply(reply: Result<Reply, CallError>) -> CallResult {
 
 fn of_parts(parts: Result<Decisions, CallError>) -> CallResult {
     let parts = parts?;
+    assert_eq!(parts.is_allowed(), parts.index.is_none());
     Ok(parts.decisions.into_iter().enumerate().chain(parts.index.zip(parts.refusal)).collect())
 }
 

@@ -19,20 +19,12 @@ use history::History;
 use random::Random;
 use scenario::{FAULTS, Fault, Scenario, VERBS, Verb};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::panic::catch_unwind;
 use std::sync::Arc;
 
 /// The number of fixed seeds, which take about 20 s without optimization.
 const FIXED_SEEDS: u64 = 4_000;
 const TRACE_LINES: usize = 40;
-
-#[derive(Default)]
-struct Findings {
-    /// For each violated rule, the number of seeds and the report of the first one.
-    violations: BTreeMap<String, (u64, String)>,
-    coverage: BTreeSet<(Verb, Fault)>,
-}
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}, must be a number")))
@@ -41,20 +33,6 @@ fn variable(name: &str) -> Option<u64> {
 fn simulate<T>(seed: u64, judge: impl FnOnce(&History<'_>) -> T) -> T {
     let mut random = Random(seed);
     judge(&world::run(&Arc::new(Scenario::new(&mut random)), random))
-}
-
-fn explore(seeds: Range<u64>) -> Findings {
-    let mut findings = Findings::default();
-    for seed in seeds {
-        let judge = |history: &History<'_>| (reports(history), coverage(history));
-        let panicked = |_| ([("8 liveness: nothing panics".to_owned(), String::new())].into(), Vec::new());
-        let (reports, coverage) = catch_unwind(|| simulate(seed, judge)).unwrap_or_else(panicked);
-        findings.coverage.extend(coverage);
-        for (rule, report) in reports {
-            findings.violations.entry(rule).or_insert_with(|| (0, format!("RATELIMIT_SEED={seed}\n{report}"))).0 += 1;
-        }
-    }
-    findings
 }
 
 /// Returns a report for the first violation of each rule.
@@ -93,15 +71,18 @@ fn the_invariants_hold() {
         (Some(seed), count) => (seed, count.unwrap_or(1)),
     };
     println!("seeds {first} to {}", first + count - 1);
-    let Findings { violations, coverage } = explore(first..first + count);
-    for (rule, (seeds, report)) in &violations {
-        println!("\ninvariant {rule}\nviolated by {seeds} of {count} seeds, first by {report}");
+    let mut covered = BTreeSet::new();
+    for seed in first..first + count {
+        let run = catch_unwind(|| simulate(seed, |history| (reports(history), coverage(history))));
+        let (reports, coverage) = run.unwrap_or_else(|_| panic!("RATELIMIT_SEED={seed} panics"));
+        reports.iter().for_each(|(rule, report)| println!("\ninvariant {rule}\nRATELIMIT_SEED={seed}\n{report}"));
+        assert!(reports.is_empty(), "RATELIMIT_SEED={seed} violates {:?}", reports.keys());
+        covered.extend(coverage);
     }
-    assert!(violations.is_empty(), "violated: {:#?}", violations.keys());
     // `close` sends nothing and never waits.
     let verbs = VERBS.iter().map(|(verb, _)| *verb).filter(|verb| *verb != Verb::Close);
     let missing: Vec<_> =
-        verbs.flat_map(|verb| FAULTS.map(|fault| (verb, fault))).filter(|pair| !coverage.contains(pair)).collect();
+        verbs.flat_map(|verb| FAULTS.map(|fault| (verb, fault))).filter(|pair| !covered.contains(pair)).collect();
     assert!(count < FIXED_SEEDS || missing.is_empty(), "never occurred: {missing:?}");
 }
 
