@@ -28,7 +28,7 @@ public final class Limiter implements AutoCloseable {
     /** This limiter, unless it is a view. */
     private final Limiter original;
 
-    private volatile Open open;
+    private volatile NativeLimiter open;
 
     /**
      * Makes a limiter from text, such as {@code "100/minute"} or {@code "sliding 30/10s"}.
@@ -43,7 +43,7 @@ public final class Limiter implements AutoCloseable {
         policies = settings.policies;
         clock = settings.clock;
         original = this;
-        open = Open.of(settings);
+        open = NativeLimiter.of(settings);
     }
 
     private Limiter(Limiter original, List<Policy> policies) {
@@ -106,7 +106,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Checks several keys in order, like one {@code check} for each. That takes less time for each key. */
     public List<Decision> checkMany(List<Key> keys, long cost) {
-        Open used = open();
+        NativeLimiter used = open();
         long nowMs = now();
         Scratch scratch = Scratch.begin();
         long written = Key.writeAll(scratch, keys);
@@ -136,7 +136,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns the largest cost that the key could take now. */
     public long remaining(Key key) {
-        Open used = open();
+        NativeLimiter used = open();
         long nowMs = now();
         Scratch scratch = Scratch.begin();
         long written = key.write(scratch);
@@ -153,7 +153,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns the permits of an allowed decision to the key, as long as its window has not ended. Returns how many. */
     public long refund(Key key, Decision decision) {
-        return open().giveBack(Library::ratelimit_refund, key, decision, now());
+        return open().release(Library::ratelimit_refund, key, decision, now());
     }
 
     /**
@@ -161,7 +161,7 @@ public final class Limiter implements AutoCloseable {
      * refunds if the store cannot settle. It is for middlewares of your own.
      */
     public long undo(Key key, Decision decision) {
-        return open().giveBack(Library::ratelimit_undo, key, decision, now());
+        return open().release(Library::ratelimit_undo, key, decision, now());
     }
 
     /**
@@ -237,7 +237,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Forgets a key: its next request starts with the full limit. Returns whether the key was stored. */
     public boolean reset(Key key) {
-        Open used = open();
+        NativeLimiter used = open();
         Scratch scratch = Scratch.begin();
         long written = key.write(scratch);
         int status = Library.ratelimit_reset(used.address, written, scratch.result(1));
@@ -248,7 +248,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Removes all keys whose limits are full again, and returns how many. You need not call it. */
     public long sweep() {
-        Open used = open();
+        NativeLimiter used = open();
         long nowMs = now();
         Scratch scratch = Scratch.begin();
         int status = Library.ratelimit_sweep(used.address, nowMs, scratch.result(8));
@@ -259,7 +259,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns how many keys the limiter stores. This is not known with a server or a cluster. */
     public long size() {
-        Open used = open();
+        NativeLimiter used = open();
         Scratch scratch = Scratch.begin();
         int status = Library.ratelimit_len(used.address, scratch.result(8));
         Reference.reachabilityFence(used);
@@ -269,7 +269,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns how many decisions of each kind the limiter has made in this process. */
     public Stats stats() {
-        Open used = open();
+        NativeLimiter used = open();
         Scratch scratch = Scratch.begin();
         int status = Library.ratelimit_stats(used.address, scratch.result(32));
         Reference.reachabilityFence(used);
@@ -279,7 +279,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns how many decisions the limiter has made without its store. */
     public DegradedStats degradedStats() {
-        Open used = open();
+        NativeLimiter used = open();
         Scratch scratch = Scratch.begin();
         long busy = scratch.result(16);
         int status = Library.ratelimit_degraded_stats(used.address, busy, busy + 8);
@@ -294,7 +294,7 @@ public final class Limiter implements AutoCloseable {
      * @throws RateLimitException after the timeout, with the store and the cause in its message
      */
     public void ready(Duration timeout) {
-        Open used = open();
+        NativeLimiter used = open();
         int status = Library.ratelimit_ready(used.address, Wait.milliseconds(timeout));
         Reference.reachabilityFence(used);
         RateLimitException.check(status);
@@ -312,7 +312,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Forgets all keys. */
     public void clear() {
-        Open used = open();
+        NativeLimiter used = open();
         int status = Library.ratelimit_clear(used.address);
         Reference.reachabilityFence(used);
         RateLimitException.check(status);
@@ -333,7 +333,7 @@ public final class Limiter implements AutoCloseable {
      * @throws RateLimitException if the bytes are damaged; then the limiter is unchanged
      */
     public Restored restore(byte[] saved) {
-        Open used = open();
+        NativeLimiter used = open();
         long nowMs = now();
         Scratch scratch = Scratch.begin();
         long bytes = scratch.put(saved);
@@ -350,7 +350,7 @@ public final class Limiter implements AutoCloseable {
      */
     @Override
     public void close() {
-        Open used = open;
+        NativeLimiter used = open;
         if (used != null && original == this) {
             open = null;
             Library.ratelimit_close(used.address);
@@ -358,8 +358,8 @@ public final class Limiter implements AutoCloseable {
         }
     }
 
-    Open open() {
-        Open used = open;
+    NativeLimiter open() {
+        NativeLimiter used = open;
         if (used == null || original.open == null) {
             throw closed();
         }

@@ -21,7 +21,7 @@ public final class LimiterBuilder {
     private long maxIdentities = DEFAULT_MAX_IDENTITIES;
     Clock clock;
     private String folder;
-    private String server;
+    private String storeUrl;
     private String name;
     private OnStoreError onStoreError = OnStoreError.ALLOW;
     private long deadlineMs;
@@ -93,7 +93,7 @@ public final class LimiterBuilder {
      *     that connect to each other; the options of a cluster follow after {@code ?}
      */
     public LimiterBuilder store(String address, String name) {
-        server = address;
+        storeUrl = address;
         this.name = name;
         return this;
     }
@@ -143,14 +143,14 @@ public final class LimiterBuilder {
     }
 
     long make(List<Callback> functions) {
-        if (server != null || !options.isEmpty()) {
+        if (storeUrl != null || !options.isEmpty()) {
             Warnings.logBackground();
         }
         Scratch scratch = Scratch.begin();
         long list = Policy.write(scratch, policies);
         long[] path = put(scratch, folder);
         long[] named = put(scratch, name);
-        long[] store = put(scratch, server);
+        long[] store = put(scratch, storeUrl);
         // A ratelimit_option has the layout of two parts.
         long pairs = scratch.putParts(options);
         long config = scratch.reserve(CONFIG_SIZE);

@@ -21,7 +21,7 @@ public final class Limiters {
     private static final long REQUEST_SIZE = 40;
 
     private final List<PermitRequest> requests;
-    private final List<Open> limiters;
+    private final List<NativeLimiter> limiters;
     private final long[] costs;
 
     private Limiters(List<PermitRequest> given) {
@@ -66,7 +66,7 @@ public final class Limiters {
         return read(i -> scratch.getDecision(8 + i * Decision.SIZE), (int) scratch.getLong(0));
     }
 
-    private Wait.Call<Decisions> waiting(Duration timeout) {
+    private Wait.Request<Decisions> waiting(Duration timeout) {
         long timeoutMs = Wait.milliseconds(timeout);
         Wait.Start start = (scratch, context) -> {
             long written = write(scratch);
@@ -75,7 +75,7 @@ public final class Limiters {
             return Library.ratelimit_consume_all_or_start(
                     written, costs.length, timeoutMs, Wait.ALL_DONE, context, decisions, ticket + Wait.INDEX, ticket);
         };
-        return new Wait.Call<>(limiters, costs, start, this::read);
+        return new Wait.Request<>(limiters, costs, start, this::read);
     }
 
     /** Writes an array of ratelimit_request and returns its address. */

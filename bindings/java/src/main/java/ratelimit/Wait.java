@@ -55,37 +55,37 @@ final class Wait<T> extends CompletableFuture<T> {
     }
 
     /** What to wait for. Its limiters are not freed while something waits for them. */
-    record Call<T>(List<Open> limiters, long[] costs, Start start, Read<T> read) {}
+    record Request<T>(List<NativeLimiter> limiters, long[] costs, Start start, Read<T> read) {}
 
-    private final Call<T> call;
+    private final Request<T> request;
     private final Executor completer;
     private final long number = NEXT.incrementAndGet();
     private volatile long ticket;
 
-    private Wait(Call<T> call, Executor completer) {
-        this.call = call;
+    private Wait(Request<T> request, Executor completer) {
+        this.request = request;
         this.completer = completer;
     }
 
-    static Call<Decision> forKey(Open limiter, Key key, long cost, Duration timeout) {
+    static Request<Decision> forKey(NativeLimiter limiter, Key key, long cost, Duration timeout) {
         Start start = (scratch, context) -> {
             long written = key.write(scratch);
             long ticket = scratch.result(DECISIONS + Decision.SIZE);
             return Library.ratelimit_consume_or_start(
                     limiter.address, written, cost, milliseconds(timeout), DONE, context, ticket + DECISIONS, ticket);
         };
-        return new Call<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
+        return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
     }
 
-    static <T> Wait<T> start(Call<T> call) {
-        return new Wait<>(call, CONTINUATIONS).begin();
+    static <T> Wait<T> start(Request<T> request) {
+        return new Wait<>(request, CONTINUATIONS).begin();
     }
 
-    static <T> T block(Call<T> call) throws InterruptedException {
+    static <T> T block(Request<T> request) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return new Wait<>(call, Runnable::run).begin().await();
+        return new Wait<>(request, Runnable::run).begin().await();
     }
 
     /** Converts a timeout. It is rounded up, and one in the past is 0. */
@@ -101,10 +101,10 @@ final class Wait<T> extends CompletableFuture<T> {
         int status;
         ALL.put(number, this);
         try {
-            status = call.start.call(scratch, number);
+            status = request.start.call(scratch, number);
             ticket = status == 0 ? scratch.getLong(0) : 0;
         } finally {
-            Reference.reachabilityFence(call);
+            Reference.reachabilityFence(request);
             if (ticket == 0) {
                 ALL.remove(number);
             }
@@ -115,9 +115,9 @@ final class Wait<T> extends CompletableFuture<T> {
         if (status == Library.CLOSED || status == Library.TOO_MANY_WAITERS) {
             super.completeExceptionally(error(status));
         } else {
-            RateLimitException.check(status, call.costs);
+            RateLimitException.check(status, request.costs);
             IntFunction<Decision> decisions = i -> scratch.getDecision(DECISIONS + i * Decision.SIZE);
-            super.complete(call.read.from(decisions, (int) scratch.getLong(INDEX)));
+            super.complete(request.read.from(decisions, (int) scratch.getLong(INDEX)));
         }
         return this;
     }
@@ -125,8 +125,8 @@ final class Wait<T> extends CompletableFuture<T> {
     private void end(int status, Pointer decided, long count, long index) {
         if (status == 0) {
             ByteBuffer bytes = decided.getByteBuffer(0, count * Decision.SIZE).order(ByteOrder.nativeOrder());
-            T answer = call.read.from(i -> Decision.read(bytes, i * Decision.SIZE), (int) index);
-            completer.execute(() -> super.complete(answer));
+            T result = request.read.from(i -> Decision.read(bytes, i * Decision.SIZE), (int) index);
+            completer.execute(() -> super.complete(result));
         } else {
             RuntimeException error = error(status);
             completer.execute(() -> super.completeExceptionally(error));
@@ -143,8 +143,8 @@ final class Wait<T> extends CompletableFuture<T> {
     }
 
     @Override
-    public boolean complete(T answer) {
-        return leave() && super.complete(answer);
+    public boolean complete(T result) {
+        return leave() && super.complete(result);
     }
 
     @Override

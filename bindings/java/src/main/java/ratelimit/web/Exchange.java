@@ -18,15 +18,15 @@ final class Exchange {
     /** The attribute of the request that has its exchange. */
     static final String NAME = "ratelimit.exchange";
 
-    private static final List<String> OLDER =
+    private static final List<String> LEGACY_HEADERS =
             List.of("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset");
 
     private final List<Entry> entries = new ArrayList<>();
     /** The entries whose permits can still be refunded. */
     private final List<Entry> charges = new ArrayList<>();
 
-    private LimitedResponse refusal;
-    private boolean isAnswered;
+    private LimitedResponse denial;
+    private boolean hasWrittenHeaders;
 
     /** A limit of the request. View, key and decision are null if it was not asked. */
     private record Entry(RateLimitFilter filter, Limiter view, Key key, Decision decision) {}
@@ -50,7 +50,7 @@ final class Exchange {
      */
     synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
         boolean hasDecided = entries.stream().anyMatch(entry -> entry.filter == filter && entry.decision != null);
-        if (hasDecided || type == DispatcherType.ERROR && refusal != null) {
+        if (hasDecided || type == DispatcherType.ERROR && denial != null) {
             return false;
         }
         entries.removeIf(entry -> entry.filter == filter);
@@ -62,15 +62,15 @@ final class Exchange {
     }
 
     /** Refunds what the outer limits took, and returns the refusal. */
-    synchronized LimitedResponse refuse(HttpServletResponse response, List<byte[]> accept) {
+    synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
         charges.forEach(charge -> charge.filter.refund(charge.view, charge.key, charge.decision, null));
         charges.clear();
-        refusal = respond(accept);
-        if (isAnswered) {
+        denial = respond(accept);
+        if (hasWrittenHeaders) {
             // An earlier dispatch has set the fields of an allowed request.
-            refusal.fields().forEach(response::setHeader);
+            denial.fields().forEach(response::setHeader);
         }
-        return refusal;
+        return denial;
     }
 
     /** Refunds what the handler's response does not cost. */
@@ -90,17 +90,17 @@ final class Exchange {
      * Adds the fields to those of the application, which can have passed on the response of another server. Items of
      * that server stay, after ours. Its older fields replace ours, except in a refusal.
      */
-    synchronized void answer(HttpServletResponse response) {
-        if (isAnswered || entries.isEmpty()) {
+    synchronized void writeHeaders(HttpServletResponse response) {
+        if (hasWrittenHeaders || entries.isEmpty()) {
             return;
         }
-        isAnswered = true;
-        Map<String, String> fields = (refusal != null ? refusal : respond(List.of())).fields();
-        boolean keepsOlder = refusal == null && OLDER.stream().anyMatch(response::containsHeader);
+        hasWrittenHeaders = true;
+        Map<String, String> fields = (denial != null ? denial : respond(List.of())).fields();
+        boolean keepsLegacy = denial == null && LEGACY_HEADERS.stream().anyMatch(response::containsHeader);
         fields.forEach((name, value) -> {
             if (name.startsWith("ratelimit")) {
                 response.setHeader(name, join(value, response.getHeaders(name)));
-            } else if (!(keepsOlder && OLDER.contains(name))) {
+            } else if (!(keepsLegacy && LEGACY_HEADERS.contains(name))) {
                 response.setHeader(name, value);
             }
         });

@@ -68,30 +68,31 @@ public final class RateLimitFilter implements Filter {
     public void doFilter(ServletRequest request, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
         if (!options.isEnabled
-                || !(request instanceof HttpServletRequest http && response instanceof HttpServletResponse answer)) {
+                || !(request instanceof HttpServletRequest http
+                        && response instanceof HttpServletResponse httpResponse)) {
             chain.doFilter(request, response);
             return;
         }
         if (http.getAttribute(Exchange.NAME) instanceof Exchange outer) {
             DispatcherType type = request.getDispatcherType();
             boolean isDue = type == DispatcherType.REQUEST || outer.reopen(this, type);
-            if (!isDue || passes(http, answer, outer)) {
+            if (!isDue || passes(http, httpResponse, outer)) {
                 chain.doFilter(request, response);
             }
             return;
         }
         Exchange exchange = new Exchange();
         http.setAttribute(Exchange.NAME, exchange);
-        FieldsResponse wrapped = new FieldsResponse(answer, exchange);
+        HeadersResponse wrapped = new HeadersResponse(httpResponse, exchange);
         if (passes(http, wrapped, exchange)) {
             // If this throws, there is no response of the handler, and no refund.
             chain.doFilter(request, wrapped);
         }
-        wrapped.answer();
+        wrapped.writeHeaders();
         if (request.isAsyncStarted()) {
-            request.getAsyncContext().addListener(new Settle(exchange, answer));
+            request.getAsyncContext().addListener(new Settle(exchange, httpResponse));
         } else {
-            exchange.settle(answer);
+            exchange.settle(httpResponse);
         }
     }
 
@@ -135,11 +136,11 @@ public final class RateLimitFilter implements Filter {
                     "dry_run: a request would have been refused: " + decision.kind() + ", policy " + decision.policy());
             return true;
         }
-        LimitedResponse refusal = exchange.refuse(response, RequestKey.lines(request, "Accept"));
+        LimitedResponse denial = exchange.deny(response, RequestKey.lines(request, "Accept"));
         if (options.onDenied == null) {
-            send(response, refusal);
+            send(response, denial);
         } else {
-            response.setStatus(refusal.status());
+            response.setStatus(denial.status());
             options.onDenied.respond(request, response, decision);
         }
         return false;
@@ -163,15 +164,15 @@ public final class RateLimitFilter implements Filter {
             return true;
         }
         List<byte[]> accept = RequestKey.lines(request, "Accept");
-        exchange.refuse(response, accept);
+        exchange.deny(response, accept);
         send(response, LimitedResponse.missingKey(accept));
         return false;
     }
 
-    private static void send(HttpServletResponse response, LimitedResponse refusal) throws IOException {
-        byte[] body = refusal.body().getBytes(StandardCharsets.UTF_8);
-        response.setStatus(refusal.status());
-        response.setContentType(refusal.contentType());
+    private static void send(HttpServletResponse response, LimitedResponse denial) throws IOException {
+        byte[] body = denial.body().getBytes(StandardCharsets.UTF_8);
+        response.setStatus(denial.status());
+        response.setContentType(denial.contentType());
         response.setContentLength(body.length);
         response.getOutputStream().write(body);
     }

@@ -7,55 +7,55 @@ import java.io.IOException;
 import java.io.PrintWriter;
 
 /** Adds the fields to a response before its first byte. */
-final class FieldsResponse extends HttpServletResponseWrapper {
+final class HeadersResponse extends HttpServletResponseWrapper {
     private final Exchange exchange;
     /** During an include, the server replaces the wrapped response by one that ignores headers. */
     private final HttpServletResponse original;
 
-    FieldsResponse(HttpServletResponse response, Exchange exchange) {
+    HeadersResponse(HttpServletResponse response, Exchange exchange) {
         super(response);
         this.exchange = exchange;
         original = response;
     }
 
     /** Adds the fields, the first time only. */
-    void answer() {
-        exchange.answer(original);
+    void writeHeaders() {
+        exchange.writeHeaders(original);
     }
 
     @Override
     public ServletOutputStream getOutputStream() throws IOException {
-        answer();
+        writeHeaders();
         return super.getOutputStream();
     }
 
     @Override
     public PrintWriter getWriter() throws IOException {
-        answer();
+        writeHeaders();
         return super.getWriter();
     }
 
     @Override
     public void flushBuffer() throws IOException {
-        answer();
+        writeHeaders();
         super.flushBuffer();
     }
 
     @Override
     public void sendError(int status) throws IOException {
-        answer();
+        writeHeaders();
         super.sendError(status);
     }
 
     @Override
     public void sendError(int status, String message) throws IOException {
-        answer();
+        writeHeaders();
         super.sendError(status, message);
     }
 
     @Override
     public void sendRedirect(String location) throws IOException {
-        answer();
+        writeHeaders();
         super.sendRedirect(location);
     }
 }

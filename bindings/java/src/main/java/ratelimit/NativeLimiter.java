@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.stream.LongStream;
 
 /** A limiter of the library. It is freed when nothing refers to this object, so never during a call. */
-final class Open {
+final class NativeLimiter {
     private static final Cleaner CLEANER = Cleaner.create();
 
     final long address;
@@ -27,18 +27,18 @@ final class Open {
         int call(long limiter, long key, long argument, long nowMs, long result);
     }
 
-    private Open(long address, List<Callback> functions) {
+    private NativeLimiter(long address, List<Callback> functions) {
         this.address = address;
         this.functions = functions;
         CLEANER.register(this, new Free(address, functions));
     }
 
-    static Open of(LimiterBuilder settings) {
+    static NativeLimiter of(LimiterBuilder settings) {
         List<Callback> functions = settings.functions();
-        return new Open(settings.make(functions), functions);
+        return new NativeLimiter(settings.make(functions), functions);
     }
 
-    Open view(List<Policy> policies) {
+    NativeLimiter view(List<Policy> policies) {
         Scratch scratch = Scratch.begin();
         long written = Policy.write(scratch, policies);
         int status = Library.ratelimit_with_policies(address, written, policies.size(), scratch.result(8));
@@ -47,7 +47,7 @@ final class Open {
             LongStream numbers = policies.stream().map(Policy::numbers).flatMapToLong(LongStream::of);
             throw RateLimitException.last(status, numbers.toArray());
         }
-        return new Open(scratch.getLong(0), functions);
+        return new NativeLimiter(scratch.getLong(0), functions);
     }
 
     Decision decide(OnKey function, Key key, long number, long nowMs) {
@@ -58,7 +58,7 @@ final class Open {
         return scratch.getDecision(0);
     }
 
-    long giveBack(OnKey function, Key key, Decision decision, long nowMs) {
+    long release(OnKey function, Key key, Decision decision, long nowMs) {
         Scratch scratch = Scratch.begin();
         int status = function.call(address, key.write(scratch), decision.write(scratch), nowMs, scratch.result(4));
         Reference.reachabilityFence(this);
