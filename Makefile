@@ -63,7 +63,7 @@ fix: fix-node ## Format the code, and regenerate the test vectors and C headers
 	@$(RUN) format
 
 fix-node: ## Regenerate the constants that the npm package's JavaScript shares with its Rust
-	RATELIMIT_WRITE=1 $(CARGO) test --locked --package ratelimit-javascript --all-features border
+	RATELIMIT_WRITE=1 $(CARGO) test --locked --package ratelimit-javascript --all-features ffi
 
 ##@ Packages
 

@@ -13,7 +13,7 @@ BARS = {
     "Node.js: check": ("node", "native `check`, 10,000 keys", "a plain `Map`"),
     "WebAssembly: check": ("node", "wasm `check`, 10,000 keys", "a plain `Map`"),
     "Go: check": ("c", "Go, in memory", "x/time/rate"),
-    "axum: whole request": ("http", "axum, with response fields", "tower_governor"),
+    "axum: whole request": ("http", "axum, with headers", "tower_governor"),
     "FastAPI: added to a request": ("python-web", "a whole FastAPI application", "slowapi"),
     "Flask: added to a request": ("python-web", "a whole Flask application", "Flask-Limiter"),
 }

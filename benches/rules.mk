@@ -14,7 +14,7 @@ bench-python: ## The Python package
 bench-python-web: ## What a limit adds to a request in FastAPI and Flask
 bench-node: ## The npm package, and the size of a worker
 bench-node-web: ## What a limit adds to a request in Express and Fastify
-bench-shared: ## A folder, a cluster and Redis
+bench-shared: ## The file store, a cluster and Redis
 bench-c: ## The languages that call the C library
 bench-replay: ## A replay of a million lines
 

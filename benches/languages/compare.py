@@ -1,6 +1,6 @@
 """A check in each language over the C library, beside the same check in C: `compare.py FOLDER`.
 
-Each program takes a number of passes, and a folder if it counts in one. It checks 1,000 keys that often to warm up,
+Each program takes a number of passes, and a directory for the file store. It checks 1,000 keys that often to warm up,
 does it again, and prints the seconds for one check.
 """
 
@@ -30,4 +30,4 @@ compare("Go, in memory", "x/time/rate", side(*GO), side(GO[0], "-peer", GO[1]))
 for language, command in {"Go": GO, "Java": JAVA, **SCRIPTS}.items():
     compare(f"{language}, in memory", "ours in C", side(*command), side(*C))
 for language, command in SCRIPTS.items():
-    compare(f"{language}, in a folder", "ours in C", side(*command, sys.argv[1]), side(C[0], "100", sys.argv[1]))
+    compare(f"{language}, in the file store", "ours in C", side(*command, sys.argv[1]), side(C[0], "100", sys.argv[1]))

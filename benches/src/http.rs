@@ -1,5 +1,5 @@
 //! Processor time of an axum server for one request: without a limit, with this layer and with tower_governor's, both
-//! with and without response fields.
+//! with and without headers.
 //!
 //! Each server is a process with one thread on one core. The client runs on another core. A round measures each server
 //! in turn, in changing order, and reads its processor time from the system. No limit is reached.
@@ -145,9 +145,9 @@ async fn compare() -> Result<()> {
         }
         round(&mut servers, TURNS / 4).await?;
         let [plain, ours, theirs, ours_bare, theirs_bare] = round(&mut servers, TURNS).await?;
-        report("axum, with response fields", "tower_governor", "s", [ours, theirs]);
-        report("axum, without response fields", "tower_governor", "s", [ours_bare, theirs_bare]);
-        report("axum, with response fields", "no limit", "s", [ours, plain]);
+        report("axum, with headers", "tower_governor", "s", [ours, theirs]);
+        report("axum, without headers", "tower_governor", "s", [ours_bare, theirs_bare]);
+        report("axum, with headers", "no limit", "s", [ours, plain]);
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! One limit in a folder, in a cluster and in Redis, all on this machine.
+//! One limit in the file store, in a cluster and in Redis, all on this machine.
 
 use crate::Outcome;
 use crate::keys::Keys;

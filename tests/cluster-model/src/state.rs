@@ -14,7 +14,7 @@ pub enum Health {
     Stopped,
 }
 
-/// The state of a process in `docs/reference/cluster.md`.
+/// The role of a process, as `Mode` in `stores/cluster/src/node` has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mode {
     /// It looks for a decider.
@@ -93,7 +93,7 @@ pub struct Process {
 
 /// The kinds of messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "docs/reference/cluster.md describes them")]
+#[allow(missing_docs, reason = "`stores/cluster/src/node` describes them")]
 pub enum Kind {
     Hello,
     Yes,
@@ -142,7 +142,7 @@ pub struct Faults {
     pub large: bool,
 }
 
-/// Rules that are left out, to see what fails without them. `docs/reference/cluster.md` describes them.
+/// Rules that are left out, to see what fails without them.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(missing_docs, clippy::struct_excessive_bools, reason = "each is one rule")]
 pub struct Without {
