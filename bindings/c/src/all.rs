@@ -5,10 +5,10 @@ use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded, report};
 use crate::key::{borrow, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
-use crate::memory::{Answer, Items};
-use crate::started::answer_or_start;
+use crate::memory::{Items, OutPtr};
+use crate::started::complete_or_start;
 use crate::status::ratelimit_status;
-use crate::store::Functions;
+use crate::store::HostCallbacks;
 use crate::waiting::timeout;
 use core::ffi::c_void;
 use core::ptr;
@@ -62,7 +62,7 @@ pub unsafe extern "C" fn ratelimit_check_all(
     guarded(|| {
         // SAFETY: the header requires `count` requests, and memory for as many decisions and a number.
         let all = unsafe { All::new(requests, count, decisions, index) }?;
-        all.put(&all.functions.block(|| Handle::start_check_all(&all.parts, given_time(now_ms)))?);
+        all.put(&all.callbacks.block(|| Handle::start_check_all(&all.parts, given_time(now_ms)))?);
         Ok(())
     })
 }
@@ -83,7 +83,7 @@ pub unsafe extern "C" fn ratelimit_consume_all(
     guarded(|| {
         // SAFETY: the header requires `count` requests, and memory for as many decisions and a number.
         let all = unsafe { All::new(requests, count, decisions, index) }?;
-        all.put(&all.functions.block(|| Handle::start_consume_all(&all.parts, timeout(timeout_ms)))?);
+        all.put(&all.callbacks.block(|| Handle::start_consume_all(&all.parts, timeout(timeout_ms)))?);
         Ok(())
     })
 }
@@ -107,13 +107,13 @@ pub unsafe extern "C" fn ratelimit_consume_all_or_start(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires `count` requests, and memory for as many decisions and two numbers.
-        let (all, ticket) = unsafe { (All::new(requests, count, decisions, index)?, Answer::new(ticket, "ticket")?) };
-        let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context, count };
+        let (all, ticket) = unsafe { (All::new(requests, count, decisions, index)?, OutPtr::new(ticket, "ticket")?) };
+        let callback = AllDoneCallback { done: done.ok_or(Failure::Null { field: "done" })?, context, count };
         let limiters = all.requests.iter().map(|request| request.limiter);
         let begin = || Handle::start_consume_all(&all.parts, timeout(timeout_ms));
-        let (now, later) = (|decided| all.put(&decided), |answer| receiver.receive(answer));
+        let (now, later) = (|decided| all.put(&decided), |result| callback.call(result));
         // SAFETY: the header requires a limiter in each request.
-        ticket.put(unsafe { answer_or_start(limiters, all.functions, begin, now, later) }?);
+        ticket.put(unsafe { complete_or_start(limiters, all.callbacks, begin, now, later) }?);
         Ok(())
     })
 }
@@ -122,9 +122,9 @@ pub unsafe extern "C" fn ratelimit_consume_all_or_start(
 struct All<'a> {
     requests: Items<ratelimit_request>,
     parts: Vec<(&'a Handle, KeyRef<'a>, u64)>,
-    functions: Functions,
-    decisions: Answer<ratelimit_decision>,
-    index: Answer<usize>,
+    callbacks: HostCallbacks,
+    decisions: OutPtr<ratelimit_decision>,
+    index: OutPtr<usize>,
 }
 
 impl All<'_> {
@@ -139,7 +139,7 @@ impl All<'_> {
         // SAFETY: the caller promises `count` requests, and memory for as many decisions and a number.
         let (requests, decisions, index) = unsafe {
             let requests = Items::new(requests, count, ["requests", "count"])?;
-            (requests, Answer::several(decisions, count, ["decisions", "count"])?, Answer::new(index, "index")?)
+            (requests, OutPtr::several(decisions, count, ["decisions", "count"])?, OutPtr::new(index, "index")?)
         };
         let (mut parts, mut of_stores) = (Vec::new(), None);
         for request in requests.iter() {
@@ -147,10 +147,10 @@ impl All<'_> {
             let (store, key) = unsafe { (live(request.limiter)?, borrow(request.key)?) };
             parts.push((&store.handle, key, request.cost));
             if store.handle.memory().is_none() {
-                of_stores.get_or_insert(store.functions).increment = store.functions.increment;
+                of_stores.get_or_insert(store.callbacks).increment = store.callbacks.increment;
             }
         }
-        Ok(All { requests, parts, functions: of_stores.unwrap_or(Functions::NONE), decisions, index })
+        Ok(All { requests, parts, callbacks: of_stores.unwrap_or(HostCallbacks::NONE), decisions, index })
     }
 
     fn put(&self, decided: &Decisions) {
@@ -170,19 +170,19 @@ fn converted(decided: &Decisions, count: usize) -> (Vec<ratelimit_decision>, usi
 }
 
 /// The caller's function and its arguments.
-struct Receiver {
+struct AllDoneCallback {
     done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision, usize, usize),
     context: *mut c_void,
     count: usize,
 }
 
 // SAFETY: the header says that a thread of the library calls the function with its context.
-unsafe impl Send for Receiver {}
+unsafe impl Send for AllDoneCallback {}
 
-impl Receiver {
-    fn receive(self, answer: Result<Decisions, Failure>) {
-        let answer = answer.map(|decided| converted(&decided, self.count));
-        let (status, decisions, count, index) = match &answer {
+impl AllDoneCallback {
+    fn call(self, result: Result<Decisions, Failure>) {
+        let result = result.map(|decided| converted(&decided, self.count));
+        let (status, decisions, count, index) = match &result {
             Ok((decisions, index)) => (ratelimit_status::RATELIMIT_OK, decisions.as_ptr(), self.count, *index),
             Err(failure) => (report(failure), ptr::null(), 0, 0),
         };

@@ -8,9 +8,9 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::{io, thread};
 
 /// Passes on the answers of started waits.
-pub(crate) static ANSWERS: Callbacks = Callbacks { name: "ratelimit-done", sender: PerProcess::new() };
+pub(crate) static COMPLETIONS: CallbackThread = CallbackThread { name: "ratelimit-done", sender: PerProcess::new() };
 /// Passes on warnings. A slow log must not delay answers.
-pub(crate) static WARNINGS: Callbacks = Callbacks { name: "ratelimit-warn", sender: PerProcess::new() };
+pub(crate) static WARNINGS: CallbackThread = CallbackThread { name: "ratelimit-warn", sender: PerProcess::new() };
 
 type Callback = Box<dyn FnOnce() + Send>;
 
@@ -20,12 +20,12 @@ thread_local! {
 }
 
 /// A thread that runs functions in order. It starts at its first use in each process.
-pub(crate) struct Callbacks {
+pub(crate) struct CallbackThread {
     name: &'static str,
     sender: PerProcess<Mutex<Option<Sender<Callback>>>>,
 }
 
-impl Callbacks {
+impl CallbackThread {
     /// Queues a function. It is dropped if the thread cannot start, which a successful `start` rules out.
     pub(crate) fn send(&self, callback: impl FnOnce() + Send + 'static) {
         if let Ok(sender) = self.start() {

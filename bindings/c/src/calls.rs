@@ -4,8 +4,8 @@ use crate::clock::{RATELIMIT_NOW, given_time, time};
 use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded};
 use crate::key::{self, key, ratelimit_key};
-use crate::limiter::{live, quiet, ratelimit_limiter};
-use crate::memory::{self, Answer, Items};
+use crate::limiter::{fast_path, live, ratelimit_limiter};
+use crate::memory::{self, Items, OutPtr};
 use crate::status::ratelimit_status;
 use crate::store::Store;
 use ratelimit_core::driver::Operation;
@@ -36,9 +36,9 @@ pub unsafe extern "C" fn ratelimit_check(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
-        let given = unsafe { (quiet(limiter), self::key(key).ok(), Answer::new(decision, "decision").ok()) };
-        if let ((Some(limiter), Some(key), Some(answer)), 1, RATELIMIT_NOW) = (given, cost, now_ms) {
-            answer.put(ratelimit_decision::in_memory(&limiter.check(key)));
+        let given = unsafe { (fast_path(limiter), self::key(key).ok(), OutPtr::new(decision, "decision").ok()) };
+        if let ((Some(limiter), Some(key), Some(out)), 1, RATELIMIT_NOW) = (given, cost, now_ms) {
+            out.put(ratelimit_decision::in_memory(&limiter.check(key)));
             return Ok(());
         }
         // SAFETY: the header requires the same.
@@ -60,8 +60,8 @@ unsafe fn check(
     decision: *mut ratelimit_decision,
 ) -> Result<(), Failure> {
     // SAFETY: the caller promises a limiter, a key, and memory for a decision.
-    let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-    decide(limiter, key, cost, true, now_ms, answer)
+    let (limiter, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
+    decide(limiter, key, cost, true, now_ms, out)
 }
 
 /// Checks several keys in order, like one ratelimit_check for each. A key may be there more than once.
@@ -84,9 +84,9 @@ pub unsafe extern "C" fn ratelimit_check_many(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, `count` keys, and memory for as many decisions.
-        let (limiter, keys, answers) = unsafe {
+        let (limiter, keys, outs) = unsafe {
             let keys = Items::new(keys, count, ["keys", "count"])?;
-            (live(limiter)?, keys, Answer::several(decisions, count, ["decisions", "count"])?)
+            (live(limiter)?, keys, OutPtr::several(decisions, count, ["decisions", "count"])?)
         };
         if now_ms != RATELIMIT_NOW {
             Field::NowMs.judge(now_ms)?;
@@ -100,7 +100,7 @@ pub unsafe extern "C" fn ratelimit_check_many(
         let mut written = 0;
         let mut put = |decision: Decision| {
             // SAFETY: there is memory for as many decisions as there are keys.
-            unsafe { answers.at(written) }.put((&decision).into());
+            unsafe { outs.at(written) }.put((&decision).into());
             written += 1;
         };
         let Some(limiter) = limiter.handle.memory() else {
@@ -130,10 +130,10 @@ fn decide(
     cost: u64,
     take: bool,
     now_ms: u64,
-    answer: Answer<ratelimit_decision>,
+    out: OutPtr<ratelimit_decision>,
 ) -> Result<(), Failure> {
     let Some(limiter) = store.handle.memory() else {
-        answer.put((&store.block(move |handle| handle.decide(key, cost, take, given_time(now_ms)))?).into());
+        out.put((&store.block(move |handle| handle.decide(key, cost, take, given_time(now_ms)))?).into());
         return Ok(());
     };
     let decided = match (take, now_ms) {
@@ -142,7 +142,7 @@ fn decide(
         (true, _) => limiter.check_at(key, now_ms, cost),
         (false, _) => limiter.peek_at(key, time(limiter, now_ms), cost),
     };
-    answer.put(ratelimit_decision::in_memory(&decided?));
+    out.put(ratelimit_decision::in_memory(&decided?));
     Ok(())
 }
 
@@ -163,8 +163,8 @@ pub unsafe extern "C" fn ratelimit_peek(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
-        let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        decide(limiter, key, cost, false, now_ms, answer)
+        let (limiter, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
+        decide(limiter, key, cost, false, now_ms, out)
     })
 }
 
@@ -186,8 +186,8 @@ pub unsafe extern "C" fn ratelimit_remaining(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a number.
-        let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(remaining, "remaining")?) };
-        answer.put(limiter.run(Operation::Remaining(key), now_ms)?.permits());
+        let (limiter, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(remaining, "remaining")?) };
+        out.put(limiter.run(Operation::Remaining(key), now_ms)?.permits());
         Ok(())
     })
 }

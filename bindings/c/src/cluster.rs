@@ -1,7 +1,7 @@
 //! Connect processes without a server.
 
 use crate::failure::{Failure, guarded};
-use crate::memory::{self, Answer, put_if_wanted};
+use crate::memory::{self, OutPtr, put_if_wanted};
 use crate::option::{named, ratelimit_option};
 use crate::status::ratelimit_status;
 use crate::warning::receive_log;
@@ -69,11 +69,11 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a config of the size that it says, and memory for a pointer.
-        let (answer, given) = unsafe {
+        let (out, given) = unsafe {
             let fields = ["config", "config.size"];
             let earlier = [offset_of!(ratelimit_cluster_config, options)];
             let given = memory::read_sized(config, fields, "ratelimit_cluster_config", &earlier)?;
-            (Answer::new(cluster, "cluster")?, given)
+            (OutPtr::new(cluster, "cluster")?, given)
         };
         // SAFETY: the header requires as many bytes as the config says.
         let (addresses, listen, name, secret) = unsafe {
@@ -102,7 +102,7 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
         }
         receive_log();
         let joined = Cluster::join(config)?;
-        answer.put(Box::into_raw(Box::new(joined)).cast());
+        out.put(Box::into_raw(Box::new(joined)).cast());
         Ok(())
     })
 }

@@ -7,8 +7,8 @@ use crate::increment::{Increment, ratelimit_increment_fn};
 use crate::memory;
 use crate::option::{named, ratelimit_option};
 use crate::policy::{policies, ratelimit_policy};
-use crate::store::{Functions, Store};
-use crate::warning::{Receiver, keep, ratelimit_warning_fn, receive_log, reported};
+use crate::store::{HostCallbacks, Store};
+use crate::warning::{WarningCallback, defer_warning, ratelimit_warning_fn, receive_log, reported};
 use core::ffi::{c_char, c_void};
 use core::mem::offset_of;
 use ratelimit_any::{OnStoreError, Options};
@@ -121,7 +121,8 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
     // SAFETY: the caller promises so many options.
     let named = unsafe { named(config.options, config.option_count) }?;
     // SAFETY: the caller promises the texts of the config.
-    let mut options = unsafe { store_options(&config, &named) }?.max_identities(config.max_identities).on_warning(keep);
+    let mut options =
+        unsafe { store_options(&config, &named) }?.max_identities(config.max_identities).on_warning(defer_warning);
     if let Some(clock) = clock(config.clock, config.clock_context) {
         options = options.clock(clock);
     }
@@ -129,10 +130,10 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
         options = options.set(name, memory::as_text(value, "option.value")?).map_err(Failure::of_option)?;
     }
     receive_log();
-    let receiver = Receiver::new(config.warning, config.warning_context);
-    let handle = reported(receiver, || options.open(&policies))?;
+    let on_warning = WarningCallback::new(config.warning, config.warning_context);
+    let handle = reported(on_warning, || options.open(&policies))?;
     let increment = Increment { function: config.increment, context: config.increment_context };
-    Ok(Store { handle, functions: Functions { increment, receiver } })
+    Ok(Store { handle, callbacks: HostCallbacks { increment, on_warning } })
 }
 
 /// Reads the fields that concern a store. Together with the options by name they must have at most one store.

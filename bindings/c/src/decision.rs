@@ -81,7 +81,7 @@ const _: () = assert!(offset_of!(ratelimit_decision, at_ms) == 40);
 /// Reads one field. Core has just written the fields separately. The compiler would read two neighbours at once, and
 /// such a read waits until both writes have left the processor's store buffer: a tenth of the time of a check.
 #[inline(always)]
-fn apart<T: Copy>(field: &T) -> T {
+fn read_separately<T: Copy>(field: &T) -> T {
     // SAFETY: a reference always points to a value.
     unsafe { core::ptr::from_ref(field).read_volatile() }
 }
@@ -90,9 +90,9 @@ impl From<&Decision> for ratelimit_decision {
     #[inline(always)]
     fn from(decision: &Decision) -> ratelimit_decision {
         let mut converted = ratelimit_decision::in_memory(decision);
-        converted.reserved |= u32::from(apart(&decision.degraded))
-            | u32::from(apart(&decision.timed_out)) << 1
-            | (apart(&decision.decided_by) as u32) << 2;
+        converted.reserved |= u32::from(read_separately(&decision.degraded))
+            | u32::from(read_separately(&decision.timed_out)) << 1
+            | (read_separately(&decision.decided_by) as u32) << 2;
         converted
     }
 }
@@ -109,11 +109,11 @@ impl ratelimit_decision {
         };
         ratelimit_decision {
             kind: kind as i32,
-            policy: apart(&decision.policy).into(),
-            limit: apart(&decision.limit),
-            remaining: apart(&decision.remaining),
-            cost: apart(&decision.cost),
-            reserved: u32::from(apart(&decision.blocked)) << 4,
+            policy: read_separately(&decision.policy).into(),
+            limit: read_separately(&decision.limit),
+            remaining: read_separately(&decision.remaining),
+            cost: read_separately(&decision.cost),
+            reserved: u32::from(read_separately(&decision.blocked)) << 4,
             reset_after_ms: decision.reset_after_ms,
             retry_after_ms: decision.retry_after_ms.unwrap_or(RATELIMIT_NEVER),
             at_ms: decision.at_ms,

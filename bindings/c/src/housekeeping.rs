@@ -4,7 +4,7 @@ use crate::clock::RATELIMIT_NOW;
 use crate::failure::guarded;
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
-use crate::memory::{self, Answer};
+use crate::memory::{self, OutPtr};
 use crate::status::ratelimit_status;
 use crate::waiting::timeout;
 use ratelimit_core::driver::Operation;
@@ -79,8 +79,8 @@ pub unsafe extern "C" fn ratelimit_sweep(
 pub unsafe extern "C" fn ratelimit_len(limiter: *const ratelimit_limiter, len: *mut u64) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and memory for a number.
-        let (limiter, answer) = unsafe { (live(limiter)?, Answer::new(len, "len")?) };
-        answer.put(limiter.run(Operation::Len, RATELIMIT_NOW)?.count());
+        let (limiter, out) = unsafe { (live(limiter)?, OutPtr::new(len, "len")?) };
+        out.put(limiter.run(Operation::Len, RATELIMIT_NOW)?.count());
         Ok(())
     })
 }
@@ -98,9 +98,9 @@ pub unsafe extern "C" fn ratelimit_stats(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and memory for the counts.
-        let (limiter, answer) = unsafe { (live(limiter)?, Answer::new(stats, "stats")?) };
+        let (limiter, out) = unsafe { (live(limiter)?, OutPtr::new(stats, "stats")?) };
         let stats = limiter.handle.stats();
-        answer.put(ratelimit_stats_t {
+        out.put(ratelimit_stats_t {
             allowed: stats.allowed,
             denied: stats.denied,
             saturated: stats.saturated,
@@ -126,7 +126,7 @@ pub unsafe extern "C" fn ratelimit_degraded_stats(
     guarded(|| {
         // SAFETY: the header requires a limiter and memory for two numbers.
         let (limiter, busy, failed) =
-            unsafe { (live(limiter)?, Answer::new(busy, "busy")?, Answer::new(failed, "failed")?) };
+            unsafe { (live(limiter)?, OutPtr::new(busy, "busy")?, OutPtr::new(failed, "failed")?) };
         let stats = limiter.handle.stats();
         busy.put(stats.busy);
         failed.put(stats.failed);

@@ -4,7 +4,7 @@ use crate::client::{client_options, ratelimit_http_client_options};
 use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded};
 use crate::key::ratelimit_part;
-use crate::memory::{self, Answer, Items, Room};
+use crate::memory::{self, Items, OptionalBuffer, OutPtr};
 use crate::policy::{policies, ratelimit_policy};
 use crate::status::ratelimit_status;
 use core::ffi::{CStr, c_char};
@@ -94,12 +94,17 @@ pub unsafe extern "C" fn ratelimit_http_client(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires options, a peer or NULL, so many lines, and so much room.
-        let (options, peer, lines, room) = unsafe {
+        let (options, peer, lines, output) = unsafe {
             let peer = if peer.is_null() { None } else { Some(part(memory::read(peer, "peer")?, PEER)?) };
-            (client_options(options)?, peer, parts(lines, line_count, LINES)?, Room::new(buffer.cast(), capacity)?)
+            (
+                client_options(options)?,
+                peer,
+                parts(lines, line_count, LINES)?,
+                OptionalBuffer::new(buffer.cast(), capacity)?,
+            )
         };
         let client = ByIp::new(&options)?.client(peer.and_then(Address::parse), &lines);
-        room.put_text(client.key.as_str())?;
+        output.put_text(client.key.as_str())?;
         // SAFETY: the header requires NULL or room.
         unsafe {
             memory::put_if_wanted(length, client.key.as_str().len());
@@ -128,12 +133,12 @@ pub unsafe extern "C" fn ratelimit_http_header_key(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires so many lines, so much room, and a length.
-        let (lines, room, length) = unsafe {
-            let room = Room::new(buffer.cast(), capacity)?;
-            (parts(lines, line_count, LINES)?, room, Answer::new(length, "length")?)
+        let (lines, output, length) = unsafe {
+            let output = OptionalBuffer::new(buffer.cast(), capacity)?;
+            (parts(lines, line_count, LINES)?, output, OutPtr::new(length, "length")?)
         };
         let key = header_key(&lines).unwrap_or_default();
-        room.put(&key)?;
+        output.put(&key)?;
         length.put(key.len());
         Ok(())
     })
@@ -163,17 +168,17 @@ pub unsafe extern "C" fn ratelimit_http_fields(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires so many limits, and so much room.
-        let (limits, room) = unsafe {
+        let (limits, output) = unsafe {
             let limits = Items::new(limits, count, ["limits", "count"])?.places();
             let limits: Vec<_> = limits.map(|limit| read(limit)).collect::<Result<_, _>>()?;
-            (limits, Room::new(buffer.cast(), capacity)?)
+            (limits, OptionalBuffer::new(buffer.cast(), capacity)?)
         };
         let asked: Vec<_> = limits.iter().map(|(terms, decision)| AttachedLimit::new(terms, decision)).collect();
         let mut text = String::new();
         for (name, value) in fields(&asked) {
             text.extend([name, ": ", &*value, "\r\n"]);
         }
-        room.put_text(&text)?;
+        output.put_text(&text)?;
         // SAFETY: the header requires NULL or a length.
         unsafe { memory::put_if_wanted(length, text.len()) }
         Ok(())
@@ -206,11 +211,11 @@ pub unsafe extern "C" fn ratelimit_http_refusal(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limit or NULL, so many lines, and memory for the results.
-        let (limit, accept, room, answers) = unsafe {
+        let (limit, accept, output, outs) = unsafe {
             let limit = if limit.is_null() { None } else { Some(read(limit)?) };
             let accept = parts(accept, accept_count, ["accept", "accept_count"])?;
-            let answers = (Answer::new(status, "status")?, Answer::new(content_type, "content_type")?);
-            (limit, accept, Room::new(buffer.cast(), capacity)?, answers)
+            let outs = (OutPtr::new(status, "status")?, OutPtr::new(content_type, "content_type")?);
+            (limit, accept, OptionalBuffer::new(buffer.cast(), capacity)?, outs)
         };
         let refusal = match &limit {
             Some((terms, decision)) => terms.refusal(decision, &accept),
@@ -220,9 +225,9 @@ pub unsafe extern "C" fn ratelimit_http_refusal(
             Some(refusal) => (refusal.status, content_type_text(refusal.content_type), refusal.body.as_str()),
             None => (0, c"", ""),
         };
-        room.put_text(body)?;
-        answers.0.put(code.into());
-        answers.1.put(kind.as_ptr());
+        output.put_text(body)?;
+        outs.0.put(code.into());
+        outs.1.put(kind.as_ptr());
         // SAFETY: the header requires NULL or a length.
         unsafe { memory::put_if_wanted(length, body.len()) }
         Ok(())
@@ -250,13 +255,13 @@ pub unsafe extern "C" fn ratelimit_http_refunds(
         // SAFETY: the header requires so many ranges.
         let ranges = unsafe { Items::new(ranges, count, ["ranges", "count"]) }?;
         // SAFETY: the header requires memory for an answer.
-        let answer = unsafe { Answer::new(refunds, "refunds") }?;
+        let out = unsafe { OutPtr::new(refunds, "refunds") }?;
         let ranges: Vec<_> = ranges.iter().map(|range| [range.first, range.last].map(u64::from)).collect();
         let outcome = match status {
             RATELIMIT_HTTP_REFUSED_WITHIN => Outcome::RefusedWithin,
             status => u16::try_from(status).map_or(Outcome::None, Outcome::Status),
         };
-        answer.put(Statuses::new(&ranges)?.refunds(outcome));
+        out.put(Statuses::new(&ranges)?.refunds(outcome));
         Ok(())
     })
 }

@@ -1,7 +1,7 @@
 //! Keys.
 
 use crate::failure::{Failure, guarded};
-use crate::memory::{self, Answer, Buffer, Items};
+use crate::memory::{self, Buffer, Items, OutPtr};
 use crate::status::ratelimit_status;
 use core::ffi::c_void;
 use ratelimit_core::{AsKey, Key, KeyRef};
@@ -102,7 +102,7 @@ pub unsafe extern "C" fn ratelimit_key_join(
         // SAFETY: the header requires `count` parts, `capacity` bytes and a length.
         let (parts, buffer, length) = unsafe {
             let parts = Items::new(parts, count, ["parts", "count"])?;
-            (parts, Buffer::new(buffer.cast(), capacity)?, Answer::new(length, "length")?)
+            (parts, Buffer::new(buffer.cast(), capacity)?, OutPtr::new(length, "length")?)
         };
         let mut borrowed: Vec<&[u8]> = Vec::new();
         let mut least: usize = 0;

@@ -60,9 +60,9 @@ mod cluster;
 mod callbacks;
 mod failure;
 mod memory;
+mod pending_waits;
 mod started;
 mod store;
-mod users;
 
 pub use all::*;
 pub use calls::*;

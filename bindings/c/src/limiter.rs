@@ -2,12 +2,12 @@
 
 use crate::config::{open, ratelimit_config};
 use crate::failure::{Failure, guarded};
-use crate::memory::Answer;
+use crate::memory::OutPtr;
+use crate::pending_waits::PendingWaits;
 use crate::policy::stack;
 use crate::status::ratelimit_status;
 use crate::store::Store;
-use crate::users::Users;
-use crate::warning::{Receiver, Warner};
+use crate::warning::{ForkWarner, WarningCallback};
 use core::cell::UnsafeCell;
 use core::ffi::c_char;
 use core::mem::MaybeUninit;
@@ -21,73 +21,74 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A limiter. Make one and share it: all threads may use it at the same time.
 #[derive(Debug)]
 pub struct ratelimit_limiter {
-    /// The memory holds a [`Handle`].
+    /// The memory holds a [`Slot`].
     _opaque: (),
 }
 
 #[repr(C)]
-struct Handle {
-    /// [`LIVE`] or [`SPENT`]. With any other value this is not a limiter. It is the first field, so it can be read if a
+struct Slot {
+    /// [`LIVE`] or [`DEAD`]. With any other value this is not a limiter. It is the first field, so it can be read if a
     /// pointer points to any 8 bytes.
     state: AtomicU64,
-    inside: UnsafeCell<MaybeUninit<Inside>>,
+    contents: UnsafeCell<MaybeUninit<Contents>>,
 }
 
 /// The limiter and the function that receives warnings of forks.
-pub(crate) struct Inside {
+pub(crate) struct Contents {
     store: Store,
-    warner: Warner,
-    users: PerProcess<Users>,
+    warner: ForkWarner,
+    pending_waits: PerProcess<PendingWaits>,
 }
 
-impl Inside {
-    fn new(store: Store) -> Inside {
+impl Contents {
+    fn new(store: Store) -> Contents {
         // If the processes share the limit after a fork, there is no warning.
-        let warner = Warner::new(if store.handle.is_shared() { Receiver::NONE } else { store.functions.receiver });
-        Inside { store, warner, users: PerProcess::new() }
+        let warner =
+            ForkWarner::new(if store.handle.is_shared() { WarningCallback::NONE } else { store.callbacks.on_warning });
+        Contents { store, warner, pending_waits: PerProcess::new() }
     }
 }
 
 // SAFETY: the content is shared only while the state is LIVE. Only the thread that makes or frees the limiter changes
 // it.
-unsafe impl Sync for Handle {}
+unsafe impl Sync for Slot {}
 
 /// Random numbers: other memory is very unlikely to contain them.
 const LIVE: u64 = 0x9d3c_56e1_07b8_f24b;
-const SPENT: u64 = 0x31f0_8a6d_c2e9_5475;
+const DEAD: u64 = 0x31f0_8a6d_c2e9_5475;
 
 /// How many freed handles are kept before one is used again.
-const KEPT: usize = 1024;
+const QUARANTINE_LEN: usize = 1024;
 
 /// Freed handles, oldest first. Their memory is never returned to the system, so the state of a freed limiter can
-/// always be read. The oldest handle is used again when there are more than [`KEPT`].
-static FREED: Mutex<VecDeque<&'static Handle>> = Mutex::new(VecDeque::new());
+/// always be read. The oldest handle is used again when there are more than [`QUARANTINE_LEN`].
+static FREED: Mutex<VecDeque<&'static Slot>> = Mutex::new(VecDeque::new());
 
-impl Handle {
-    fn make(inside: Inside) -> *mut ratelimit_limiter {
+impl Slot {
+    fn make(contents: Contents) -> *mut ratelimit_limiter {
         let mut freed = FREED.lock().unwrap_or_else(PoisonError::into_inner);
-        let oldest = if freed.len() > KEPT { freed.pop_front() } else { None };
+        let oldest = if freed.len() > QUARANTINE_LEN { freed.pop_front() } else { None };
         drop(freed);
-        let handle = oldest.unwrap_or_else(|| {
-            let inside = UnsafeCell::new(MaybeUninit::uninit());
-            Box::leak(Box::new(Handle { state: AtomicU64::new(SPENT), inside }))
+        let slot = oldest.unwrap_or_else(|| {
+            let contents = UnsafeCell::new(MaybeUninit::uninit());
+            Box::leak(Box::new(Slot { state: AtomicU64::new(DEAD), contents }))
         });
         // SAFETY: the handle is not live, and no other thread has it: it is new or was removed from the list.
-        unsafe { (*handle.inside.get()).write(inside) };
-        handle.state.store(LIVE, Ordering::Release);
-        ptr::from_ref(handle).cast_mut().cast()
+        unsafe { (*slot.contents.get()).write(contents) };
+        slot.state.store(LIVE, Ordering::Release);
+        ptr::from_ref(slot).cast_mut().cast()
     }
 
     fn free(&'static self) -> Result<(), Failure> {
         // If several threads free it at once, only one continues.
-        if self.state.swap(SPENT, Ordering::AcqRel) == SPENT {
+        if self.state.swap(DEAD, Ordering::AcqRel) == DEAD {
             return Err(Failure::Freed);
         }
         // SAFETY: it was live, and only this thread changed that. The header forbids other calls at the same time, and the
         // tasks end before.
         unsafe {
-            (*self.inside.get()).assume_init_ref().users.get(Users::default).end();
-            (*self.inside.get()).assume_init_drop();
+            (*self.contents.get()).assume_init_ref().pending_waits.get(PendingWaits::default).end();
+            (*self.contents.get()).assume_init_drop();
         }
         FREED.lock().unwrap_or_else(PoisonError::into_inner).push_back(self);
         Ok(())
@@ -96,15 +97,15 @@ impl Handle {
 
 /// Returns the pointer that the caller gets, and has to free.
 pub(crate) fn make(store: Store) -> *mut ratelimit_limiter {
-    Handle::make(Inside::new(store))
+    Slot::make(Contents::new(store))
 }
 
 /// Returns the handle of a limiter that is live.
 ///
 /// # Safety
-/// A pointer that is not NULL is from [`Handle::make`], or points to 8 readable bytes.
+/// A pointer that is not NULL is from [`Slot::make`], or points to 8 readable bytes.
 #[inline]
-unsafe fn handle(limiter: *const ratelimit_limiter) -> Result<&'static Handle, Failure> {
+unsafe fn slot(limiter: *const ratelimit_limiter) -> Result<&'static Slot, Failure> {
     let state: *const AtomicU64 = limiter.cast();
     if state.is_null() {
         return Err(Failure::Null { field: "limiter" });
@@ -116,7 +117,7 @@ unsafe fn handle(limiter: *const ratelimit_limiter) -> Result<&'static Handle, F
     match unsafe { &*state }.load(Ordering::Acquire) {
         // SAFETY: only handles begin with this number.
         LIVE => Ok(unsafe { &*limiter.cast() }),
-        SPENT => Err(Failure::Freed),
+        DEAD => Err(Failure::Freed),
         _ => Err(Failure::NotALimiter),
     }
 }
@@ -124,34 +125,34 @@ unsafe fn handle(limiter: *const ratelimit_limiter) -> Result<&'static Handle, F
 /// Returns the content of a handle.
 ///
 /// # Safety
-/// As for [`handle`]. The limiter is not freed while the result is used.
+/// As for [`slot`]. The limiter is not freed while the result is used.
 #[inline]
-unsafe fn inside<'a>(limiter: *const ratelimit_limiter) -> Result<&'a Inside, Failure> {
+unsafe fn contents<'a>(limiter: *const ratelimit_limiter) -> Result<&'a Contents, Failure> {
     // SAFETY: the caller promises the same.
-    let handle = unsafe { handle(limiter) }?;
+    let slot = unsafe { slot(limiter) }?;
     // SAFETY: it is live, and the caller promises that it stays so.
-    Ok(unsafe { (*handle.inside.get()).assume_init_ref() })
+    Ok(unsafe { (*slot.contents.get()).assume_init_ref() })
 }
 
 /// Returns the limiter for a call, after a warning if one is due.
 ///
 /// # Safety
-/// As for [`handle`]. The limiter is not freed before the call returns.
+/// As for [`slot`]. The limiter is not freed before the call returns.
 #[inline]
 pub(crate) unsafe fn live<'a>(limiter: *const ratelimit_limiter) -> Result<&'a Store, Failure> {
     // SAFETY: the caller promises the same.
-    let inside = unsafe { inside(limiter) }?;
-    inside.warner.warn_if_due();
-    Ok(&inside.store)
+    let contents = unsafe { contents(limiter) }?;
+    contents.warner.warn_if_due();
+    Ok(&contents.store)
 }
 
 /// Returns the started waits of a limiter.
 ///
 /// # Safety
 /// As for [`live`].
-pub(crate) unsafe fn users(limiter: *const ratelimit_limiter) -> Result<Arc<Users>, Failure> {
+pub(crate) unsafe fn pending_waits(limiter: *const ratelimit_limiter) -> Result<Arc<PendingWaits>, Failure> {
     // SAFETY: the caller promises the same.
-    Ok(unsafe { inside(limiter) }?.users.get(Users::default))
+    Ok(unsafe { contents(limiter) }?.pending_waits.get(PendingWaits::default))
 }
 
 /// Returns the limiter if it is live and in memory, and no warning is due.
@@ -159,10 +160,10 @@ pub(crate) unsafe fn users(limiter: *const ratelimit_limiter) -> Result<Arc<User
 /// # Safety
 /// As for [`live`].
 #[inline]
-pub(crate) unsafe fn quiet<'a>(limiter: *const ratelimit_limiter) -> Option<&'a Limiter> {
+pub(crate) unsafe fn fast_path<'a>(limiter: *const ratelimit_limiter) -> Option<&'a Limiter> {
     // SAFETY: the caller promises the same.
-    let inside = unsafe { inside(limiter) }.ok()?;
-    inside.store.handle.memory().filter(|_| inside.warner.is_quiet())
+    let contents = unsafe { contents(limiter) }.ok()?;
+    contents.store.handle.memory().filter(|_| contents.warner.is_quiet())
 }
 
 /// Makes a limiter. Without a store it uses no thread and no file. It does not wait for a server or a cluster: see
@@ -183,8 +184,8 @@ pub unsafe extern "C" fn ratelimit_new(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a config and memory for a pointer.
-        let (answer, store) = unsafe { (Answer::new(limiter, "limiter")?, open(config)?) };
-        answer.put(make(store));
+        let (out, store) = unsafe { (OutPtr::new(limiter, "limiter")?, open(config)?) };
+        out.put(make(store));
         Ok(())
     })
 }
@@ -205,9 +206,9 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires `length` bytes and memory for a pointer.
-        let (answer, stack) = unsafe { (Answer::new(limiter, "limiter")?, stack(text, length)?) };
+        let (out, stack) = unsafe { (OutPtr::new(limiter, "limiter")?, stack(text, length)?) };
         // Not with `Options`, so that a program that links statically gets no code of the stores from here.
-        answer.put(make(Limiter::from_config(Config::stack(stack))?.into()));
+        out.put(make(Limiter::from_config(Config::stack(stack))?.into()));
         Ok(())
     })
 }
@@ -227,7 +228,7 @@ pub unsafe extern "C" fn ratelimit_free(limiter: *mut ratelimit_limiter) -> rate
             return Ok(());
         }
         // SAFETY: the header requires a pointer from ratelimit_new.
-        unsafe { handle(limiter) }?.free()
+        unsafe { slot(limiter) }?.free()
     })
 }
 

@@ -132,18 +132,18 @@ impl<T: Copy> Items<T> {
 
 /// A place for a result in the caller's memory.
 #[derive(Clone, Copy)]
-pub(crate) struct Answer<T>(NonNull<T>);
+pub(crate) struct OutPtr<T>(NonNull<T>);
 
-impl<T> Answer<T> {
+impl<T> OutPtr<T> {
     /// Takes a place for one result.
     ///
     /// # Safety
     /// A pointer that is not NULL points to memory for a `T`, which only the library uses until the call returns.
     #[inline]
-    pub(crate) unsafe fn new(pointer: *mut T, field: &'static str) -> Result<Answer<T>, Failure> {
+    pub(crate) unsafe fn new(pointer: *mut T, field: &'static str) -> Result<OutPtr<T>, Failure> {
         // `ok_or` would make an error in each call, and drop it again.
         match NonNull::new(pointer) {
-            Some(pointer) => Ok(Answer(pointer)),
+            Some(pointer) => Ok(OutPtr(pointer)),
             None => Err(Failure::Null { field }),
         }
     }
@@ -151,19 +151,19 @@ impl<T> Answer<T> {
     /// Takes a place for several results. NULL is allowed if the count is 0.
     ///
     /// # Safety
-    /// As for [`new`](Answer::new), with memory for `count` of them.
+    /// As for [`new`](OutPtr::new), with memory for `count` of them.
     pub(crate) unsafe fn several(
         pointer: *mut T,
         count: usize,
         fields: [&'static str; 2],
-    ) -> Result<Answer<T>, Failure> {
+    ) -> Result<OutPtr<T>, Failure> {
         let [field, count_field] = fields;
         if count > LONGEST / size_of::<T>() {
             return Err(Failure::TooLong { field: count_field, length: count });
         }
         match NonNull::new(pointer) {
-            Some(pointer) => Ok(Answer(pointer)),
-            None if count == 0 => Ok(Answer(NonNull::dangling())),
+            Some(pointer) => Ok(OutPtr(pointer)),
+            None if count == 0 => Ok(OutPtr(NonNull::dangling())),
             None => Err(Failure::Null { field }),
         }
     }
@@ -180,9 +180,9 @@ impl<T> Answer<T> {
     /// # Safety
     /// The index is below the count that this was made with.
     #[inline]
-    pub(crate) unsafe fn at(self, index: usize) -> Answer<T> {
+    pub(crate) unsafe fn at(self, index: usize) -> OutPtr<T> {
         // SAFETY: the caller promises that the index is in the array.
-        Answer(unsafe { self.0.add(index) })
+        OutPtr(unsafe { self.0.add(index) })
     }
 }
 
@@ -200,7 +200,7 @@ pub(crate) unsafe fn put_if_wanted<T>(pointer: *mut T, value: T) {
 /// A buffer of the caller.
 #[derive(Clone, Copy)]
 pub(crate) struct Buffer {
-    first: Answer<u8>,
+    first: OutPtr<u8>,
     capacity: usize,
 }
 
@@ -211,7 +211,7 @@ impl Buffer {
     /// A pointer that is not NULL points to `capacity` bytes, which only the library uses until the call returns.
     pub(crate) unsafe fn new(first: *mut u8, capacity: usize) -> Result<Buffer, Failure> {
         // SAFETY: the caller promises the same.
-        let first = unsafe { Answer::several(first, capacity, ["buffer", "capacity"]) }?;
+        let first = unsafe { OutPtr::several(first, capacity, ["buffer", "capacity"]) }?;
         Ok(Buffer { first, capacity })
     }
 
@@ -234,19 +234,19 @@ impl Buffer {
 
 /// A buffer, or none if the caller asks for the length only.
 #[derive(Clone, Copy)]
-pub(crate) struct Room(Option<Buffer>);
+pub(crate) struct OptionalBuffer(Option<Buffer>);
 
-impl Room {
+impl OptionalBuffer {
     /// Takes a buffer. NULL with a capacity of 0 asks for the length only.
     ///
     /// # Safety
     /// As for [`Buffer::new`].
-    pub(crate) unsafe fn new(first: *mut u8, capacity: usize) -> Result<Room, Failure> {
+    pub(crate) unsafe fn new(first: *mut u8, capacity: usize) -> Result<OptionalBuffer, Failure> {
         if first.is_null() && capacity == 0 {
-            return Ok(Room(None));
+            return Ok(OptionalBuffer(None));
         }
         // SAFETY: the caller promises the same.
-        unsafe { Buffer::new(first, capacity) }.map(|buffer| Room(Some(buffer)))
+        unsafe { Buffer::new(first, capacity) }.map(|buffer| OptionalBuffer(Some(buffer)))
     }
 
     /// Writes the bytes, if there is a buffer.

@@ -1,7 +1,7 @@
 //! Policies.
 
 use crate::failure::{Failure, guarded};
-use crate::memory::{self, Answer, Buffer, Items};
+use crate::memory::{self, Buffer, Items, OutPtr};
 use crate::status::ratelimit_status;
 use core::ffi::c_char;
 use ratelimit_core::{Error, Policy, PolicyData};
@@ -117,8 +117,8 @@ pub unsafe extern "C" fn ratelimit_policies_from_text(
     guarded(|| {
         // SAFETY: the header requires `length` bytes, room for `capacity` policies, and a count.
         let (policies, count, stack) = unsafe {
-            let policies = Answer::several(policies, capacity, ["policies", "capacity"])?;
-            (policies, Answer::new(count, "count")?, stack(text, length)?)
+            let policies = OutPtr::several(policies, capacity, ["policies", "capacity"])?;
+            (policies, OutPtr::new(count, "count")?, stack(text, length)?)
         };
         if stack.len() > capacity {
             return Err(Failure::BufferTooSmall { capacity, length: stack.len() });

@@ -5,7 +5,7 @@ use crate::decision::ratelimit_decision;
 use crate::failure::guarded;
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
-use crate::memory::{Answer, put_if_wanted, read};
+use crate::memory::{OutPtr, put_if_wanted, read};
 use crate::status::ratelimit_status;
 
 /// Takes permits even if the key then has used more than its limit. It is for a cost that is known only afterwards.
@@ -27,8 +27,8 @@ pub unsafe extern "C" fn ratelimit_charge(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
-        let (store, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        answer.put((&store.block(|handle| handle.start_charge(key, cost, given_time(now_ms)))?).into());
+        let (store, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
+        out.put((&store.block(|handle| handle.start_charge(key, cost, given_time(now_ms)))?).into());
         Ok(())
     })
 }
@@ -102,8 +102,8 @@ pub unsafe extern "C" fn ratelimit_block(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
-        let (store, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        answer.put((&store.block(|handle| handle.start_block(key, ms, given_time(now_ms)))?).into());
+        let (store, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
+        out.put((&store.block(|handle| handle.start_block(key, ms, given_time(now_ms)))?).into());
         Ok(())
     })
 }

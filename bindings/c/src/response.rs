@@ -3,7 +3,7 @@
 use crate::failure::guarded;
 use crate::http::{content_type_text, parts, ratelimit_http_limit, read_attached};
 use crate::key::ratelimit_part;
-use crate::memory::{self, Answer, Items, Room};
+use crate::memory::{self, Items, OptionalBuffer, OutPtr};
 use crate::status::ratelimit_status;
 use core::ffi::c_char;
 use ratelimit_core::http::{AttachedLimit, respond};
@@ -56,11 +56,11 @@ pub unsafe extern "C" fn ratelimit_http_respond(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires so many limits and lines, so much room, and a place for the result.
-        let (limits, accept, room, response) = unsafe {
+        let (limits, accept, output, response) = unsafe {
             let limits = Items::new(limits, count, ["limits", "count"])?.places();
             let limits: Vec<_> = limits.map(|limit| read_attached(limit)).collect::<Result<_, _>>()?;
             let accept = parts(accept, accept_count, ["accept", "accept_count"])?;
-            (limits, accept, Room::new(buffer.cast(), capacity)?, Answer::new(response, "response")?)
+            (limits, accept, OptionalBuffer::new(buffer.cast(), capacity)?, OutPtr::new(response, "response")?)
         };
         let attached = limits.iter().map(|(terms, decision)| match decision {
             Some(decision) => AttachedLimit::new(terms, decision),
@@ -75,7 +75,7 @@ pub unsafe extern "C" fn ratelimit_http_respond(
         let texts = [fields, body, made.warning.unwrap_or_default(), String::new()];
         let starts = [0, texts[0].len() + 1, texts[0].len() + texts[1].len() + 2];
         let texts = texts.join("\0");
-        room.put(texts.as_bytes())?;
+        output.put(texts.as_bytes())?;
         let [fields, body, warning] =
             starts.map(|start| if buffer.is_null() { ptr::null() } else { buffer.wrapping_add(start).cast_const() });
         let content_type = content_type.as_ptr();

@@ -3,7 +3,7 @@
 use crate::clock::time;
 use crate::failure::guarded;
 use crate::limiter::{live, ratelimit_limiter};
-use crate::memory::{self, Answer, Room};
+use crate::memory::{self, OptionalBuffer, OutPtr};
 use crate::status::ratelimit_status;
 use core::ffi::c_void;
 
@@ -40,11 +40,11 @@ pub unsafe extern "C" fn ratelimit_save(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, `capacity` bytes, and memory for a length.
-        let (limiter, room, length) = unsafe {
-            (live(limiter)?.in_memory()?, Room::new(buffer.cast(), capacity)?, Answer::new(length, "length")?)
+        let (limiter, output, length) = unsafe {
+            (live(limiter)?.in_memory()?, OptionalBuffer::new(buffer.cast(), capacity)?, OutPtr::new(length, "length")?)
         };
         let bytes = limiter.save();
-        room.put(&bytes)?;
+        output.put(&bytes)?;
         length.put(bytes.len());
         Ok(())
     })

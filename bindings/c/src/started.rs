@@ -1,10 +1,10 @@
 //! The waits that hold no thread of the caller. One thread polls them all, so their answers keep their order.
 
-use crate::callbacks::{ANSWERS, WARNINGS};
+use crate::callbacks::{COMPLETIONS, WARNINGS};
 use crate::failure::Failure;
-use crate::limiter::{ratelimit_limiter, users};
-use crate::store::Functions;
-use crate::users::{InUse, Users};
+use crate::limiter::{pending_waits, ratelimit_limiter};
+use crate::pending_waits::{PendingWaits, WaitGuard};
+use crate::store::HostCallbacks;
 use crate::warning::{collected, reported};
 use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking};
 use ratelimit_core::WaitError;
@@ -30,8 +30,8 @@ static STARTED: PerProcess<Started> = PerProcess::new();
 /// It goes on in the child of a fork, so a ticket of the parent cancels nothing there.
 static NEXT_TICKET: AtomicU64 = AtomicU64::new(1);
 
-type Begun<T> = Call<Result<T, CallError>>;
-type Answer<T> = Result<T, Failure>;
+type PendingCall<T> = Call<Result<T, CallError>>;
+type WaitResult<T> = Result<T, Failure>;
 
 #[derive(Default)]
 struct Started {
@@ -40,7 +40,7 @@ struct Started {
 
 struct Wait<T> {
     /// It is removed by the answer or by `cancel`, whichever comes first.
-    call: Mutex<Option<Begun<T>>>,
+    call: Mutex<Option<PendingCall<T>>>,
     woken: Notify,
 }
 
@@ -52,47 +52,48 @@ trait Cancel: Send + Sync {
 /// Begins a call. If its answer is known at once, `now` gets it and this returns 0. Otherwise it does what [`start`] does.
 ///
 /// # Safety
-/// As for [`users`], for each limiter.
-pub(crate) unsafe fn answer_or_start<T: Send + 'static>(
+/// As for [`pending_waits`], for each limiter.
+pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
     limiters: impl IntoIterator<Item = *mut ratelimit_limiter>,
-    functions: Functions,
-    begin: impl FnOnce() -> Begun<T>,
+    callbacks: HostCallbacks,
+    begin: impl FnOnce() -> PendingCall<T>,
     now: impl FnOnce(T),
-    later: impl FnOnce(Answer<T>) + Send + 'static,
+    later: impl FnOnce(WaitResult<T>) + Send + 'static,
 ) -> Result<u64, Failure> {
-    reported(functions.receiver, || {
+    reported(callbacks.on_warning, || {
         let mut call = begin();
         // A poll could ask to run config.increment, which can block.
-        if functions.increment.function.is_none()
-            && let Step::Done(answer) = call.poll(Waker::noop())
+        if callbacks.increment.function.is_none()
+            && let Step::Done(result) = call.poll(Waker::noop())
         {
-            now(answer?);
+            now(result?);
             return Ok(0);
         }
         // SAFETY: the caller promises the same.
-        let limiters = limiters.into_iter().map(|limiter| unsafe { users(limiter) }).collect::<Result<_, _>>()?;
-        start(limiters, functions, call, later)
+        let limiters =
+            limiters.into_iter().map(|limiter| unsafe { pending_waits(limiter) }).collect::<Result<_, _>>()?;
+        start(limiters, callbacks, call, later)
     })
 }
 
 /// Goes on with a call in the background, and returns its ticket, which is never 0. If the threads cannot
 /// start, the call is cancelled.
 pub(crate) fn start<T: Send + 'static>(
-    limiters: Vec<Arc<Users>>,
-    functions: Functions,
-    call: Begun<T>,
-    done: impl FnOnce(Answer<T>) + Send + 'static,
+    limiters: Vec<Arc<PendingWaits>>,
+    callbacks: HostCallbacks,
+    call: PendingCall<T>,
+    done: impl FnOnce(WaitResult<T>) + Send + 'static,
 ) -> Result<u64, Failure> {
     let started = STARTED.get(Started::default);
-    let runtime = ANSWERS.start().and_then(|_| RUNTIME.handle()).map_err(|_| Failure::NoThread)?;
+    let runtime = COMPLETIONS.start().and_then(|_| RUNTIME.handle()).map_err(|_| Failure::NoThread)?;
     let wait = Arc::new(Wait { call: Mutex::new(Some(call)), woken: Notify::new() });
     let ticket = NEXT_TICKET.fetch_add(1, Ordering::Relaxed);
-    let limiter = Arc::new(InUse::new(limiters, functions, ticket, &Arc::clone(&wait).into()));
+    let limiter = Arc::new(WaitGuard::new(limiters, callbacks, ticket, &Arc::clone(&wait).into()));
     lock(&started.by_ticket).insert(ticket, Arc::<Wait<T>>::clone(&wait));
     runtime.spawn(async move {
-        if let Some(answer) = wait.finish(&limiter).await {
-            ANSWERS.send(move || {
-                done(answer);
+        if let Some(result) = wait.finish(&limiter).await {
+            COMPLETIONS.send(move || {
+                done(result);
                 drop(limiter);
             });
         }
@@ -118,20 +119,20 @@ impl<T: Send> Cancel for Wait<T> {
 
 impl<T: Send + 'static> Wait<T> {
     /// Returns the answer, or nothing if the wait was cancelled.
-    async fn finish(self: Arc<Self>, limiter: &Arc<InUse>) -> Option<Answer<T>> {
+    async fn finish(self: Arc<Self>, limiter: &Arc<WaitGuard>) -> Option<WaitResult<T>> {
         let waker = Waker::from(Arc::clone(&self));
         loop {
             let (step, warnings) = collected(|| self.poll(&waker, limiter));
             for text in warnings {
                 let limiter = Arc::clone(limiter);
-                WARNINGS.send(move || limiter.functions.receiver.report(&text));
+                WARNINGS.send(move || limiter.callbacks.on_warning.report(&text));
             }
             match step? {
-                Step::Done(answer) => return Some(answer),
+                Step::Done(result) => return Some(result),
                 Step::Sleep(None) => self.woken.notified().await,
                 Step::Sleep(Some(wait_ms)) => _ = timeout(Duration::from_millis(wait_ms), self.woken.notified()).await,
                 Step::Count(hit, _) => {
-                    let increment = limiter.functions.increment;
+                    let increment = limiter.callbacks.increment;
                     let count = run_blocking(move || increment.count(&hit)).await;
                     lock(&self.call).as_mut()?.counted(count.unwrap_or_else(|error| Err(error.to_string())));
                 }
@@ -139,17 +140,17 @@ impl<T: Send + 'static> Wait<T> {
         }
     }
 
-    fn poll(&self, waker: &Waker, limiter: &InUse) -> Option<Step<Answer<T>>> {
+    fn poll(&self, waker: &Waker, limiter: &WaitGuard) -> Option<Step<WaitResult<T>>> {
         let mut slot = lock(&self.call);
         let call = slot.as_mut()?;
-        let answer = match catch_unwind(AssertUnwindSafe(|| call.poll(waker).answer())) {
+        let result = match catch_unwind(AssertUnwindSafe(|| call.poll(waker).answer())) {
             Ok(Err(_)) if limiter.is_freed() => Err(WaitError::Closed.into()),
             Ok(Err(step)) => return Some(step),
-            Ok(Ok(answer)) => answer.map_err(Failure::from),
+            Ok(Ok(result)) => result.map_err(Failure::from),
             Err(payload) => Err(Failure::of_panic(&*payload)),
         };
         *slot = None;
-        Some(Step::Done(answer))
+        Some(Step::Done(result))
     }
 }
 

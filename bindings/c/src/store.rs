@@ -3,7 +3,7 @@
 use crate::clock::given_time;
 use crate::failure::Failure;
 use crate::increment::Increment;
-use crate::warning::{Receiver, reported};
+use crate::warning::{WarningCallback, reported};
 use ratelimit_any::{CallError, Handle};
 use ratelimit_core::driver::{Call, Operation, Reply, Step};
 use ratelimit_core::{KeyRef, Limiter};
@@ -14,14 +14,14 @@ use std::time::Duration;
 
 pub(crate) struct Store {
     pub(crate) handle: Handle,
-    pub(crate) functions: Functions,
+    pub(crate) callbacks: HostCallbacks,
 }
 
 /// The caller's functions that a call can need.
 #[derive(Clone, Copy)]
-pub(crate) struct Functions {
+pub(crate) struct HostCallbacks {
     pub(crate) increment: Increment,
-    pub(crate) receiver: Receiver,
+    pub(crate) on_warning: WarningCallback,
 }
 
 impl Store {
@@ -40,22 +40,23 @@ impl Store {
         &self,
         begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
     ) -> Result<T, Failure> {
-        self.functions.block(|| begin(&self.handle))
+        self.callbacks.block(|| begin(&self.handle))
     }
 }
 
-impl Functions {
-    pub(crate) const NONE: Functions = Functions { increment: Increment::NONE, receiver: Receiver::NONE };
+impl HostCallbacks {
+    pub(crate) const NONE: HostCallbacks =
+        HostCallbacks { increment: Increment::NONE, on_warning: WarningCallback::NONE };
 
     /// Begins a call and waits for its answer. Warnings are passed on after each step, because a wait can be long.
     #[inline(never)]
     pub(crate) fn block<T: 'static>(&self, begin: impl FnOnce() -> Call<Result<T, CallError>>) -> Result<T, Failure> {
-        let (mut step, mut call) = reported(self.receiver, || {
+        let (mut step, mut call) = reported(self.on_warning, || {
             let mut call = begin();
             (call.poll(Waker::noop()), call)
         });
-        if let Step::Done(answer) = step {
-            return Ok(answer?);
+        if let Step::Done(result) = step {
+            return Ok(result?);
         }
         let (sender, woken) = sync_channel(1);
         let waker = Waker::from(Arc::new(Signal(sender)));
@@ -63,18 +64,18 @@ impl Functions {
         waker.wake_by_ref();
         loop {
             match step {
-                Step::Done(answer) => return Ok(answer?),
+                Step::Done(result) => return Ok(result?),
                 Step::Sleep(wait_ms) => _ = woken.recv_timeout(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
                 Step::Count(hit, _) => call.counted(self.increment.count(&hit)),
             }
-            step = reported(self.receiver, || call.poll(&waker));
+            step = reported(self.on_warning, || call.poll(&waker));
         }
     }
 }
 
 impl From<Limiter> for Store {
     fn from(limiter: Limiter) -> Store {
-        Store { handle: Arc::new(limiter).into(), functions: Functions::NONE }
+        Store { handle: Arc::new(limiter).into(), callbacks: HostCallbacks::NONE }
     }
 }
 

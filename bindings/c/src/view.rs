@@ -2,7 +2,7 @@
 
 use crate::failure::{Failure, guarded};
 use crate::limiter::{live, make, ratelimit_limiter};
-use crate::memory::Answer;
+use crate::memory::OutPtr;
 use crate::policy::{self, ratelimit_policy};
 use crate::status::ratelimit_status;
 use crate::store::Store;
@@ -30,7 +30,7 @@ pub unsafe extern "C" fn ratelimit_with_limits(
     view: *mut *mut ratelimit_limiter,
 ) -> ratelimit_status {
     // SAFETY: the header requires a limiter, `length` bytes, and memory for a pointer.
-    guarded(|| unsafe { put_view(live(limiter)?, &policy::stack(text, length)?, Answer::new(view, "view")?) })
+    guarded(|| unsafe { put_view(live(limiter)?, &policy::stack(text, length)?, OutPtr::new(view, "view")?) })
 }
 
 /// Does the same as ratelimit_with_limits with `count` policies.
@@ -47,11 +47,11 @@ pub unsafe extern "C" fn ratelimit_with_policies(
 ) -> ratelimit_status {
     // SAFETY: the header requires a limiter, `count` policies, and memory for a pointer.
     guarded(|| unsafe {
-        put_view(live(limiter)?, &policy::policies(policies, count, ["policies", "count"])?, Answer::new(view, "view")?)
+        put_view(live(limiter)?, &policy::policies(policies, count, ["policies", "count"])?, OutPtr::new(view, "view")?)
     })
 }
 
-fn put_view(original: &Store, policies: &[Policy], view: Answer<*mut ratelimit_limiter>) -> Result<(), Failure> {
-    view.put(make(Store { handle: original.handle.with_policies(policies)?, functions: original.functions }));
+fn put_view(original: &Store, policies: &[Policy], view: OutPtr<*mut ratelimit_limiter>) -> Result<(), Failure> {
+    view.put(make(Store { handle: original.handle.with_policies(policies)?, callbacks: original.callbacks }));
     Ok(())
 }

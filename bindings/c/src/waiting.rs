@@ -3,8 +3,8 @@
 use crate::decision::ratelimit_decision;
 use crate::failure::{Failure, guarded, report};
 use crate::key::{key, ratelimit_key};
-use crate::limiter::{live, ratelimit_limiter, users};
-use crate::memory::{Answer, put_if_wanted};
+use crate::limiter::{live, pending_waits, ratelimit_limiter};
+use crate::memory::{OutPtr, put_if_wanted};
 use crate::started;
 use crate::status::ratelimit_status;
 use crate::warning::reported;
@@ -51,8 +51,8 @@ pub unsafe extern "C" fn ratelimit_consume(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
-        let (limiter, key, answer) = unsafe { (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?) };
-        answer.put((&limiter.block(|handle| handle.wait(key, cost, timeout(timeout_ms)))?).into());
+        let (limiter, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
+        out.put((&limiter.block(|handle| handle.wait(key, cost, timeout(timeout_ms)))?).into());
         Ok(())
     })
 }
@@ -79,12 +79,12 @@ pub unsafe extern "C" fn ratelimit_consume_start(
 ) -> ratelimit_status {
     guarded(|| {
         // SAFETY: the header requires a limiter and a key.
-        let (store, users, key) = unsafe { (live(limiter)?, users(limiter)?, self::key(key)?) };
-        let receiver = Receiver { done: done.ok_or(Failure::Null { field: "done" })?, context };
+        let (store, pending_waits, key) = unsafe { (live(limiter)?, pending_waits(limiter)?, self::key(key)?) };
+        let callback = DoneCallback { done: done.ok_or(Failure::Null { field: "done" })?, context };
         let cost = Field::Cost.judge(cost)?;
-        let number = reported(store.functions.receiver, || {
+        let number = reported(store.callbacks.on_warning, || {
             let call = store.handle.wait(key, cost, timeout(timeout_ms));
-            started::start(vec![users], store.functions, call, |answer| receiver.receive(answer))
+            started::start(vec![pending_waits], store.callbacks, call, |result| callback.call(result))
         })?;
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { put_if_wanted(ticket, number) }
@@ -113,7 +113,9 @@ pub unsafe extern "C" fn ratelimit_consume_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>| handle.wait(key, cost, timeout(timeout_ms));
     // SAFETY: the header requires the same.
-    unsafe { decide_or_start(limiter, key, cost, done.map(|done| Receiver { done, context }), decision, ticket, begin) }
+    unsafe {
+        decide_or_start(limiter, key, cost, done.map(|done| DoneCallback { done, context }), decision, ticket, begin)
+    }
 }
 
 /// Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
@@ -133,7 +135,9 @@ pub unsafe extern "C" fn ratelimit_check_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>| handle.decide(key, cost, true, None);
     // SAFETY: the header requires the same.
-    unsafe { decide_or_start(limiter, key, cost, done.map(|done| Receiver { done, context }), decision, ticket, begin) }
+    unsafe {
+        decide_or_start(limiter, key, cost, done.map(|done| DoneCallback { done, context }), decision, ticket, begin)
+    }
 }
 
 /// # Safety
@@ -142,7 +146,7 @@ unsafe fn decide_or_start(
     limiter: *mut ratelimit_limiter,
     key: *const ratelimit_key,
     cost: u64,
-    receiver: Option<Receiver>,
+    callback: Option<DoneCallback>,
     decision: *mut ratelimit_decision,
     ticket: *mut u64,
     begin: impl FnOnce(&Handle, KeyRef<'_>) -> Call<Result<Decision, CallError>>,
@@ -150,14 +154,14 @@ unsafe fn decide_or_start(
     guarded(|| {
         // SAFETY: the caller promises a limiter, a key, and memory for a decision and a number.
         let (store, key, decision, ticket) = unsafe {
-            (live(limiter)?, self::key(key)?, Answer::new(decision, "decision")?, Answer::new(ticket, "ticket")?)
+            (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?, OutPtr::new(ticket, "ticket")?)
         };
-        let receiver = receiver.ok_or(Failure::Null { field: "done" })?;
+        let callback = callback.ok_or(Failure::Null { field: "done" })?;
         Field::Cost.judge(cost)?;
         let begin = || begin(&store.handle, key);
-        let (now, later) = (|decided: Decision| decision.put((&decided).into()), |answer| receiver.receive(answer));
+        let (now, later) = (|decided: Decision| decision.put((&decided).into()), |result| callback.call(result));
         // SAFETY: the caller promises a limiter.
-        ticket.put(unsafe { started::answer_or_start([limiter], store.functions, begin, now, later) }?);
+        ticket.put(unsafe { started::complete_or_start([limiter], store.callbacks, begin, now, later) }?);
         Ok(())
     })
 }
@@ -192,17 +196,17 @@ pub unsafe extern "C" fn ratelimit_close(limiter: *mut ratelimit_limiter) -> rat
 }
 
 /// The caller's function and its argument.
-struct Receiver {
+struct DoneCallback {
     done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision),
     context: *mut c_void,
 }
 
 // SAFETY: the header says that a thread of the library calls the function with its context.
-unsafe impl Send for Receiver {}
+unsafe impl Send for DoneCallback {}
 
-impl Receiver {
-    fn receive(self, answer: Result<Decision, Failure>) {
-        let (status, decision) = match answer {
+impl DoneCallback {
+    fn call(self, result: Result<Decision, Failure>) {
+        let (status, decision) = match result {
             Ok(decision) => (ratelimit_status::RATELIMIT_OK, Some(ratelimit_decision::from(&decision))),
             Err(failure) => (report(&failure), None),
         };

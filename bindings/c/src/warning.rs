@@ -39,12 +39,12 @@ pub type ratelimit_warning_fn =
 /// Always returns RATELIMIT_OK.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_on_warning(warning: ratelimit_warning_fn, context: *mut c_void) -> ratelimit_status {
-    *OF_PROCESS.write().unwrap_or_else(PoisonError::into_inner) = Some(Receiver::new(warning, context));
+    *PROCESS_CALLBACK.write().unwrap_or_else(PoisonError::into_inner) = Some(WarningCallback::new(warning, context));
     ratelimit_status::RATELIMIT_OK
 }
 
 /// What `ratelimit_on_warning` has set.
-static OF_PROCESS: RwLock<Option<Receiver>> = RwLock::new(None);
+static PROCESS_CALLBACK: RwLock<Option<WarningCallback>> = RwLock::new(None);
 
 const FORKED: &CStr = c"the process has forked since the limiter was made: parent and child count separately";
 
@@ -53,29 +53,29 @@ static FORKS: AtomicU64 = AtomicU64::new(0);
 
 /// The caller's warning function, if there is one, and its argument.
 #[derive(Clone, Copy)]
-pub(crate) struct Receiver {
+pub(crate) struct WarningCallback {
     warn: ratelimit_warning_fn,
     context: *mut c_void,
 }
 
 // SAFETY: the header says that any thread may call the function with its context.
-unsafe impl Send for Receiver {}
+unsafe impl Send for WarningCallback {}
 // SAFETY: the header says that several threads may do so at once.
-unsafe impl Sync for Receiver {}
+unsafe impl Sync for WarningCallback {}
 
-impl Receiver {
-    pub(crate) const NONE: Receiver = Receiver { warn: None, context: core::ptr::null_mut() };
+impl WarningCallback {
+    pub(crate) const NONE: WarningCallback = WarningCallback { warn: None, context: core::ptr::null_mut() };
 
-    pub(crate) fn new(warn: ratelimit_warning_fn, context: *mut c_void) -> Receiver {
-        Receiver { warn, context }
+    pub(crate) fn new(warn: ratelimit_warning_fn, context: *mut c_void) -> WarningCallback {
+        WarningCallback { warn, context }
     }
 
     /// Passes on the warning of a store.
     pub(crate) fn report(self, text: &str) {
-        let receiver = self.warn.map(|_| self).or(*OF_PROCESS.read().unwrap_or_else(PoisonError::into_inner));
+        let callback = self.warn.map(|_| self).or(*PROCESS_CALLBACK.read().unwrap_or_else(PoisonError::into_inner));
         let message = CString::new(text.replace('\0', " ")).unwrap_or_default();
-        match receiver {
-            Some(receiver) => receiver.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, &message),
+        match callback {
+            Some(callback) => callback.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, &message),
             None => _ = std::io::stderr().write_all(format!("ratelimit: {text}\n").as_bytes()),
         }
     }
@@ -89,18 +89,18 @@ impl Receiver {
 }
 
 /// Warns of forks.
-pub(crate) struct Warner {
-    receiver: Receiver,
+pub(crate) struct ForkWarner {
+    callback: WarningCallback,
     /// The value of [`FORKS`] when the limiter was made or gave its last warning.
     forks: AtomicU64,
 }
 
-impl Warner {
-    pub(crate) fn new(receiver: Receiver) -> Warner {
-        if receiver.warn.is_some() {
+impl ForkWarner {
+    pub(crate) fn new(callback: WarningCallback) -> ForkWarner {
+        if callback.warn.is_some() {
             fork::count();
         }
-        Warner { receiver, forks: AtomicU64::new(FORKS.load(Ordering::Relaxed)) }
+        ForkWarner { callback, forks: AtomicU64::new(FORKS.load(Ordering::Relaxed)) }
     }
 
     /// Returns whether no warning is due.
@@ -124,37 +124,38 @@ impl Warner {
         if self.forks.swap(forks, Ordering::Relaxed) == forks {
             return;
         }
-        self.receiver.warn(ratelimit_warning::RATELIMIT_WARNING_FORKED, FORKED);
+        self.callback.warn(ratelimit_warning::RATELIMIT_WARNING_FORKED, FORKED);
     }
 }
 
 thread_local! {
     /// The warnings of the current call, if this thread is in one.
-    static KEPT: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
+    static DEFERRED: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
 }
 
 /// Takes the warning of a store. It runs none of the caller's code, because this thread can hold a lock or do I/O.
-pub(crate) fn keep(text: &str) {
-    let kept = KEPT.try_with(|kept| kept.borrow_mut().as_mut().map(|kept| kept.push(text.to_owned())));
-    if kept != Ok(Some(())) {
+pub(crate) fn defer_warning(text: &str) {
+    let deferred =
+        DEFERRED.try_with(|deferred| deferred.borrow_mut().as_mut().map(|deferred| deferred.push(text.to_owned())));
+    if deferred != Ok(Some(())) {
         let text = text.to_owned();
-        WARNINGS.send(move || Receiver::NONE.report(&text));
+        WARNINGS.send(move || WarningCallback::NONE.report(&text));
     }
 }
 
 /// Runs a step of a call, and returns its warnings too.
 #[inline]
 pub(crate) fn collected<T>(step: impl FnOnce() -> T) -> (T, Vec<String>) {
-    let replace = |new| KEPT.try_with(|kept| kept.replace(new)).unwrap_or_default();
+    let replace = |new| DEFERRED.try_with(|deferred| deferred.replace(new)).unwrap_or_default();
     let outer = replace(Some(Vec::new()));
     (step(), replace(outer).unwrap_or_default())
 }
 
 /// Runs a step of a call, and then passes on its warnings.
 #[inline]
-pub(crate) fn reported<T>(receiver: Receiver, step: impl FnOnce() -> T) -> T {
+pub(crate) fn reported<T>(callback: WarningCallback, step: impl FnOnce() -> T) -> T {
     let (result, warnings) = collected(step);
-    warnings.iter().for_each(|text| receiver.report(text));
+    warnings.iter().for_each(|text| callback.report(text));
     result
 }
 
@@ -174,7 +175,7 @@ impl log::Log for Logger {
 
     fn log(&self, record: &log::Record<'_>) {
         if self.enabled(record.metadata()) {
-            keep(&record.args().to_string());
+            defer_warning(&record.args().to_string());
         }
     }
 

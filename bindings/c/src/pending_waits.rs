@@ -2,7 +2,7 @@
 
 use crate::callbacks::run_pending;
 use crate::started::lock;
-use crate::store::Functions;
+use crate::store::HostCallbacks;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
@@ -10,13 +10,13 @@ use std::task::Waker;
 use std::time::Duration;
 
 #[derive(Default)]
-pub(crate) struct Users {
+pub(crate) struct PendingWaits {
     by_ticket: Mutex<BTreeMap<u64, Waker>>,
     changed: Condvar,
     is_freed: AtomicBool,
 }
 
-impl Users {
+impl PendingWaits {
     /// Ends the waits, and returns when their functions have returned. The limiter is not closed: its views go on, and a
     /// wait for several limiters can be in the queue of another one.
     pub(crate) fn end(&self) {
@@ -32,31 +32,36 @@ impl Users {
 }
 
 /// The caller's functions for a started wait. `ratelimit_free` does not return while this exists, so they stay valid.
-pub(crate) struct InUse {
-    pub(crate) functions: Functions,
-    limiters: Vec<Arc<Users>>,
+pub(crate) struct WaitGuard {
+    pub(crate) callbacks: HostCallbacks,
+    limiters: Vec<Arc<PendingWaits>>,
     ticket: u64,
 }
 
-impl InUse {
-    pub(crate) fn new(limiters: Vec<Arc<Users>>, functions: Functions, ticket: u64, waker: &Waker) -> InUse {
-        for users in &limiters {
-            lock(&users.by_ticket).insert(ticket, waker.clone());
+impl WaitGuard {
+    pub(crate) fn new(
+        limiters: Vec<Arc<PendingWaits>>,
+        callbacks: HostCallbacks,
+        ticket: u64,
+        waker: &Waker,
+    ) -> WaitGuard {
+        for pending_waits in &limiters {
+            lock(&pending_waits.by_ticket).insert(ticket, waker.clone());
         }
-        InUse { functions, limiters, ticket }
+        WaitGuard { callbacks, limiters, ticket }
     }
 
     /// Returns whether `ratelimit_free` waits for this.
     pub(crate) fn is_freed(&self) -> bool {
-        self.limiters.iter().any(|users| users.is_freed.load(Ordering::Acquire))
+        self.limiters.iter().any(|pending_waits| pending_waits.is_freed.load(Ordering::Acquire))
     }
 }
 
-impl Drop for InUse {
+impl Drop for WaitGuard {
     fn drop(&mut self) {
-        for users in &self.limiters {
-            lock(&users.by_ticket).remove(&self.ticket);
-            users.changed.notify_all();
+        for pending_waits in &self.limiters {
+            lock(&pending_waits.by_ticket).remove(&self.ticket);
+            pending_waits.changed.notify_all();
         }
     }
 }
