@@ -3,9 +3,9 @@
 /// Writes a number at the end of a buffer, two digits at a time, and returns its start index.
 // Small code is faster here, because it is evicted from the instruction cache between requests.
 #[inline(never)]
-pub(crate) fn put(room: &mut [u8], mut number: u64) -> usize {
-    let mut first = room.len();
-    while let Some([tens, ones]) = room.get_mut(..first).and_then(<[u8]>::last_chunk_mut) {
+pub(crate) fn put(buffer: &mut [u8], mut number: u64) -> usize {
+    let mut first = buffer.len();
+    while let Some([tens, ones]) = buffer.get_mut(..first).and_then(<[u8]>::last_chunk_mut) {
         let pair = u8::try_from(number % 100).unwrap_or_default();
         [*tens, *ones] = [b'0' | (pair / 10), b'0' | (pair % 10)];
         number /= 100;
@@ -20,7 +20,7 @@ pub(crate) fn put(room: &mut [u8], mut number: u64) -> usize {
 
 /// A number in decimal digits.
 pub(crate) struct Decimal {
-    signs: [u8; Decimal::LONGEST],
+    digits: [u8; Decimal::LONGEST],
     first: usize,
 }
 
@@ -29,23 +29,23 @@ impl Decimal {
     const LONGEST: usize = 39;
 
     pub(crate) fn of(number: u64) -> Decimal {
-        let mut signs = [b'0'; Decimal::LONGEST];
-        let first = put(&mut signs, number);
-        Decimal { signs, first }
+        let mut digits = [b'0'; Decimal::LONGEST];
+        let first = put(&mut digits, number);
+        Decimal { digits, first }
     }
 
     /// Converts a `u128` by long division in 32-bit limbs. This is rare, so code size matters more than speed.
     #[cold]
     pub(crate) fn of_wide(mut number: u128) -> Decimal {
-        let mut decimal = Decimal { signs: [b'0'; Decimal::LONGEST], first: Decimal::LONGEST };
-        for sign in decimal.signs.iter_mut().rev() {
+        let mut decimal = Decimal { digits: [b'0'; Decimal::LONGEST], first: Decimal::LONGEST };
+        for digit in decimal.digits.iter_mut().rev() {
             let (mut quotient, mut rest) = (0_u128, 0_u64);
             for quarter in [96, 64, 32, 0] {
                 let part = rest << 32 | u64::try_from(number >> quarter & 0xffff_ffff).unwrap_or_default();
                 quotient |= u128::from(part / 10) << quarter;
                 rest = part % 10;
             }
-            *sign += u8::try_from(rest).unwrap_or_default();
+            *digit += u8::try_from(rest).unwrap_or_default();
             decimal.first -= 1;
             number = quotient;
             if number == 0 {
@@ -56,7 +56,7 @@ impl Decimal {
     }
 
     pub(crate) fn as_bytes(&self) -> &[u8] {
-        &self.signs[self.first..]
+        &self.digits[self.first..]
     }
 
     pub(crate) fn as_str(&self) -> &str {

@@ -107,13 +107,13 @@ impl Field {
     #[inline]
     pub fn judge(self, value: u64) -> Result<u64, Error> {
         if value < self.min() || value > self.max() {
-            return Err(self.refuse(value));
+            return Err(self.range_error(value));
         }
         Ok(value)
     }
 
     #[cold]
-    fn refuse(self, value: u64) -> Error {
+    fn range_error(self, value: u64) -> Error {
         Error::out_of_range(self, Decimal::of(value).as_str())
     }
 }
@@ -305,19 +305,19 @@ impl Error {
                 fill(f, "* is * ns, must be whole milliseconds", &[field.name(), value_ns.as_str()])?;
             }
             Error::BucketTooLarge { capacity, refill_period_ms, .. } => {
-                let says = "capacity is * and refill_period_ms *, their product must be at most 4503599627370496";
-                fill_numbers(f, says, [*capacity, *refill_period_ms])?;
+                let template = "capacity is * and refill_period_ms *, their product must be at most 4503599627370496";
+                fill_numbers(f, template, [*capacity, *refill_period_ms])?;
             }
             Error::SlidingLogTooLong { limit, window_ms, .. } => {
-                let says = "limit is * in a sliding window of window_ms *, the smaller of the two must be at most \
+                let template = "limit is * in a sliding window of window_ms *, the smaller of the two must be at most \
                     100000; a token bucket or a fixed window has no such bound";
-                fill_numbers(f, says, [*limit, *window_ms])?;
+                fill_numbers(f, template, [*limit, *window_ms])?;
             }
             Error::PolicyCount { count, .. } => {
                 // This count is valid for a limiter, so the error came from parsing a single policy.
                 let single = (1..=4).contains(count);
-                let says = if single { "policies are *, must be 1" } else { "policies are *, must be from 1 to 4" };
-                fill(f, says, &[Decimal::of(*count as u64).as_str()])?;
+                let template = if single { "policies are *, must be 1" } else { "policies are *, must be from 1 to 4" };
+                fill(f, template, &[Decimal::of(*count as u64).as_str()])?;
             }
             Error::PolicySyntax { expected, .. } => fill(f, "policies: expected *", &[expected])?,
             Error::NotAnInteger { field, value } => {
@@ -344,10 +344,10 @@ impl fmt::Display for Error {
 
 /// Writes a template with each `*` replaced by the next word. This is smaller than `write!`.
 #[inline(never)]
-fn fill(f: &mut impl fmt::Write, sentence: &str, words: &[&str]) -> fmt::Result {
+fn fill(f: &mut impl fmt::Write, template: &str, words: &[&str]) -> fmt::Result {
     let mut words = words.iter();
     // An array pattern: a single `char` is faster, but generates more code.
-    for (index, piece) in sentence.split(['*']).enumerate() {
+    for (index, piece) in template.split(['*']).enumerate() {
         if index > 0 {
             f.write_str(words.next().copied().unwrap_or_default())?;
         }
@@ -356,14 +356,14 @@ fn fill(f: &mut impl fmt::Write, sentence: &str, words: &[&str]) -> fmt::Result 
     Ok(())
 }
 
-fn fill_numbers(f: &mut impl fmt::Write, sentence: &str, numbers: [u64; 2]) -> fmt::Result {
+fn fill_numbers(f: &mut impl fmt::Write, template: &str, numbers: [u64; 2]) -> fmt::Result {
     let [one, other] = numbers.map(Decimal::of);
-    fill(f, sentence, &[one.as_str(), other.as_str()])
+    fill(f, template, &[one.as_str(), other.as_str()])
 }
 
-fn write_range(f: &mut impl fmt::Write, sentence: &str, field: Field, value: &str) -> fmt::Result {
+fn write_range(f: &mut impl fmt::Write, template: &str, field: Field, value: &str) -> fmt::Result {
     let (min, max) = (Decimal::of(field.min()), Decimal::of(field.max()));
-    fill(f, sentence, &[field.name(), value, min.as_str(), max.as_str()])
+    fill(f, template, &[field.name(), value, min.as_str(), max.as_str()])
 }
 
 /// Writes a quoted, escaped string.
@@ -376,16 +376,16 @@ pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
 #[cfg(not(feature = "std"))]
 pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
     f.write_str("\"")?;
-    for sign in text.chars() {
-        match sign {
-            '"' | '\\' => f.write_str(if sign == '"' { "\\\"" } else { "\\\\" })?,
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => f.write_str(if character == '"' { "\\\"" } else { "\\\\" })?,
             '\n' => f.write_str("\\n")?,
             '\r' => f.write_str("\\r")?,
             '\t' => f.write_str("\\t")?,
             '\0' => f.write_str("\\0")?,
             '\x01'..='\x1f' | '\x7f'..='\u{9f}' => {
                 let digit = |half: u32| char::from_digit(half, 16).unwrap_or('0');
-                let number = u32::from(sign);
+                let number = u32::from(character);
                 f.write_str("\\u{")?;
                 if number >= 16 {
                     f.write_char(digit(number >> 4))?;
@@ -393,7 +393,7 @@ pub(crate) fn write_quoted(f: &mut impl fmt::Write, text: &str) -> fmt::Result {
                 f.write_char(digit(number & 15))?;
                 f.write_str("}")?;
             }
-            _ => f.write_char(sign)?,
+            _ => f.write_char(character)?,
         }
     }
     f.write_str("\"")

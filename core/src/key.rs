@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use sha2::{Digest, Sha256};
 
 /// The longest key that a row stores inline. A longer key is replaced by its SHA-256.
-pub(crate) const MAX_WHOLE: usize = 64;
+pub(crate) const MAX_INLINE_BYTES: usize = 64;
 
 /// A borrowed key: its bytes, and whether it is a plain or a composite key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -145,7 +145,7 @@ pub(crate) const SHORT: usize = 2;
 /// Words that hold a key of up to 40 bytes, such as an IPv6 address, a UUID or a digest.
 #[cfg(any(feature = "std", test))]
 pub(crate) const MIDDLE: usize = 5;
-/// Words that hold a key of up to [`MAX_WHOLE`] bytes.
+/// Words that hold a key of up to [`MAX_INLINE_BYTES`] bytes.
 pub(crate) const LONG: usize = 8;
 
 /// The bytes of a key or of its digest, and the flags of its tag.
@@ -190,7 +190,7 @@ impl StoredKey<LONG> {
     /// Reads a key, or the digest of one that is too long.
     pub(crate) fn of_any_length(key: KeyRef<'_>) -> StoredKey<LONG> {
         let key = RowKey::new(key);
-        let digest = (key.len() > MAX_WHOLE).then(|| key.digest());
+        let digest = (key.len() > MAX_INLINE_BYTES).then(|| key.digest());
         StoredKey::new(digest.as_ref().map_or(key, Digested::key))
     }
 }
@@ -228,7 +228,7 @@ fn read_words<const N: usize>(bytes: &[u8], words: &mut [u64; N]) {
 
 /// A stored key as bytes again.
 pub(crate) struct SavedKey {
-    bytes: [u8; MAX_WHOLE],
+    bytes: [u8; MAX_INLINE_BYTES],
     tag: u64,
 }
 
@@ -236,7 +236,7 @@ impl SavedKey {
     /// Creates a key of this kind, or returns `None` if no row could hold it.
     pub(crate) fn new(kind: u8, key: &[u8]) -> Option<SavedKey> {
         let flags = u64::from(kind) << 7;
-        let mut bytes = [0; MAX_WHOLE];
+        let mut bytes = [0; MAX_INLINE_BYTES];
         bytes.get_mut(..key.len())?.copy_from_slice(key);
         let is_possible = flags <= PARTS | DIGEST && (flags & DIGEST == 0 || key.len() == 32);
         is_possible.then_some(SavedKey { bytes, tag: flags | key.len() as u64 })
@@ -258,7 +258,7 @@ impl SavedKey {
 
 impl<const N: usize> From<StoredKey<N>> for SavedKey {
     fn from(key: StoredKey<N>) -> SavedKey {
-        let mut bytes = [0; MAX_WHOLE];
+        let mut bytes = [0; MAX_INLINE_BYTES];
         let length = usize::from(key.tag.to_le_bytes()[0] & 0x7f);
         for (index, word) in key.words.iter().enumerate() {
             // The last words overlap: see `read_words`.

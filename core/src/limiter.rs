@@ -236,7 +236,7 @@ impl Limiter {
 
     #[inline]
     pub(crate) fn give_back_at(&self, key: KeyRef<'_>, decision: &Decision, now_ms: u64, back: Back) -> u32 {
-        let permits = with_table!(self, table => table.give_back(key, now_ms, decision, back));
+        let permits = with_table!(self, table => table.return_permits(key, now_ms, decision, back));
         self.queue.wake(key);
         permits
     }

@@ -167,10 +167,10 @@ impl Records {
             Operation::Block { for_ms, .. } => Reply::Decision(act(Action::Block(for_ms))?),
             Operation::Remaining(_) => Reply::Count(act(Action::Peek(0))?.remaining.into()),
             Operation::Refund { decision, .. } => {
-                self.give_back(record, &decision, now_ms.max(sweep_ms), Back::Refund)?
+                self.return_permits(record, &decision, now_ms.max(sweep_ms), Back::Refund)?
             }
             Operation::Release { decision, .. } => {
-                self.give_back(record, &decision, now_ms.max(sweep_ms), Back::Release)?
+                self.return_permits(record, &decision, now_ms.max(sweep_ms), Back::Release)?
             }
             Operation::Sweep if self.ends_at(record)? > now_ms => Reply::Count(0),
             Operation::Reset(_) | Operation::Sweep => {
@@ -229,7 +229,7 @@ impl Records {
         Ok(decision)
     }
 
-    fn give_back(
+    fn return_permits(
         &self,
         record: &mut Vec<u8>,
         decision: &Decision,

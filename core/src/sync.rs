@@ -10,10 +10,10 @@ mod threads {
     type Guard<'a, T> = SpinMutexGuard<'a, T>;
 
     /// Spin attempts with exponential backoff. Together they last about as long as a call holds a lock.
-    const TRIES: u32 = 5;
+    const SPIN_ATTEMPTS: u32 = 5;
     /// Yields before the thread starts sleeping, since the lock holder may need this CPU.
     const YIELDS: u32 = 64;
-    const NAP: Duration = Duration::from_micros(50);
+    const BACKOFF_SLEEP: Duration = Duration::from_micros(50);
 
     /// A spin lock with backoff.
     ///
@@ -22,12 +22,12 @@ mod threads {
     pub(crate) struct Lock<T> {
         value: SpinMutex<T>,
         /// Under long contention only the holder of this mutex polls; the other waiters park.
-        line: Mutex<()>,
+        slow_path: Mutex<()>,
     }
 
     impl<T> Lock<T> {
         pub(crate) const fn new(value: T) -> Lock<T> {
-            Lock { value: SpinMutex::new(value), line: const_mutex(()) }
+            Lock { value: SpinMutex::new(value), slow_path: const_mutex(()) }
         }
 
         #[inline]
@@ -44,29 +44,29 @@ mod threads {
 
         #[cold]
         fn wait(&self) -> Guard<'_, T> {
-            for tries in 0..TRIES {
+            for tries in 0..SPIN_ATTEMPTS {
                 (0..8 << tries).for_each(|_| spin_loop());
-                if let Some(guard) = self.look() {
+                if let Some(guard) = self.try_lock_if_free() {
                     return guard;
                 }
             }
-            let _first = self.line.lock();
+            let _first = self.slow_path.lock();
             let mut yields = 0;
             loop {
-                if let Some(guard) = self.look() {
+                if let Some(guard) = self.try_lock_if_free() {
                     return guard;
                 }
                 if yields < YIELDS {
                     yields += 1;
                     thread::yield_now();
                 } else {
-                    thread::sleep(NAP);
+                    thread::sleep(BACKOFF_SLEEP);
                 }
             }
         }
 
         /// Test and test-and-set: only reads a held lock, so that its cache line stays with the holder's CPU.
-        fn look(&self) -> Option<Guard<'_, T>> {
+        fn try_lock_if_free(&self) -> Option<Guard<'_, T>> {
             if self.value.is_locked() { None } else { self.value.try_lock() }
         }
     }
@@ -89,7 +89,7 @@ mod threads {
                     });
                 }
                 all_there.wait();
-                // Long enough that the first one sleeps and the others wait for `line`.
+                // Long enough that the first one sleeps and the others wait for `slow_path`.
                 (0..1000 * YIELDS).for_each(|_| thread::yield_now());
                 assert_eq!(*held, 0);
                 drop(held);

@@ -1,7 +1,7 @@
 //! Requests that are read together and then checked against each limit in turn.
 
 /// The target batch size, small enough to fit in the CPU cache.
-const ENOUGH: usize = 512;
+const BATCH_SIZE: usize = 512;
 
 /// One request, and where it is in the logs.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct Batch {
 impl Batch {
     /// Returns whether there are enough requests.
     pub(crate) fn is_full(&self) -> bool {
-        self.requests.len() >= ENOUGH
+        self.requests.len() >= BATCH_SIZE
     }
 
     /// Adds a request.

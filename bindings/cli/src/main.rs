@@ -5,11 +5,11 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     // WASI starts every program in the root directory, but relative paths should resolve against the caller's.
     #[cfg(target_os = "wasi")]
-    if let Some(folder) = std::env::var_os("PWD")
-        && let Err(error) = std::env::set_current_dir(&folder)
+    if let Some(directory) = std::env::var_os("PWD")
+        && let Err(error) = std::env::set_current_dir(&directory)
     {
         use std::io::Write;
-        let _ = writeln!(std::io::stderr(), "error: {}: {error}", folder.display());
+        let _ = writeln!(std::io::stderr(), "error: {}: {error}", directory.display());
         return ExitCode::FAILURE;
     }
     ratelimit_cli::run(std::env::args_os()).into()

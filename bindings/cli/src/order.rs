@@ -8,7 +8,7 @@ pub(crate) const WINDOW_MS: u64 = 5 * 60 * 1000;
 /// The minimum number of requests to collect between releases.
 const STEP: usize = 16_384;
 /// The cap on buffered requests while they are all in order, however busy the log is.
-const MOST_STRAIGHT: usize = 250_000;
+const MAX_IN_ORDER: usize = 250_000;
 
 /// The order in which requests are decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -35,7 +35,7 @@ pub(crate) struct Held {
 pub(crate) struct Queue {
     order: Order,
     /// Requests that came in order. Most do, and need no sorting.
-    straight: VecDeque<Held>,
+    in_order: VecDeque<Held>,
     /// Requests that came after a later one.
     late: VecDeque<Held>,
     latest_ms: u64,
@@ -47,7 +47,7 @@ pub(crate) struct Queue {
 
 impl Queue {
     pub(crate) fn new(order: Order) -> Queue {
-        Queue { order, straight: VecDeque::new(), late: VecDeque::new(), latest_ms: 0, last_ms: 0, fresh: 0 }
+        Queue { order, in_order: VecDeque::new(), late: VecDeque::new(), latest_ms: 0, last_ms: 0, fresh: 0 }
     }
 
     pub(crate) fn push(&mut self, request: Held) {
@@ -55,7 +55,7 @@ impl Queue {
         self.last_ms = request.time_ms;
         if request.time_ms >= self.latest_ms || self.order == Order::File {
             self.latest_ms = request.time_ms;
-            self.straight.push_back(request);
+            self.in_order.push_back(request);
         } else {
             self.late.push_back(request);
         }
@@ -77,12 +77,12 @@ impl Queue {
             self.late.make_contiguous().sort_by_key(|request| request.time_ms);
         }
         std::iter::from_fn(move || {
-            if self.straight.len() > MOST_STRAIGHT && self.late.is_empty() && self.order == Order::Time {
-                return self.straight.pop_front();
+            if self.in_order.len() > MAX_IN_ORDER && self.late.is_empty() && self.order == Order::Time {
+                return self.in_order.pop_front();
             }
             let first_ms = |requests: &VecDeque<Held>| requests.front().map_or(u64::MAX, |request| request.time_ms);
             let next =
-                if first_ms(&self.late) < first_ms(&self.straight) { &mut self.late } else { &mut self.straight };
+                if first_ms(&self.late) < first_ms(&self.in_order) { &mut self.late } else { &mut self.in_order };
             if first_ms(next) < before_ms { next.pop_front() } else { None }
         })
     }

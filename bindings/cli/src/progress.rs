@@ -4,12 +4,12 @@ use crate::source::Source;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Smaller logs need no bar, because the replay is too short.
-const WORTH_A_BAR: u64 = 16 << 20;
+const MIN_BYTES_FOR_BAR: u64 = 16 << 20;
 
 /// Creates a bar for the bytes of all logs. It is hidden if the logs are small or standard error is not a terminal.
 pub(crate) fn bar(sources: &[Source]) -> ProgressBar {
     let size: Option<u64> = sources.iter().map(Source::size).sum();
-    if size.is_some_and(|size| size < WORTH_A_BAR) {
+    if size.is_some_and(|size| size < MIN_BYTES_FOR_BAR) {
         return ProgressBar::hidden();
     }
     let bar = ProgressBar::with_draw_target(size, ProgressDrawTarget::stderr_with_hz(10));

@@ -13,7 +13,7 @@ use crate::text;
 use indicatif::ProgressBar;
 
 /// How many requests are read at a time, few enough to fit in the CPU cache.
-const ROOM: usize = 512;
+const BATCH_SIZE: usize = 512;
 /// At least one of the first lines must be a request.
 const PROBED: u64 = 1000;
 /// How many bad lines of a log are kept for the report.
@@ -150,7 +150,7 @@ impl<'a> Requests<'a> {
     fn fill(&mut self) -> Result<(), Failure> {
         while self.next == self.ready && !self.ended {
             self.parser.drop_first(self.next);
-            while !self.ended && self.parser.requests.len() < ROOM {
+            while !self.ended && self.parser.requests.len() < BATCH_SIZE {
                 match self.lines.next().map_err(|error| self.parser.log.source.failed(error))? {
                     Some((number, line)) => {
                         self.parser.log.lines = number;
@@ -219,17 +219,17 @@ impl Parser<'_> {
 
     /// Reads a line. Usually it is one request.
     fn line(&mut self, line: &Line<'_>, number: u64) -> Result<(), Failure> {
-        let Line::Bytes(bytes) = line else { return self.log.refuse(number, &Fault::TooLong(LONGEST_LINE), b"") };
+        let Line::Bytes(bytes) = line else { return self.log.reject_line(number, &Fault::TooLong(LONGEST_LINE), b"") };
         // A file can consist of several, each with a byte order mark.
         let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
         let Some(table) = &mut self.table else {
             return match self.log_line(bytes, number) {
                 Ok(()) => Ok(()),
-                Err((fault, rest)) if self.log.layout.is_some() => self.log.refuse(number, &fault, rest),
+                Err((fault, rest)) if self.log.layout.is_some() => self.log.reject_line(number, &fault, rest),
                 Err((fault, rest)) => match self.header(bytes) {
                     Some(Ok(())) => Ok(()),
-                    Some(Err(fault)) => self.log.refuse(number, &fault, rest),
-                    None => self.log.refuse(number, &fault, rest),
+                    Some(Err(fault)) => self.log.reject_line(number, &fault, rest),
+                    None => self.log.reject_line(number, &fault, rest),
                 },
             };
         };
@@ -237,7 +237,7 @@ impl Parser<'_> {
         match read.and_then(|read| if read == Read::Nothing { Ok(()) } else { self.request(number, bytes) }) {
             Ok(()) => Ok(()),
             Err(_) if matches!(self.header(bytes), Some(Ok(()))) || self.is_log_after_all(bytes, number) => Ok(()),
-            Err(fault) => self.log.refuse(number, &fault, bytes),
+            Err(fault) => self.log.reject_line(number, &fault, bytes),
         }
     }
 
@@ -278,7 +278,7 @@ impl Parser<'_> {
     /// Reports a row that is not complete at the end of the log.
     fn end(&mut self) -> Result<(), Failure> {
         let Some(table) = &self.table else { return Ok(()) };
-        table.end(self.log.lines).or_else(|fault| self.log.refuse(table.row_line(), &fault, b""))
+        table.end(self.log.lines).or_else(|fault| self.log.reject_line(table.row_line(), &fault, b""))
     }
 
     /// Adds the request in the record, if it has a key and a cost.
@@ -311,7 +311,7 @@ impl Parser<'_> {
 
 impl ReadLog {
     /// Counts a line with a fault, or fails if the rest of the log cannot be trusted.
-    fn refuse(&mut self, line: u64, fault: &Fault, text: &[u8]) -> Result<(), Failure> {
+    fn reject_line(&mut self, line: u64, fault: &Fault, text: &[u8]) -> Result<(), Failure> {
         if let Fault::Fatal(reason) = fault {
             return Err(Failure::NoLog(format!("{}: line {line}: {reason}", self.source)));
         }

@@ -14,7 +14,7 @@ const KEPT: usize = 3;
 
 /// A denied request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct Denial {
     pub(crate) identity: usize,
     pub(crate) time_ms: u64,
     pub(crate) place: Place,
@@ -30,8 +30,8 @@ pub(crate) struct Simulation {
     timeline: Option<Timeline>,
     /// The number of denials per identity.
     refused: Vec<u64>,
-    first: Vec<Refusal>,
-    longest: Vec<Refusal>,
+    first: Vec<Denial>,
+    longest: Vec<Denial>,
     peak: u64,
     /// The number of allowed requests until the rows are counted again.
     until_count: u64,
@@ -51,9 +51,9 @@ pub(crate) struct Outcome {
     /// The number of denials per identity.
     pub(crate) refused: Vec<u64>,
     /// The first denials, in log order.
-    pub(crate) first: Vec<Refusal>,
+    pub(crate) first: Vec<Denial>,
     /// The longest waits, at most one for each identity. The longest is first.
-    pub(crate) longest: Vec<Refusal>,
+    pub(crate) longest: Vec<Denial>,
     pub(crate) timeline: Option<Timeline>,
     pub(crate) digest: Option<String>,
     /// The time that the decisions needed.
@@ -101,7 +101,7 @@ impl Simulation {
                 self.count_rows();
             } else {
                 let (identity, time_ms, place) = (request.identity, request.time_ms, request.place);
-                self.add_refusal(Refusal { identity, time_ms, place, decision });
+                self.add_denial(Denial { identity, time_ms, place, decision });
             }
         }
         self.spent += began.elapsed();
@@ -139,7 +139,7 @@ impl Simulation {
         }
     }
 
-    fn add_refusal(&mut self, refusal: Refusal) {
+    fn add_denial(&mut self, refusal: Denial) {
         self.refused[refusal.identity] += 1;
         if refusal.decision.kind == Kind::Saturated {
             self.peak = self.limiter.max_identities();
@@ -155,8 +155,8 @@ impl Simulation {
 
     /// Keeps the longest waits. A longer wait replaces that of the same identity, or else the shortest. Of two equal
     /// waits the earlier one stays.
-    fn rank(&mut self, refusal: Refusal) {
-        let wait = |refusal: &Refusal| refusal.decision.retry_after_ms;
+    fn rank(&mut self, refusal: Denial) {
+        let wait = |refusal: &Denial| refusal.decision.retry_after_ms;
         if wait(&refusal).is_none() {
             return;
         }

@@ -17,15 +17,15 @@ use std::sync::Arc;
 
 /// A response extension that tells outer layers that an inner one has written the headers for all limits.
 #[derive(Clone, Copy)]
-struct Answered {
-    is_refused: bool,
+struct HeadersWritten {
+    is_denied: bool,
 }
 
 /// What a layer decided about a request.
 pub(crate) struct Charge {
     pub(crate) attached: Attached,
     key: Option<RequestKey>,
-    pub(crate) is_refused: bool,
+    pub(crate) is_denied: bool,
 }
 
 /// Checks a request against an in-memory limiter. `parts` is needed only if a callback computes the cost.
@@ -46,7 +46,7 @@ pub(crate) fn decide(
 }
 
 /// Checks a request against a limiter that may have to be awaited.
-pub(crate) async fn decide_later(
+pub(crate) async fn decide_async(
     settings: &Arc<Settings>,
     picked: Picked,
     key: Option<RequestKey>,
@@ -76,19 +76,19 @@ fn follow(
     outer: Option<Arc<Attached>>,
 ) -> Charge {
     let has_limit = settings.picked(&picked).is_some();
-    let would_be_refused = match &decision {
+    let would_be_denied = match &decision {
         Some(decision) => !decision.is_allowed(),
         None => has_limit && key.is_none() && settings.on_missing_key == Some(OnMissingKey::Deny),
     };
-    let is_refused = would_be_refused && !is_dry_run(settings, decision.as_ref());
+    let is_denied = would_be_denied && !is_dry_run(settings, decision.as_ref());
     // Update reference counts after the limiter's lock was taken; otherwise the CPU would stall on both writes.
-    Charge { attached: Attached::new(settings, picked, decision, outer), key, is_refused }
+    Charge { attached: Attached::new(settings, picked, decision, outer), key, is_denied }
 }
 
 /// Lets a request pass without checking the limit.
 #[cold]
 pub(crate) fn skip(settings: &Arc<Settings>, picked: Picked, outer: Option<Arc<Attached>>) -> Charge {
-    Charge { attached: Attached::new(settings, picked, None, outer), key: None, is_refused: false }
+    Charge { attached: Attached::new(settings, picked, None, outer), key: None, is_denied: false }
 }
 
 /// Returns whether this is a dry run, and if so logs the would-be denial.
@@ -118,7 +118,7 @@ fn check(limited: &Limited, key: &RequestKey, cost: NonZeroU32) -> Decision {
 
 /// Builds the response to a denied request.
 #[cold]
-pub(crate) fn refuse<B: RefusalBody>(charge: &Charge, parts: &Parts) -> Response<B> {
+pub(crate) fn denial_response<B: RefusalBody>(charge: &Charge, parts: &Parts) -> Response<B> {
     let accept: Vec<&[u8]> = parts.headers.get_all(ACCEPT).into_iter().map(HeaderValue::as_bytes).collect();
     let own = charge.attached.settings.on_denied.as_ref();
     let refusal =
@@ -164,9 +164,9 @@ impl Charge {
     }
 
     #[inline(never)]
-    fn refund(&self, status: StatusCode, inner: Option<Answered>) {
+    fn refund(&self, status: StatusCode, inner: Option<HeadersWritten>) {
         let outcome = match inner {
-            Some(Answered { is_refused: true }) => Outcome::RefusedWithin,
+            Some(HeadersWritten { is_denied: true }) => Outcome::RefusedWithin,
             _ => Outcome::Status(status.as_u16()),
         };
         let (Some(limited), Some(key), Some(decision)) = (self.attached.limited(), &self.key, &self.attached.decision)
@@ -184,17 +184,17 @@ impl Charge {
     }
 
     /// Writes the headers unless an inner layer has, and marks the response for outer layers.
-    fn finish<B>(&self, response: &mut Response<B>, inner: Option<Answered>, is_refused: bool) {
+    fn finish<B>(&self, response: &mut Response<B>, inner: Option<HeadersWritten>, is_denied: bool) {
         if inner.is_none() {
-            self.write_fields(response.headers_mut());
+            self.write_headers(response.headers_mut());
         }
         if self.attached.has_outer() {
-            response.extensions_mut().insert(inner.unwrap_or(Answered { is_refused }));
+            response.extensions_mut().insert(inner.unwrap_or(HeadersWritten { is_denied }));
         }
     }
 
     #[inline(never)]
-    fn write_fields(&self, headers: &mut HeaderMap) {
+    fn write_headers(&self, headers: &mut HeaderMap) {
         let warned = &self.attached.settings.warned_of_names;
         self.attached.with_all(|limits| {
             fields::write(headers, limits);

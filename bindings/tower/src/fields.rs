@@ -8,7 +8,7 @@ use std::borrow::Cow;
 // Constants are validated at compile time instead of per response.
 const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 const LIMIT: HeaderName = HeaderName::from_static("ratelimit");
-const OLDER: [HeaderName; 3] = [
+const LEGACY: [HeaderName; 3] = [
     HeaderName::from_static("x-ratelimit-limit"),
     HeaderName::from_static("x-ratelimit-remaining"),
     HeaderName::from_static("x-ratelimit-reset"),
@@ -20,16 +20,16 @@ const OLDER: [HeaderName; 3] = [
 /// headers win over ours, because a mix of numbers from two servers would be meaningless.
 #[inline(never)]
 pub(crate) fn write(headers: &mut HeaderMap, limits: &[AttachedLimit<'_>]) {
-    let mut has_older = None;
+    let mut has_legacy = None;
     each_field(limits, |name, value| match name {
         "ratelimit-policy" => put_first(headers, POLICY, value),
         "ratelimit" => put_first(headers, LIMIT, value),
         name => {
             let name = HeaderName::from_static(name);
-            let is_older = OLDER.contains(&name);
-            let mut has_older =
-                || *has_older.get_or_insert_with(|| OLDER.iter().any(|older| headers.contains_key(older)));
-            if !(is_older && has_older()) {
+            let is_legacy = LEGACY.contains(&name);
+            let mut has_legacy =
+                || *has_legacy.get_or_insert_with(|| LEGACY.iter().any(|legacy| headers.contains_key(legacy)));
+            if !(is_legacy && has_legacy()) {
                 put(headers, name, value);
             }
         }

@@ -90,7 +90,7 @@ const UNKNOWN_PEER: &str = "unknown_peer: the client's address is not known, and
 struct FromIp {
     by_ip: ByIp,
     field: HeaderName,
-    warned_of_field: Warned,
+    warned_of_header: Warned,
     warned_of_peer: Warned,
 }
 
@@ -110,8 +110,8 @@ impl KeyFrom {
         let field = by_ip.forwarding_field();
         let field = HeaderName::from_bytes(field.as_bytes())
             .map_err(|_| Error::malformed(ratelimit_core::Field::ForwardingField, field, rule))?;
-        let (warned_of_field, warned_of_peer) = (Warned::default(), Warned::default());
-        Ok(KeyFrom(Source::Ip(Arc::new(FromIp { by_ip, field, warned_of_field, warned_of_peer }))))
+        let (warned_of_header, warned_of_peer) = (Warned::default(), Warned::default());
+        Ok(KeyFrom(Source::Ip(Arc::new(FromIp { by_ip, field, warned_of_header, warned_of_peer }))))
     }
 
     /// Keys requests by a header's first non-empty line, trimmed. Without one, the request has no key.
@@ -161,7 +161,7 @@ impl KeyFrom {
     }
 
     /// Returns whether the key comes from a function.
-    pub(crate) fn asks_functions(&self) -> bool {
+    pub(crate) fn has_callbacks(&self) -> bool {
         self.any(|source| matches!(source, Source::Function(_) | Source::Async(_)))
     }
 
@@ -183,43 +183,43 @@ impl KeyFrom {
 
     /// Returns the request's key, for sources without callbacks.
     #[inline(never)]
-    pub(crate) fn found(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
+    pub(crate) fn extract(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
         match &self.0 {
             Source::Ip(from) => Some(from.key(headers, extensions).into()),
-            _ => self.found_otherwise(headers, extensions),
+            _ => self.extract_slow(headers, extensions),
         }
     }
 
     #[inline(never)]
-    fn found_otherwise(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
+    fn extract_slow(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
         match &self.0 {
             Source::Header(name) => header(headers, name).map(RequestKey::from),
-            Source::All(all) => joined(all.iter().map(|from| from.found(headers, extensions)).collect()),
+            Source::All(all) => joined(all.iter().map(|from| from.extract(headers, extensions)).collect()),
             Source::Ip(_) | Source::Function(_) | Source::Async(_) => None,
         }
     }
 
     /// Returns the request's key, for sources without async callbacks.
-    pub(crate) fn now(&self, parts: &Parts) -> Option<RequestKey> {
+    pub(crate) fn extract_sync(&self, parts: &Parts) -> Option<RequestKey> {
         match &self.0 {
             Source::Function(function) => function(parts),
-            Source::All(all) => joined(all.iter().map(|from| from.now(parts)).collect()),
-            _ => self.found(&parts.headers, &parts.extensions),
+            Source::All(all) => joined(all.iter().map(|from| from.extract_sync(parts)).collect()),
+            _ => self.extract(&parts.headers, &parts.extensions),
         }
     }
 
     /// Returns the key of a request, and awaits it if necessary.
-    pub(crate) fn later<'a>(&'a self, parts: &'a Parts) -> BoxFuture<'a, Option<RequestKey>> {
+    pub(crate) fn extract_async<'a>(&'a self, parts: &'a Parts) -> BoxFuture<'a, Option<RequestKey>> {
         match &self.0 {
             Source::Async(function) => function(parts),
             Source::All(all) => Box::pin(async move {
                 let mut keys = Vec::with_capacity(all.len());
                 for from in all.iter() {
-                    keys.push(from.later(parts).await);
+                    keys.push(from.extract_async(parts).await);
                 }
                 joined(keys)
             }),
-            _ => Box::pin(async move { self.now(parts) }),
+            _ => Box::pin(async move { self.extract_sync(parts) }),
         }
     }
 }
@@ -255,7 +255,7 @@ impl FromIp {
             self.warned_of_peer.warn(UNKNOWN_PEER);
         }
         if client.untrusted_field {
-            self.warned_of_field.warn(UNTRUSTED_FIELD);
+            self.warned_of_header.warn(UNTRUSTED_FIELD);
         }
         client.key
     }

@@ -3,7 +3,7 @@
 use crate::key::KeyFrom;
 use crate::limited::Limited;
 use crate::service::RateLimit;
-use crate::settings::{Limit, Picked, Price, Refund, Settings};
+use crate::settings::{CostSource, Limit, Picked, Refund, Settings};
 use crate::shared::SharedLimited;
 use bytes::Bytes;
 use http::request::Parts;
@@ -79,10 +79,10 @@ impl RateLimitLayer {
     }
 
     /// Changes a setting that adds a callback before each decision.
-    fn asking(self, change: impl FnOnce(&mut Settings)) -> RateLimitLayer {
+    fn set_callback(self, change: impl FnOnce(&mut Settings)) -> RateLimitLayer {
         self.set(|settings| {
             change(settings);
-            settings.asks_functions = true;
+            settings.has_callbacks = true;
         })
     }
 
@@ -93,7 +93,7 @@ impl RateLimitLayer {
     pub fn cost(self, permits: u64) -> Result<RateLimitLayer, Error> {
         let valid = u32::try_from(permits).ok().and_then(NonZeroU32::new);
         let permits = valid.ok_or_else(|| Error::out_of_range(Field::Cost, permits))?;
-        Ok(self.set(|settings| settings.cost = Price::Fixed(permits)))
+        Ok(self.set(|settings| settings.cost = CostSource::Fixed(permits)))
     }
 
     /// Computes each request's cost in permits with a function.
@@ -105,13 +105,13 @@ impl RateLimitLayer {
     /// Computes each request's cost in permits with a function. A request that costs 0 is not limited.
     #[must_use]
     pub fn cost_or_free(self, function: impl Fn(&Parts) -> u32 + Send + Sync + 'static) -> RateLimitLayer {
-        self.asking(|settings| settings.cost = Price::Function(Arc::new(function)))
+        self.set_callback(|settings| settings.cost = CostSource::Function(Arc::new(function)))
     }
 
     /// Exempts the requests for which `function` returns true.
     #[must_use]
     pub fn skip(self, function: impl Fn(&Parts) -> bool + Send + Sync + 'static) -> RateLimitLayer {
-        self.asking(|settings| settings.skip = Some(Arc::new(function)))
+        self.set_callback(|settings| settings.skip = Some(Arc::new(function)))
     }
 
     /// Sets whether CORS preflight requests are limited. By default they pass for free, because browsers send them

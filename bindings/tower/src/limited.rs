@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 /// An in-memory limiter with its [`Terms`]: the policy names and headers that responses show. Clones share the limiter.
 #[derive(Clone)]
-pub struct Limited(Arc<Inside>);
+pub struct Limited(Arc<Inner>);
 
-struct Inside {
+struct Inner {
     limiter: Arc<Limiter>,
     terms: Terms,
     options: Arc<TermsOptions>,
@@ -36,7 +36,7 @@ impl Limited {
     pub fn new(limiter: impl Into<Arc<Limiter>>, options: &TermsOptions) -> Result<Limited, Error> {
         let limiter = limiter.into();
         let terms = terms_of(limiter.policies(), options)?;
-        Ok(Limited(Arc::new(Inside { limiter, terms, options: Arc::new(options.clone()) })))
+        Ok(Limited(Arc::new(Inner { limiter, terms, options: Arc::new(options.clone()) })))
     }
 
     /// Returns a view with the same counters and policy names but different limits, as [`Limiter::with_limits`] does.
@@ -65,7 +65,7 @@ impl Limited {
     pub fn with_limits(&self, limits: &str) -> Result<Limited, Error> {
         let limiter = Arc::new(self.0.limiter.with_limits(limits)?);
         let terms = Terms::new(limiter.policies(), &self.0.options)?;
-        Ok(Limited(Arc::new(Inside { limiter, terms, options: Arc::clone(&self.0.options) })))
+        Ok(Limited(Arc::new(Inner { limiter, terms, options: Arc::clone(&self.0.options) })))
     }
 
     /// Returns the limiter, for example to read its statistics.

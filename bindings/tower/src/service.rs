@@ -2,7 +2,7 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
-use crate::charge::{Charge, decide, decide_later, refuse, skip};
+use crate::charge::{Charge, decide, decide_async, denial_response, skip};
 use crate::key::BoxFuture;
 use crate::settings::{Picked, Settings};
 use http::request::Parts;
@@ -51,8 +51,8 @@ where
 
     fn call(&mut self, mut request: Request<A>) -> Self::Future {
         let settings = &self.settings;
-        if settings.asks_functions {
-            return self.call_asking(request);
+        if settings.has_callbacks {
+            return self.call_with_callbacks(request);
         }
         // Only callbacks need the request's parts. Splitting and rejoining the request would move it twice.
         let outer = Attached::outer(request.extensions_mut());
@@ -62,8 +62,8 @@ where
             let key = settings.key_of(request.headers(), request.extensions());
             decide(settings, Picked::default(), key, None, outer)
         };
-        if charge.is_refused {
-            return ResponseFuture::refused(refuse(&charge, &request.into_parts().0));
+        if charge.is_denied {
+            return ResponseFuture::denied(denial_response(&charge, &request.into_parts().0));
         }
         request.extensions_mut().insert(charge.attached.clone());
         ResponseFuture { state: State::Passing { inner: self.inner.call(request), charge } }
@@ -73,7 +73,7 @@ where
 impl<S: Clone + Send + 'static> RateLimit<S> {
     /// Handles a request when callbacks must run before the decision.
     #[inline(never)]
-    fn call_asking<A, B>(&mut self, request: Request<A>) -> ResponseFuture<S::Future, B, S::Error>
+    fn call_with_callbacks<A, B>(&mut self, request: Request<A>) -> ResponseFuture<S::Future, B, S::Error>
     where
         S: Service<Request<A>, Response = Response<B>>,
         S::Future: Send,
@@ -89,12 +89,12 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         let charge = if skips || settings.picked(&picked).is_none() {
             skip(settings, picked, outer)
         } else if settings.is_async(&picked) {
-            return self.decide_later(picked, outer, parts, body);
+            return self.decide_async(picked, outer, parts, body);
         } else {
-            decide(settings, picked, settings.key_now(&parts), Some(&parts), outer)
+            decide(settings, picked, settings.key_sync(&parts), Some(&parts), outer)
         };
-        if charge.is_refused {
-            return ResponseFuture::refused(refuse(&charge, &parts));
+        if charge.is_denied {
+            return ResponseFuture::denied(denial_response(&charge, &parts));
         }
         parts.extensions.insert(charge.attached.clone());
         let inner = self.inner.call(Request::from_parts(parts, body));
@@ -102,7 +102,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
     }
 
     /// Handles a request whose key or decision has to be awaited.
-    fn decide_later<A, B>(
+    fn decide_async<A, B>(
         &mut self,
         picked: Picked,
         outer: Option<Arc<Attached>>,
@@ -120,10 +120,10 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let settings = Arc::clone(&self.settings);
         let later = async move {
-            let key = settings.key_later(&parts).await;
-            let charge = decide_later(&settings, picked, key, &parts, outer).await;
-            if charge.is_refused {
-                return State::Refused { response: Some(refuse(&charge, &parts)) };
+            let key = settings.key_async(&parts).await;
+            let charge = decide_async(&settings, picked, key, &parts, outer).await;
+            if charge.is_denied {
+                return State::Denied { response: Some(denial_response(&charge, &parts)) };
             }
             parts.extensions.insert(charge.attached.clone());
             State::Passing { inner: inner.call(Request::from_parts(parts, body)), charge }
@@ -146,13 +146,13 @@ pin_project! {
     enum State<F, B, E> {
         Deciding { later: BoxFuture<'static, State<F, B, E>> },
         Passing { #[pin] inner: F, charge: Charge },
-        Refused { response: Option<Response<B>> },
+        Denied { response: Option<Response<B>> },
     }
 }
 
 impl<F, B, E> ResponseFuture<F, B, E> {
-    fn refused(response: Response<B>) -> Self {
-        ResponseFuture { state: State::Refused { response: Some(response) } }
+    fn denied(response: Response<B>) -> Self {
+        ResponseFuture { state: State::Denied { response: Some(response) } }
     }
 }
 
@@ -168,16 +168,16 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
     #[inline]
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<Response<B>, E>> {
         // The response is written here once and not moved again.
-        let mut answer;
+        let mut result;
         if let Projected::Passing { inner, charge } = self.as_mut().project() {
-            answer = inner.poll(context);
-            if let Poll::Ready(Ok(response)) = &mut answer {
+            result = inner.poll(context);
+            if let Poll::Ready(Ok(response)) = &mut result {
                 charge.settle(response);
             }
         } else {
-            answer = self.poll_otherwise(context);
+            result = self.poll_otherwise(context);
         }
-        answer
+        result
     }
 
     /// Awaits the decision and continues with its result, or returns a denial.
@@ -190,7 +190,7 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
                 self.poll(context)
             }
             // `None` only after completion, when the future must not be polled again.
-            Projected::Refused { response } => {
+            Projected::Denied { response } => {
                 response.take().map_or(Poll::Pending, |response| Poll::Ready(Ok(response)))
             }
             Projected::Passing { .. } => Poll::Pending, // `poll` handles this state.

@@ -29,7 +29,7 @@ type RefundIf = dyn Fn(StatusCode) -> bool + Send + Sync;
 pub(crate) struct Settings {
     limit: Limit,
     pub(crate) key: KeyFrom,
-    pub(crate) cost: Price,
+    pub(crate) cost: CostSource,
     pub(crate) skip: Option<Arc<Skip>>,
     pub(crate) dry_run: bool,
     pub(crate) on_denied: Option<Arc<OnDenied>>,
@@ -43,7 +43,7 @@ pub(crate) struct Settings {
     warned_of_option: Warned,
     warned_of_refund: Warned,
     /// Whether any callback must run before a request is checked.
-    pub(crate) asks_functions: bool,
+    pub(crate) has_callbacks: bool,
 }
 
 #[derive(Clone)]
@@ -80,7 +80,7 @@ impl<'a> Chosen<'a> {
 }
 
 #[derive(Clone)]
-pub(crate) enum Price {
+pub(crate) enum CostSource {
     Fixed(NonZeroU32),
     Function(Arc<Cost>),
 }
@@ -93,11 +93,11 @@ pub(crate) enum Refund {
 
 impl Settings {
     pub(crate) fn new(limit: Limit, key: KeyFrom) -> Settings {
-        let asks_functions = !matches!(limit, Limit::One(_)) || key.asks_functions();
+        let has_callbacks = !matches!(limit, Limit::One(_)) || key.has_callbacks();
         Settings {
             limit,
             key,
-            cost: Price::Fixed(NonZeroU32::MIN),
+            cost: CostSource::Fixed(NonZeroU32::MIN),
             skip: None,
             dry_run: false,
             on_denied: None,
@@ -109,7 +109,7 @@ impl Settings {
             warned_of_key: Warned::default(),
             warned_of_option: Warned::default(),
             warned_of_refund: Warned::default(),
-            asks_functions,
+            has_callbacks,
         }
     }
 
@@ -129,7 +129,7 @@ impl Settings {
 
     /// Returns the key of a request if no function computes it.
     pub(crate) fn key_of(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<RequestKey> {
-        let key = self.key.found(headers, extensions);
+        let key = self.key.extract(headers, extensions);
         if key.is_none() {
             self.warn_of_missing_key(headers);
         }
@@ -137,8 +137,8 @@ impl Settings {
     }
 
     /// Returns the key of a request if no function has to be awaited.
-    pub(crate) fn key_now(&self, parts: &Parts) -> Option<RequestKey> {
-        let key = self.key.now(parts);
+    pub(crate) fn key_sync(&self, parts: &Parts) -> Option<RequestKey> {
+        let key = self.key.extract_sync(parts);
         if key.is_none() {
             self.warn_of_missing_key(&parts.headers);
         }
@@ -146,8 +146,8 @@ impl Settings {
     }
 
     /// Returns the key of a request.
-    pub(crate) async fn key_later(&self, parts: &Parts) -> Option<RequestKey> {
-        let key = self.key.later(parts).await;
+    pub(crate) async fn key_async(&self, parts: &Parts) -> Option<RequestKey> {
+        let key = self.key.extract_async(parts).await;
         if key.is_none() {
             self.warn_of_missing_key(&parts.headers);
         }
@@ -169,7 +169,7 @@ impl Settings {
         if !(only_counts && self.enabled && self.warned_of_option.is_due()) {
             return;
         }
-        let has_cost = !matches!(self.cost, Price::Fixed(NonZeroU32::MIN));
+        let has_cost = !matches!(self.cost, CostSource::Fixed(NonZeroU32::MIN));
         let has_refund = !matches!(&self.refund, Refund::Statuses(statuses) if *statuses == Statuses::default());
         let ignored = match (has_cost, has_refund) {
             (true, true) => "cost and refund_if",
@@ -208,9 +208,9 @@ impl Settings {
     /// Returns the cost of a request; none if it is free. The parts are needed only if a function computes it.
     pub(crate) fn cost(&self, parts: Option<&Parts>) -> Option<NonZeroU32> {
         match (&self.cost, parts) {
-            (Price::Fixed(permits), _) => Some(*permits),
-            (Price::Function(function), Some(parts)) => NonZeroU32::new(function(parts)),
-            (Price::Function(_), None) => Some(NonZeroU32::MIN),
+            (CostSource::Fixed(permits), _) => Some(*permits),
+            (CostSource::Function(function), Some(parts)) => NonZeroU32::new(function(parts)),
+            (CostSource::Function(_), None) => Some(NonZeroU32::MIN),
         }
     }
 

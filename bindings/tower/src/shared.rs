@@ -53,9 +53,9 @@ pub(crate) fn no_views(limits: &str) -> Error {
 /// A store-backed limiter with its [`Terms`]: the policy names and headers that responses show. Clones share the
 /// limiter.
 #[derive(Clone)]
-pub struct SharedLimited(Arc<Inside>);
+pub struct SharedLimited(Arc<Inner>);
 
-struct Inside {
+struct Inner {
     limiter: Arc<dyn SharedLimiter>,
     terms: Terms,
     only_counts: bool,
@@ -70,7 +70,7 @@ impl SharedLimited {
     /// If a policy name or `saturated_status` is invalid. The error says which.
     pub fn new(limiter: Arc<impl SharedLimiter>, options: &TermsOptions) -> Result<SharedLimited, Error> {
         let terms = terms_of(limiter.policies(), options)?;
-        Ok(SharedLimited(Arc::new(Inside {
+        Ok(SharedLimited(Arc::new(Inner {
             only_counts: limiter.only_counts(),
             limiter,
             terms,
@@ -86,7 +86,7 @@ impl SharedLimited {
     /// views.
     pub fn with_limits(&self, limits: &str) -> Result<SharedLimited, Error> {
         let limiter = self.0.limiter.view(limits)?;
-        Ok(SharedLimited(Arc::new(Inside {
+        Ok(SharedLimited(Arc::new(Inner {
             terms: Terms::new(limiter.policies(), &self.0.options)?,
             limiter,
             only_counts: self.0.only_counts,

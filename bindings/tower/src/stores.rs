@@ -53,10 +53,10 @@ fn check(handle: &Handle, key: &RequestKey, cost: NonZeroU32) -> BoxFuture<'stat
 }
 
 fn undo(handle: &Handle, key: &RequestKey, decision: &Decision) -> BoxFuture<'static, ()> {
-    give_back(handle.start_undo(key.as_key(), decision, None).into())
+    await_refund(handle.start_undo(key.as_key(), decision, None).into())
 }
 
-fn give_back(pending: Pending<Result<u32, CallError>>) -> BoxFuture<'static, ()> {
+fn await_refund(pending: Pending<Result<u32, CallError>>) -> BoxFuture<'static, ()> {
     Box::pin(async {
         if let Err(error) = pending.await {
             log::warn!("refund_failed: permits were not given back: {error}");
@@ -74,7 +74,7 @@ impl SharedLimiter for Handle {
     }
 
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        give_back(Handle::refund(self, key, decision))
+        await_refund(Handle::refund(self, key, decision))
     }
 
     fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
@@ -104,7 +104,7 @@ impl SharedLimiter for Shared {
     }
 
     fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        give_back(Handle::from(self).refund(key, decision))
+        await_refund(Handle::from(self).refund(key, decision))
     }
 
     fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {

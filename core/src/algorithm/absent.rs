@@ -1,6 +1,6 @@
 //! An empty slot in a policy stack, which allows every call and has no state.
 
-use super::{Algorithm, Back, Call, Denial, Left, Saved};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved};
 use alloc::vec::Vec;
 
 impl<A: Algorithm> Algorithm for Option<A> {
@@ -11,32 +11,32 @@ impl<A: Algorithm> Algorithm for Option<A> {
         self.as_ref().map(A::new_state)
     }
 
-    fn check(&self, state: &Self::State, call: Call) -> Option<(Left, Self::Change)> {
+    fn check(&self, state: &Self::State, call: CallInput) -> Option<(Remaining, Self::Change)> {
         match (self, state) {
             (Some(policy), Some(state)) => policy.check(state, call).map(|(left, change)| (left, Some(change))),
-            _ => Some((Left { policy: 0, limit: u32::MAX, permits: u32::MAX, more_at: 0 }, None)),
+            _ => Some((Remaining { policy: 0, limit: u32::MAX, permits: u32::MAX, more_at: 0 }, None)),
         }
     }
 
-    fn take(&self, state: &mut Self::State, call: Call, change: Self::Change) {
+    fn take(&self, state: &mut Self::State, call: CallInput, change: Self::Change) {
         if let (Some(policy), Some(state), Some(change)) = (self, state, change) {
             policy.take(state, call, change);
         }
     }
 
-    fn denial(&self, state: &Self::State, call: Call) -> Denial {
+    fn denial(&self, state: &Self::State, call: CallInput) -> Denial {
         let nothing = Denial { policy: 0, limit: u32::MAX, retry_at: call.now };
         self.as_ref().zip(state.as_ref()).map_or(nothing, |(policy, state)| policy.denial(state, call))
     }
 
-    fn charge(&self, state: &mut Self::State, call: Call) {
+    fn charge(&self, state: &mut Self::State, call: CallInput) {
         if let (Some(policy), Some(state)) = (self, state) {
             policy.charge(state, call);
         }
     }
 
-    fn give_back(&self, state: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32 {
-        self.as_ref().zip(state.as_mut()).map_or(0, |(policy, state)| policy.give_back(state, call, at_ms, back))
+    fn return_permits(&self, state: &mut Self::State, call: CallInput, at_ms: u64, back: Back) -> u32 {
+        self.as_ref().zip(state.as_mut()).map_or(0, |(policy, state)| policy.return_permits(state, call, at_ms, back))
     }
 
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64 {

@@ -1,7 +1,7 @@
 //! Builds a full decision from an algorithm's result. Blocks are handled here because they are the same for all
 //! algorithms.
 
-use super::{Algorithm, Back, Call, Denial, Left};
+use super::{Algorithm, Back, CallInput, Denial, Remaining};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::error::{MAX_NOW_MS, MAX_WINDOW_MS};
 
@@ -112,35 +112,39 @@ impl<A: Algorithm> Entry<'_, A> {
     }
 
     /// Refunds or releases a decision's permits, and returns how many.
-    pub(crate) fn give_back(&mut self, decision: &Decision, back: Back) -> u32 {
+    pub(crate) fn return_permits(&mut self, decision: &Decision, back: Back) -> u32 {
         if !decision.is_allowed() || (back == Back::Refund && decision.cost > self.algorithm.max_cost()) {
             return 0;
         }
-        self.algorithm.give_back(self.state, self.call(decision.cost), decision.at_ms, back)
+        self.algorithm.return_permits(self.state, self.call(decision.cost), decision.at_ms, back)
     }
 
-    fn charge(&mut self, call: Call, ends_block: bool) {
+    fn charge(&mut self, call: CallInput, ends_block: bool) {
         self.algorithm.charge(self.state, call);
         *self.clock = KeyClock { ms: call.now, ends_block };
     }
 
-    fn left(&self) -> Left {
+    fn left(&self) -> Remaining {
         let left = self.algorithm.left(self.state, self.call(0));
-        if self.is_blocked() && left.permits > 0 { Left { permits: 0, more_at: self.clock.ms, ..left } } else { left }
+        if self.is_blocked() && left.permits > 0 {
+            Remaining { permits: 0, more_at: self.clock.ms, ..left }
+        } else {
+            left
+        }
     }
 
     fn is_blocked(&self) -> bool {
         self.clock.ends_block && self.now_ms.max(self.sweep_ms) < self.clock.ms
     }
 
-    fn call(&self, cost: u32) -> Call {
-        Call { clock: self.clock.ms, now: self.now_ms.max(self.sweep_ms).max(self.clock.ms), cost }
+    fn call(&self, cost: u32) -> CallInput {
+        CallInput { clock: self.clock.ms, now: self.now_ms.max(self.sweep_ms).max(self.clock.ms), cost }
     }
 }
 
 /// Returns the decision of an allowed call.
 #[inline(always)]
-pub(crate) fn allowed(left: Left, call: Call, now_ms: u64) -> Decision {
+pub(crate) fn allowed(left: Remaining, call: CallInput, now_ms: u64) -> Decision {
     Decision {
         kind: Kind::Allowed,
         policy: left.policy,

@@ -1,7 +1,7 @@
 //! At most `limit` permits in each window. Windows are aligned to the clock's zero.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Back, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, narrow};
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ impl FixedWindow {
 
     /// Returns the permits taken in the window of `call.now`.
     #[inline(always)]
-    fn count(&self, count: u64, call: Call) -> u64 {
+    fn count(&self, count: u64, call: CallInput) -> u64 {
         if call.clock >= self.window_start(call.now) { count } else { 0 }
     }
 }
@@ -43,27 +43,27 @@ impl Algorithm for FixedWindow {
     }
 
     #[inline(always)]
-    fn check(&self, count: &u64, call: Call) -> Option<(Left, u64)> {
+    fn check(&self, count: &u64, call: CallInput) -> Option<(Remaining, u64)> {
         let count = self.count(*count, call) + u64::from(call.cost);
         let permits = u64::from(self.limit).checked_sub(count)?;
         let more_at = if count == 0 { 0 } else { self.window_end(call.now) };
-        Some((Left { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, count))
+        Some((Remaining { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, count))
     }
 
     #[inline(always)]
-    fn take(&self, count: &mut u64, _: Call, new: u64) {
+    fn take(&self, count: &mut u64, _: CallInput, new: u64) {
         *count = new;
     }
 
-    fn denial(&self, _: &u64, call: Call) -> Denial {
+    fn denial(&self, _: &u64, call: CallInput) -> Denial {
         Denial { policy: 0, limit: self.limit, retry_at: self.window_end(call.now) }
     }
 
-    fn charge(&self, count: &mut u64, call: Call) {
+    fn charge(&self, count: &mut u64, call: CallInput) {
         *count = (self.count(*count, call) + u64::from(call.cost)).min(u32::MAX.into());
     }
 
-    fn give_back(&self, count: &mut u64, call: Call, at_ms: u64, _: Back) -> u32 {
+    fn return_permits(&self, count: &mut u64, call: CallInput, at_ms: u64, _: Back) -> u32 {
         let window = self.window_start(call.now);
         if self.window_start(call.clock) != window || !(window..window + self.window_ms.get()).contains(&at_ms) {
             return 0;

@@ -35,7 +35,7 @@ pub(crate) const MAX_LAG_MS: u64 = 50;
 
 /// What a decision depends on, besides the key's state.
 #[derive(Clone, Copy)]
-pub(crate) struct Call {
+pub(crate) struct CallInput {
     /// Time of the key's last allowed call.
     pub(crate) clock: u64,
     /// Time of this call, not before `clock`.
@@ -46,7 +46,7 @@ pub(crate) struct Call {
 
 /// The permits that remain after a call.
 #[derive(Clone, Copy)]
-pub(crate) struct Left {
+pub(crate) struct Remaining {
     /// Index and limit of the policy with the fewest remaining permits.
     pub(crate) policy: u8,
     pub(crate) limit: u32,
@@ -98,27 +98,27 @@ pub(crate) trait Algorithm {
     fn new_state(&self) -> Self::State;
 
     /// Returns what would remain after the call and the update to apply, or `None` if the call is denied.
-    fn check(&self, state: &Self::State, call: Call) -> Option<(Left, Self::Change)>;
+    fn check(&self, state: &Self::State, call: CallInput) -> Option<(Remaining, Self::Change)>;
 
     /// Applies the update that `check` returned for the same state and call.
-    fn take(&self, state: &mut Self::State, call: Call, change: Self::Change);
+    fn take(&self, state: &mut Self::State, call: CallInput, change: Self::Change);
 
     /// Explains why `check` denies a call.
-    fn denial(&self, state: &Self::State, call: Call) -> Denial;
+    fn denial(&self, state: &Self::State, call: CallInput) -> Denial;
 
     /// Returns what remains at `call.now`, even if usage is above the limit.
-    fn left(&self, state: &Self::State, call: Call) -> Left {
-        self.check(state, Call { cost: 0, ..call }).map(|(left, _)| left).unwrap_or_else(|| {
-            let Denial { policy, limit, retry_at } = self.denial(state, Call { cost: 1, ..call });
-            Left { policy, limit, permits: 0, more_at: retry_at }
+    fn left(&self, state: &Self::State, call: CallInput) -> Remaining {
+        self.check(state, CallInput { cost: 0, ..call }).map(|(left, _)| left).unwrap_or_else(|| {
+            let Denial { policy, limit, retry_at } = self.denial(state, CallInput { cost: 1, ..call });
+            Remaining { policy, limit, permits: 0, more_at: retry_at }
         })
     }
 
     /// Advances the state to `call.now` and adds the cost, which can be 0 or above the limit.
-    fn charge(&self, state: &mut Self::State, call: Call);
+    fn charge(&self, state: &mut Self::State, call: CallInput);
 
     /// Returns permits taken at `at_ms` to the key, to the extent that they still count, and reports how many.
-    fn give_back(&self, state: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32;
+    fn return_permits(&self, state: &mut Self::State, call: CallInput, at_ms: u64, back: Back) -> u32;
 
     /// Returns when the state expires, that is, becomes equivalent to a new state.
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64;

@@ -2,7 +2,7 @@
 //! expires.
 
 use super::grants::{Grant, GrantList, Grants};
-use super::{Algorithm, Back, Call, Denial, Left, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, narrow};
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
@@ -83,12 +83,12 @@ impl SlidingWindow {
 impl<G: GrantList> SlidingWindow<G> {
     /// Returns how many of the oldest grants have expired at `now`.
     #[inline(always)]
-    fn out(&self, log: &Log<G>, now: u64) -> usize {
-        let is_out = |grant: &Grant| grant.time + self.window_ms <= now;
+    fn expired(&self, log: &Log<G>, now: u64) -> usize {
+        let is_expired = |grant: &Grant| grant.time + self.window_ms <= now;
         match (log.grants.get(0), log.grants.get(1)) {
-            (Some(first), _) if !is_out(&first) => 0,
-            (_, Some(second)) if !is_out(&second) => 1,
-            _ => log.grants.partition_point(is_out),
+            (Some(first), _) if !is_expired(&first) => 0,
+            (_, Some(second)) if !is_expired(&second) => 1,
+            _ => log.grants.partition_point(is_expired),
         }
     }
 }
@@ -103,22 +103,22 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
     }
 
     #[inline(always)]
-    fn check(&self, log: &Log<G>, call: Call) -> Option<(Left, u64)> {
-        let out = self.out(log, call.now);
-        let used = u64::from(log.permits_from(out)) + u64::from(call.cost);
+    fn check(&self, log: &Log<G>, call: CallInput) -> Option<(Remaining, u64)> {
+        let expired = self.expired(log, call.now);
+        let used = u64::from(log.permits_from(expired)) + u64::from(call.cost);
         let permits = u64::from(self.limit).checked_sub(used)?;
-        let oldest = log.grants.get(out).map_or(call.now, |grant| grant.time);
+        let oldest = log.grants.get(expired).map_or(call.now, |grant| grant.time);
         let more_at = if used == 0 { 0 } else { oldest + self.window_ms };
-        Some((Left { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, out as u64))
+        Some((Remaining { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, expired as u64))
     }
 
     #[inline(always)]
-    fn take(&self, log: &mut Log<G>, call: Call, out: u64) {
-        log.grants.remove_oldest(usize::try_from(out).unwrap_or(usize::MAX));
+    fn take(&self, log: &mut Log<G>, call: CallInput, expired: u64) {
+        log.grants.remove_oldest(usize::try_from(expired).unwrap_or(usize::MAX));
         log.add(call.now, call.cost);
     }
 
-    fn denial(&self, log: &Log<G>, call: Call) -> Denial {
+    fn denial(&self, log: &Log<G>, call: CallInput) -> Denial {
         // The call is allowed once enough of the oldest grants have expired for its cost to fit.
         let room = self.limit.saturating_sub(call.cost);
         let fits = |grant: &Grant| log.total.wrapping_sub(grant.before) <= room;
@@ -128,8 +128,8 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         Denial { policy: 0, limit: self.limit, retry_at }
     }
 
-    fn charge(&self, log: &mut Log<G>, call: Call) {
-        log.grants.remove_oldest(self.out(log, call.now));
+    fn charge(&self, log: &mut Log<G>, call: CallInput) {
+        log.grants.remove_oldest(self.expired(log, call.now));
         let cost = call.cost.min(u32::MAX - log.permits_from(0));
         if cost == 0 {
             return;
@@ -143,7 +143,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         log.add(call.now, cost);
     }
 
-    fn give_back(&self, log: &mut Log<G>, call: Call, at_ms: u64, _: Back) -> u32 {
+    fn return_permits(&self, log: &mut Log<G>, call: CallInput, at_ms: u64, _: Back) -> u32 {
         let index = log.grants.partition_point(|grant| grant.time < at_ms);
         let is_held = log.grants.get(index).is_some_and(|grant| grant.time == at_ms);
         if !is_held || at_ms + self.window_ms <= call.now {

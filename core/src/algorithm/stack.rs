@@ -1,7 +1,9 @@
 //! Several policies on one key: a call is allowed if every policy allows it, and only then is any charged.
 
 use super::sliding_window::Log;
-use super::{Algorithm, Back, Call, Denial, FixedWindow, GrantList, Grants, Left, Saved, SlidingWindow, TokenBucket};
+use super::{
+    Algorithm, Back, CallInput, Denial, FixedWindow, GrantList, Grants, Remaining, Saved, SlidingWindow, TokenBucket,
+};
 use crate::error::Error;
 use crate::policy::Policy;
 use alloc::vec::Vec;
@@ -25,9 +27,9 @@ impl<A: Algorithm, const N: usize> Stack<A, N> {
 
 /// Picks the policy with the fewest permits. Ties go to the one that regains permits last, and then to the first.
 #[inline(always)]
-fn tighter(earlier: Left, left: Left, index: u8) -> Left {
+fn tighter(earlier: Remaining, left: Remaining, index: u8) -> Remaining {
     let is_tighter = (Reverse(left.permits), left.more_at) > (Reverse(earlier.permits), earlier.more_at);
-    if is_tighter { Left { policy: index, ..left } } else { earlier }
+    if is_tighter { Remaining { policy: index, ..left } } else { earlier }
 }
 
 impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
@@ -39,7 +41,7 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
     }
 
     #[inline(always)]
-    fn check(&self, states: &Self::State, call: Call) -> Option<(Left, Self::Change)> {
+    fn check(&self, states: &Self::State, call: CallInput) -> Option<(Remaining, Self::Change)> {
         let (mut tightest, first) = self.policies[0].check(&states[0], call)?;
         let mut changes = [first; N];
         for (index, change) in (0..).zip(&mut changes).skip(1) {
@@ -51,32 +53,33 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
     }
 
     #[inline(always)]
-    fn take(&self, states: &mut Self::State, call: Call, changes: Self::Change) {
+    fn take(&self, states: &mut Self::State, call: CallInput, changes: Self::Change) {
         for ((policy, state), change) in self.policies.iter().zip(states).zip(changes) {
             policy.take(state, call, change);
         }
     }
 
     /// Reports the policy with the longest wait. Ties go to the first.
-    fn denial(&self, states: &Self::State, call: Call) -> Denial {
+    fn denial(&self, states: &Self::State, call: CallInput) -> Denial {
         let denials = self.each(states).filter(|(_, policy, state)| policy.check(state, call).is_none());
         let denials = denials.map(|(index, policy, state)| Denial { policy: index, ..policy.denial(state, call) });
         let longest = denials.reduce(|a, b| if b.retry_at > a.retry_at { b } else { a });
         longest.unwrap_or(Denial { policy: 0, limit: self.limit(), retry_at: call.now })
     }
 
-    fn left(&self, states: &Self::State, call: Call) -> Left {
+    fn left(&self, states: &Self::State, call: CallInput) -> Remaining {
         let first = self.policies[0].left(&states[0], call);
         let others = self.each(states).skip(1);
         others.fold(first, |tightest, (index, policy, state)| tighter(tightest, policy.left(state, call), index))
     }
 
-    fn charge(&self, states: &mut Self::State, call: Call) {
+    fn charge(&self, states: &mut Self::State, call: CallInput) {
         self.policies.iter().zip(states).for_each(|(policy, state)| policy.charge(state, call));
     }
 
-    fn give_back(&self, states: &mut Self::State, call: Call, at_ms: u64, back: Back) -> u32 {
-        let each = self.policies.iter().zip(states).map(|(policy, state)| policy.give_back(state, call, at_ms, back));
+    fn return_permits(&self, states: &mut Self::State, call: CallInput, at_ms: u64, back: Back) -> u32 {
+        let each =
+            self.policies.iter().zip(states).map(|(policy, state)| policy.return_permits(state, call, at_ms, back));
         each.max().unwrap_or(0)
     }
 
@@ -175,7 +178,7 @@ impl Any {
 }
 
 /// Implements [`Algorithm`] for an enum by delegating to each variant, with its part of the state.
-macro_rules! pass_on {
+macro_rules! delegate {
     ($name:ident $(<$list:ident>)?, $state:ty, { $($variant:ident .$part:tt),* }) => {
         impl$(<$list: GrantList>)? Algorithm for $name$(<$list>)? {
             type State = $state;
@@ -189,26 +192,26 @@ macro_rules! pass_on {
 
             #[cfg_attr(feature = "std", inline(always))]
             #[cfg_attr(not(feature = "std"), inline(never))]
-            fn check(&self, state: &$state, call: Call) -> Option<(Left, u64)> {
+            fn check(&self, state: &$state, call: CallInput) -> Option<(Remaining, u64)> {
                 match self { $($name::$variant(policy) => policy.check(&state.$part, call)),* }
             }
 
             #[cfg_attr(feature = "std", inline(always))]
             #[cfg_attr(not(feature = "std"), inline(never))]
-            fn take(&self, state: &mut $state, call: Call, change: u64) {
+            fn take(&self, state: &mut $state, call: CallInput, change: u64) {
                 match self { $($name::$variant(policy) => policy.take(&mut state.$part, call, change)),* }
             }
 
-            fn denial(&self, state: &$state, call: Call) -> Denial {
+            fn denial(&self, state: &$state, call: CallInput) -> Denial {
                 match self { $($name::$variant(policy) => policy.denial(&state.$part, call)),* }
             }
 
-            fn charge(&self, state: &mut $state, call: Call) {
+            fn charge(&self, state: &mut $state, call: CallInput) {
                 match self { $($name::$variant(policy) => policy.charge(&mut state.$part, call)),* }
             }
 
-            fn give_back(&self, state: &mut $state, call: Call, at_ms: u64, back: Back) -> u32 {
-                match self { $($name::$variant(policy) => policy.give_back(&mut state.$part, call, at_ms, back)),* }
+            fn return_permits(&self, state: &mut $state, call: CallInput, at_ms: u64, back: Back) -> u32 {
+                match self { $($name::$variant(policy) => policy.return_permits(&mut state.$part, call, at_ms, back)),* }
             }
 
             fn ends_at(&self, state: &$state, clock: u64) -> u64 {
@@ -247,5 +250,5 @@ macro_rules! pass_on {
         }
     };
 }
-pass_on!(Counter, (u64,), { Fixed.0, Bucket.0 });
-pass_on!(Any<G>, ((u64,), Log<G>), { Counter.0, Sliding.1 });
+delegate!(Counter, (u64,), { Fixed.0, Bucket.0 });
+delegate!(Any<G>, ((u64,), Log<G>), { Counter.0, Sliding.1 });

@@ -4,7 +4,7 @@
 //! adds `refill` units. A key stores its bucket's deficit, which a charge can push beyond the capacity.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Back, Call, Denial, Left, MAX_LAG_MS, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, narrow};
 use alloc::vec::Vec;
 
 /// The maximum capacity and the maximum deficit of a bucket, in units.
@@ -44,7 +44,7 @@ impl TokenBucket {
 
     /// Returns the units that are missing at `call.now`.
     #[inline(always)]
-    fn missing(&self, missing: u64, call: Call) -> u64 {
+    fn missing(&self, missing: u64, call: CallInput) -> u64 {
         self.refilled(missing, call.now - call.clock)
     }
 }
@@ -60,30 +60,30 @@ impl Algorithm for TokenBucket {
     }
 
     #[inline(always)]
-    fn check(&self, missing: &u64, call: Call) -> Option<(Left, u64)> {
+    fn check(&self, missing: &u64, call: CallInput) -> Option<(Remaining, u64)> {
         let missing = self.missing(*missing, call) + self.units(call.cost);
         let level = self.full.checked_sub(missing)?;
         let permits = self.period_ms.divide(level);
         let to_next = (permits + 1) * self.period_ms.get() - level;
         let more_at = if missing == 0 { 0 } else { call.now + self.refill.divide_up(to_next) };
-        Some((Left { policy: 0, limit: self.capacity, permits: narrow(permits), more_at }, missing))
+        Some((Remaining { policy: 0, limit: self.capacity, permits: narrow(permits), more_at }, missing))
     }
 
     #[inline(always)]
-    fn take(&self, missing: &mut u64, _: Call, new: u64) {
+    fn take(&self, missing: &mut u64, _: CallInput, new: u64) {
         *missing = new;
     }
 
-    fn denial(&self, missing: &u64, call: Call) -> Denial {
+    fn denial(&self, missing: &u64, call: CallInput) -> Denial {
         let too_many = self.missing(*missing, call) + self.units(call.cost) - self.full;
         Denial { policy: 0, limit: self.capacity, retry_at: call.now + self.refill.divide_up(too_many) }
     }
 
-    fn charge(&self, missing: &mut u64, call: Call) {
+    fn charge(&self, missing: &mut u64, call: CallInput) {
         *missing = (self.missing(*missing, call) + self.bounded_units(call.cost)).min(MAX_UNITS);
     }
 
-    fn give_back(&self, missing: &mut u64, call: Call, at_ms: u64, back: Back) -> u32 {
+    fn return_permits(&self, missing: &mut u64, call: CallInput, at_ms: u64, back: Back) -> u32 {
         let elapsed_ms = if back == Back::Refund { call.now.saturating_sub(at_ms) } else { 0 };
         let rise = self.refilled(self.bounded_units(call.cost), elapsed_ms).min(self.missing(*missing, call));
         *missing -= rise;

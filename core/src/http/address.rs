@@ -170,7 +170,7 @@ impl AddressKey {
 
     #[inline(never)]
     fn push_network(&mut self, mut octets: [u8; 16], prefix: u8) {
-        ip::cut(&mut octets, prefix.into());
+        ip::mask(&mut octets, prefix.into());
         self.push_groups(octets);
         if prefix < 128 {
             self.push(b'/');

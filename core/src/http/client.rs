@@ -2,7 +2,7 @@
 
 use super::address::{Address, AddressKey};
 use super::forwarded;
-use super::header::{BLANKS, trim};
+use super::header::{WHITESPACE, trim};
 use super::network::Network;
 use crate::error::{Error, Field};
 use alloc::borrow::Cow;
@@ -163,7 +163,7 @@ impl ByIp {
     /// Visits the forwarding header's entries from right to left until `visit` returns false. An invalid address is
     /// passed as `None`. Empty list elements are skipped (RFC 9110, section 5.6.1.2).
     fn each_entry(&self, lines: &[&[u8]], mut visit: impl FnMut(Option<Address>) -> bool) {
-        let parse = |entry: &[u8]| Address::parse(trim(entry, BLANKS));
+        let parse = |entry: &[u8]| Address::parse(trim(entry, WHITESPACE));
         if self.field == "forwarded" {
             let joined = match lines {
                 [line] => Cow::Borrowed(*line),
@@ -172,7 +172,7 @@ impl ByIp {
             let _ = forwarded::nodes(&joined).all(|node| visit(node.and_then(|node| parse(&node))));
         } else {
             let entries = lines.iter().rev().flat_map(|line| line.rsplit(|byte| *byte == b','));
-            let _ = entries.filter(|entry| !trim(entry, BLANKS).is_empty()).all(|entry| visit(parse(entry)));
+            let _ = entries.filter(|entry| !trim(entry, WHITESPACE).is_empty()).all(|entry| visit(parse(entry)));
         }
     }
 

@@ -137,9 +137,10 @@ pub struct ResponseParts<'a> {
 pub fn respond<'a>(limits: &[AttachedLimit<'a>], accept: &[&[u8]]) -> ResponseParts<'a> {
     let limits = named(limits);
     let mut fields = Vec::with_capacity(4);
-    write_fields(&limits, |name, value| fields.push((name, text(value))));
+    write_headers(&limits, |name, value| fields.push((name, text(value))));
     let last = limits.iter().rev().find_map(|limit| Some((limit, limit.decision?)));
-    let refusal = last.and_then(|(limit, decision)| limit.terms.refusal_by(limit.name(decision), decision, accept));
+    let refusal =
+        last.and_then(|(limit, decision)| limit.terms.denial_response(limit.name(decision), decision, accept));
     ResponseParts { fields, refusal, warning: limits.iter().find_map(NamedLimit::warning) }
 }
 
@@ -156,8 +157,8 @@ pub fn respond<'a>(limits: &[AttachedLimit<'a>], accept: &[&[u8]]) -> ResponsePa
 /// let limiter: Limiter = "1/hour; 9/day".parse()?;
 /// let terms = Terms::new(limiter.policies(), &TermsOptions::default())?;
 /// limiter.check_at("ada", 0, 1)?;
-/// let refused = limiter.check_at("ada", 1, 1)?;
-/// assert_eq!(fields(&[AttachedLimit::new(&terms, &refused)]), [
+/// let denied = limiter.check_at("ada", 1, 1)?;
+/// assert_eq!(fields(&[AttachedLimit::new(&terms, &denied)]), [
 ///     ("ratelimit-policy", "\"default-0\";q=1;w=3600, \"default-1\";q=9;w=86400".into()),
 ///     ("ratelimit", "\"default-0\";a=0;w=3600;r=0;t=3600".into()),
 ///     ("retry-after", "3600".into()),
@@ -182,8 +183,8 @@ fn text(value: Cow<'_, [u8]>) -> Cow<'_, str> {
 /// Calls `write` with the name and value of each header that [`fields`] would return. Values are printable ASCII.
 pub fn each_field<'a>(limits: &[AttachedLimit<'a>], write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
     match limits {
-        [limit] => write_fields_of_one(limit, write),
-        limits => write_fields(&named(limits), write),
+        [limit] => write_headers_of_one(limit, write),
+        limits => write_headers(&named(limits), write),
     }
 }
 
@@ -246,7 +247,7 @@ impl<'a> NamedLimit<'a> {
     }
 }
 
-fn write_fields<'a>(limits: &[NamedLimit<'a>], mut write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
+fn write_headers<'a>(limits: &[NamedLimit<'a>], mut write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
     let (mut policies, mut items, mut legacy, mut last) = (None, None, None, None);
     for limit in limits {
         let Some(decision) = limit.decision else { continue };
@@ -273,7 +274,7 @@ fn write_fields<'a>(limits: &[NamedLimit<'a>], mut write: impl FnMut(&'static st
 }
 
 /// Writes the headers for a single limit. This is the common case, so it avoids building lists.
-fn write_fields_of_one<'a>(limit: &AttachedLimit<'a>, mut write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
+fn write_headers_of_one<'a>(limit: &AttachedLimit<'a>, mut write: impl FnMut(&'static str, Cow<'a, [u8]>)) {
     let (terms, Some(decision)) = (limit.terms, limit.decision) else { return };
     let is_known = is_known(decision);
     if terms.style != FieldStyle::Off {
@@ -299,7 +300,7 @@ fn write_others<'a>(
         write_legacy(decision, write);
     }
     if let Some(decision) = last.filter(|decision| !decision.is_allowed()) {
-        write_refusal(decision, write);
+        write_denial_headers(decision, write);
     }
 }
 
@@ -323,7 +324,7 @@ fn write_legacy<'a>(decision: &Decision, write: &mut impl FnMut(&'static str, Co
     }
 }
 
-fn write_refusal<'a>(decision: &Decision, write: &mut impl FnMut(&'static str, Cow<'a, [u8]>)) {
+fn write_denial_headers<'a>(decision: &Decision, write: &mut impl FnMut(&'static str, Cow<'a, [u8]>)) {
     if let Some(wait) = wait_seconds(decision) {
         write("retry-after", number(wait));
     }

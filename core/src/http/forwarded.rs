@@ -1,12 +1,12 @@
 //! The `Forwarded` header (RFC 7239), parsed from the right.
 
-use super::header::{BLANKS, trim};
+use super::header::{WHITESPACE, trim};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 /// Returns each element's node, the rightmost first; none for an element without one. Empty elements are left out.
 pub(super) fn nodes(field: &[u8]) -> impl Iterator<Item = Option<Cow<'_, [u8]>>> {
-    Elements { rest: Some(field) }.filter(|element| !trim(element, BLANKS).is_empty()).map(node)
+    Elements { rest: Some(field) }.filter(|element| !trim(element, WHITESPACE).is_empty()).map(node)
 }
 
 /// Splits the header at unquoted commas, from right to left. Client-supplied input on the left, such as an unterminated
@@ -48,7 +48,7 @@ fn node(element: &[u8]) -> Option<Cow<'_, [u8]>> {
     while let Some(pairs) = rest {
         let end = pair_end(pairs);
         rest = pairs.get(end + 1..);
-        let pair = trim(&pairs[..end], BLANKS);
+        let pair = trim(&pairs[..end], WHITESPACE);
         let Some(value) = pair.get(..4).filter(|name| name.eq_ignore_ascii_case(b"for=")).map(|_| &pair[4..]) else {
             continue;
         };

@@ -49,7 +49,7 @@ pub fn join(parts: &[Option<&[u8]>]) -> Option<Key> {
 }
 
 /// Whitespace between list elements. Line breaks occur only in folded lines.
-pub(super) const BLANKS: &[u8] = b" \t\r\n";
+pub(super) const WHITESPACE: &[u8] = b" \t\r\n";
 
 /// Removes these bytes from both ends.
 pub(super) fn trim<'a>(text: &'a [u8], blanks: &[u8]) -> &'a [u8] {

@@ -77,7 +77,7 @@ fn ipv6(text: &[u8]) -> Option<[u8; 16]> {
 }
 
 /// Sets all bits after the first `length` to zero.
-pub(super) fn cut(octets: &mut [u8], length: usize) {
+pub(super) fn mask(octets: &mut [u8], length: usize) {
     for (index, octet) in octets.iter_mut().enumerate() {
         let kept = length.saturating_sub(8 * index).min(8);
         *octet &= !(u16::from(u8::MAX) >> kept).to_be_bytes()[1];
@@ -86,7 +86,7 @@ pub(super) fn cut(octets: &mut [u8], length: usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::{cut, read};
+    use super::{mask, read};
     use alloc::string::String;
     use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
     use proptest::prelude::*;
@@ -121,7 +121,7 @@ mod tests {
         #[test]
         fn a_cut_keeps_the_first_bits(bits: u128, length in 0..=128_u32) {
             let mut octets = bits.to_be_bytes();
-            cut(&mut octets, length as usize);
+            mask(&mut octets, length as usize);
             let kept = u128::MAX.checked_shl(128 - length).unwrap_or(0);
             prop_assert_eq!(u128::from_be_bytes(octets), bits & kept);
         }

@@ -28,7 +28,7 @@ impl Network {
         let written = ip::read(host)?;
         let bits = if written.is_ipv4() { 32 } else { 128 };
         let length = length.unwrap_or(bits);
-        if length > bits || cut(written, length) != written {
+        if length > bits || mask(written, length) != written {
             return None;
         }
         // If the whole network is IPv4 written as IPv6, it is an IPv4 network.
@@ -41,21 +41,21 @@ impl Network {
     }
 
     pub(super) fn contains(&self, address: Address) -> bool {
-        cut(address.ip(), self.length) == self.start
+        mask(address.ip(), self.length) == self.start
     }
 }
 
 /// Sets all bits of an address after the first `length` to zero.
-fn cut(address: IpAddr, length: usize) -> IpAddr {
+fn mask(address: IpAddr, length: usize) -> IpAddr {
     match address {
         IpAddr::V4(address) => {
             let mut octets = address.octets();
-            ip::cut(&mut octets, length);
+            ip::mask(&mut octets, length);
             octets.into()
         }
         IpAddr::V6(address) => {
             let mut octets = address.octets();
-            ip::cut(&mut octets, length);
+            ip::mask(&mut octets, length);
             octets.into()
         }
     }

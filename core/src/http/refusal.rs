@@ -76,11 +76,11 @@ impl Terms {
     /// ```
     #[must_use]
     pub fn refusal(&self, decision: &Decision, accept: &[&[u8]]) -> Option<Refusal> {
-        self.refusal_by(of_policy(&self.shown, decision), decision, accept)
+        self.denial_response(of_policy(&self.shown, decision), decision, accept)
     }
 
     /// Builds the denial response for the policy shown under this quoted name.
-    pub(super) fn refusal_by(&self, quoted: &str, decision: &Decision, accept: &[&[u8]]) -> Option<Refusal> {
+    pub(super) fn denial_response(&self, quoted: &str, decision: &Decision, accept: &[&[u8]]) -> Option<Refusal> {
         let again = || match wait_seconds(decision).unwrap_or_default() {
             1 => String::from("Try again in 1 second."),
             seconds => ["Try again in ", Decimal::of(seconds).as_str(), " seconds."].concat(),

@@ -33,7 +33,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Policy>, Error> {
     let mut parts = Vec::new();
     loop {
         parts.push(Part::read(&mut tokens)?);
-        if !tokens.take(Token::Sign(b';')) {
+        if !tokens.take(Token::Symbol(b';')) {
             break;
         }
     }
@@ -122,14 +122,14 @@ impl<'a> Part<'a> {
             tokens.expected(if algorithm.is_some() { advice::number(rest) } else { advice::limit(rest, tokens.text) })
         })?;
         let algorithm = algorithm.unwrap_or(Algorithm::Fixed);
-        let refill = match algorithm == Algorithm::Bucket && tokens.take(Token::Sign(b'+')) {
+        let refill = match algorithm == Algorithm::Bucket && tokens.take(Token::Symbol(b'+')) {
             true => Some(tokens.number().ok_or_else(|| tokens.expected("a number"))?),
             false => None,
         };
         let per = tokens.word().is_some_and(|word| word.eq_ignore_ascii_case("per"));
         if per {
             tokens.advance();
-        } else if !tokens.take(Token::Sign(b'/')) {
+        } else if !tokens.take(Token::Symbol(b'/')) {
             let sum = algorithm == Algorithm::Bucket && refill.is_none();
             return Err(tokens.expected(advice::per(tokens.rest(), sum)));
         }
@@ -196,7 +196,7 @@ fn unit_ms(word: &str) -> Option<u64> {
 enum Token<'a> {
     Number(&'a str),
     Word(&'a str),
-    Sign(u8),
+    Symbol(u8),
     Other,
     End,
 }
@@ -234,7 +234,7 @@ impl<'a> Tokens<'a> {
             }
             Some(&byte @ (b'/' | b'+' | b';')) => {
                 self.end += 1;
-                Token::Sign(byte)
+                Token::Symbol(byte)
             }
             Some(_) => Token::Other, // Never taken, so never passed.
         };

@@ -88,7 +88,7 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
 
     /// Refunds or releases a decision's permits, and returns how many.
     pub fn give_back(&mut self, decision: &Decision, now_ms: u64, back: Back) -> u32 {
-        self.entry(now_ms, 0).give_back(decision, back)
+        self.entry(now_ms, 0).return_permits(decision, back)
     }
 
     /// Returns when the state expires and its record can be deleted.

@@ -42,12 +42,12 @@ impl<A: Algorithm> Table<A> {
     }
 
     /// Refunds or releases a decision's permits, and returns how many.
-    pub(crate) fn give_back(&self, key: KeyRef<'_>, now_ms: u64, decision: &Decision, back: Back) -> u32 {
-        self.sweeper.forget_first_end();
-        in_rows!(self.give_back_in(key, now_ms, decision, back))
+    pub(crate) fn return_permits(&self, key: KeyRef<'_>, now_ms: u64, decision: &Decision, back: Back) -> u32 {
+        self.sweeper.invalidate_first_expiry();
+        in_rows!(self.return_permits_in(key, now_ms, decision, back))
     }
 
-    fn give_back_in<const N: usize>(
+    fn return_permits_in<const N: usize>(
         &self,
         rows: &Rows<A::State, N>,
         key: RowKey<'_>,
@@ -61,13 +61,13 @@ impl<A: Algorithm> Table<A> {
         self.sweep_stripe(&mut stripe);
         stripe.find(hash, &key).map_or(0, |row| {
             let mut clock = row.clock();
-            self.entry(&mut row.state, &mut clock, now_ms).give_back(decision, back)
+            self.entry(&mut row.state, &mut clock, now_ms).return_permits(decision, back)
         })
     }
 
     /// Deletes a key, and returns whether it had a row.
     pub(crate) fn reset(&self, key: KeyRef<'_>) -> bool {
-        self.sweeper.forget_first_end();
+        self.sweeper.invalidate_first_expiry();
         in_rows!(self.reset_in(key))
     }
 
@@ -138,15 +138,15 @@ impl<A: Algorithm> Table<A> {
         if self.sweeper.is_finished(sweep) {
             return (0, 0);
         }
-        let (mut removed, mut first_end) = (0, u64::MAX);
+        let (mut removed, mut first_expiry) = (0, u64::MAX);
         for_each_size!(self, rows => {
             for mut stripe in rows.stripes().map(Lock::lock) {
                 removed += self.sweep_stripe(&mut stripe);
-                first_end = first_end.min(stripe.earliest_end);
+                first_expiry = first_expiry.min(stripe.earliest_expiry);
             }
         });
         self.sweeper.set_finished(sweep);
-        (removed, first_end)
+        (removed, first_expiry)
     }
 
     /// Tries to remove rows from a full table; returns whether there is room now.
@@ -154,8 +154,8 @@ impl<A: Algorithm> Table<A> {
         self.finish_sweep();
         if self.row_count.is_full() && now_ms >= self.sweeper.full_until() {
             self.sweeper.begin(now_ms);
-            let (_, first_end) = self.finish_sweep();
-            self.sweeper.set_full_until(now_ms, if self.row_count.is_full() { first_end } else { 0 });
+            let (_, first_expiry) = self.finish_sweep();
+            self.sweeper.set_full_until(now_ms, if self.row_count.is_full() { first_expiry } else { 0 });
         }
         self.offer_room();
         !self.row_count.is_full()

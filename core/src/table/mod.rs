@@ -102,7 +102,7 @@ impl<A: Algorithm> Deref for Table<A> {
 macro_rules! in_rows {
     ($table:ident.$call:ident($key:expr $(, $argument:expr)*)) => {{
         let key = RowKey::new($key);
-        if key.len() <= crate::key::MAX_WHOLE {
+        if key.len() <= crate::key::MAX_INLINE_BYTES {
             in_size!($table.$call(key $(, $argument)*))
         } else {
             in_size!($table.$call(key.digest().key() $(, $argument)*))
@@ -220,14 +220,14 @@ impl<A: Algorithm> Table<A> {
     #[inline(always)]
     fn now_ms(&self, time: Time) -> u64 {
         let now_ms = if self.needs_precise_time { time.precise_ms() } else { time.coarse_ms() };
-        if self.sweeper.is_wanted(now_ms) { self.attend(time) } else { now_ms }
+        if self.sweeper.is_due(now_ms) { self.maintain(time) } else { now_ms }
     }
 
     #[cold]
     #[inline(never)]
-    fn attend(&self, time: Time) -> u64 {
+    fn maintain(&self, time: Time) -> u64 {
         let next_end = |now| if self.needs_precise_time { u64::MAX } else { self.algorithm.next_end(now) };
-        let now_ms = self.sweeper.attend(time, next_end);
+        let now_ms = self.sweeper.maintain(time, next_end);
         self.continue_sweep();
         now_ms
     }

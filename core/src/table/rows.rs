@@ -1,7 +1,7 @@
 //! The rows of one key size class, in independently locked stripes.
 
 use super::stripe_index::StripeIndex;
-use crate::algorithm::{Algorithm, Call, KeyClock, Left};
+use crate::algorithm::{Algorithm, CallInput, KeyClock, Remaining};
 use crate::hash::Seed;
 use crate::key::{StoredKey, TAG_BITS};
 use crate::sync::{Lock, Once};
@@ -43,7 +43,7 @@ pub(super) struct Stripe<S, const N: usize> {
     cursor: usize,
     left: usize,
     /// The earliest expiry among the rows that the sweep kept.
-    pub(super) earliest_end: u64,
+    pub(super) earliest_expiry: u64,
     /// Whether the last sweep left much more room than rows.
     was_sparse: bool,
     table: HashTable<Row<S, N>>,
@@ -98,14 +98,19 @@ impl<S, const N: usize> Row<S, N> {
     /// Returns the algorithm's input at `now`, or at the row's clock if that is later. `None` if the clock marks a
     /// block.
     #[inline(always)]
-    pub(super) fn call(&self, now: u64, cost: u32) -> Option<Call> {
+    pub(super) fn call(&self, now: u64, cost: u32) -> Option<CallInput> {
         let clock = self.clock_and_tag >> TAG_BITS;
-        Some(Call { clock, now: if clock > now { ahead(clock)? } else { now }, cost })
+        Some(CallInput { clock, now: if clock > now { ahead(clock)? } else { now }, cost })
     }
 
     /// Returns what is left if the call is allowed. Takes the permits if `take` says so.
     #[inline(always)]
-    pub(super) fn allow<A: Algorithm<State = S>>(&mut self, algorithm: &A, call: Call, take: bool) -> Option<Left> {
+    pub(super) fn allow<A: Algorithm<State = S>>(
+        &mut self,
+        algorithm: &A,
+        call: CallInput,
+        take: bool,
+    ) -> Option<Remaining> {
         let (left, change) = algorithm.check(&self.state, call)?;
         if take {
             algorithm.take(&mut self.state, call, change);
@@ -169,7 +174,7 @@ impl<S, const N: usize> Stripe<S, N> {
             sweeping: 0,
             cursor: 0,
             left: 0,
-            earliest_end: 0,
+            earliest_expiry: 0,
             was_sparse: false,
             table: HashTable::new(),
         }
@@ -228,7 +233,7 @@ impl<S, const N: usize> Stripe<S, N> {
     /// every window would regrow the table each time.
     pub(super) fn sweep<A: Algorithm<State = S>>(&mut self, algorithm: &A, sweep: Sweep, seed: &Seed) -> u64 {
         if !self.is_sweeping() {
-            (self.sweeping, self.left, self.earliest_end) = (sweep.number, self.table.num_buckets(), u64::MAX);
+            (self.sweeping, self.left, self.earliest_expiry) = (sweep.number, self.table.num_buckets(), u64::MAX);
         }
         let mut removed = 0;
         for _ in 0..self.left.min(SLICE) {
@@ -241,7 +246,7 @@ impl<S, const N: usize> Stripe<S, N> {
                     entry.remove();
                     removed += 1;
                 } else {
-                    self.earliest_end = self.earliest_end.min(ends_at);
+                    self.earliest_expiry = self.earliest_expiry.min(ends_at);
                 }
             }
             self.cursor += 1;

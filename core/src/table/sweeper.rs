@@ -13,7 +13,7 @@ const MAX_INTERVAL_MS: u64 = 60_000;
 
 pub(super) struct Sweeper {
     /// When calls next have maintenance to do: `next_event`, or 0 while a sweep is in progress.
-    wanted_from: AtomicU64,
+    due_from: AtomicU64,
     /// The next time at which a sweep falls due or a fixed window ends. 0 until the first call.
     next_event: AtomicU64,
     /// Greatest time at which a sweep has begun. No call is decided at an earlier time.
@@ -37,7 +37,7 @@ impl Sweeper {
     pub(super) fn new(period_ms: u64) -> Sweeper {
         let zero = || AtomicU64::new(0);
         Sweeper {
-            wanted_from: zero(),
+            due_from: zero(),
             next_event: zero(),
             time: zero(),
             number: zero(),
@@ -60,16 +60,16 @@ impl Sweeper {
         next(self.period_ms.max(MIN_INTERVAL_MS)).min(next(self.interval_ms()))
     }
 
-    /// Returns whether a call must run [`attend`](Sweeper::attend), allowing for the coarse clock's lag.
+    /// Returns whether a call must run [`maintain`](Sweeper::maintain), allowing for the coarse clock's lag.
     #[inline(always)]
-    pub(super) fn is_wanted(&self, coarse_ms: u64) -> bool {
-        coarse_ms + MAX_LAG_MS >= self.wanted_from.load(Ordering::Relaxed)
+    pub(super) fn is_due(&self, coarse_ms: u64) -> bool {
+        coarse_ms + MAX_LAG_MS >= self.due_from.load(Ordering::Relaxed)
     }
 
     /// Begins a sweep if one is due; returns the exact time. `next_end` returns when the next window ends.
     #[cold]
     #[inline(never)]
-    pub(super) fn attend(&self, time: Time, next_end: impl Fn(u64) -> u64) -> u64 {
+    pub(super) fn maintain(&self, time: Time, next_end: impl Fn(u64) -> u64) -> u64 {
         let now_ms = time.synchronized_ms();
         if now_ms >= self.next_event.load(Ordering::Relaxed) {
             let mut next_sweep = self.next_sweep.lock();
@@ -80,7 +80,7 @@ impl Sweeper {
                 *next_sweep = self.next_sweep_after(now_ms);
             }
             self.next_event.store(next_end(now_ms).min(*next_sweep), Ordering::Relaxed);
-            self.update_wanted();
+            self.update_due();
         }
         now_ms
     }
@@ -89,12 +89,12 @@ impl Sweeper {
     pub(super) fn begin(&self, now_ms: u64) {
         self.time.fetch_max(now_ms, Ordering::Relaxed);
         self.number.fetch_add(1, Ordering::Release);
-        self.update_wanted();
+        self.update_due();
     }
 
-    fn update_wanted(&self) {
+    fn update_due(&self) {
         let next_event = self.next_event.load(Ordering::Relaxed);
-        self.wanted_from.store(if self.is_finished(self.sweep()) { next_event } else { 0 }, Ordering::Relaxed);
+        self.due_from.store(if self.is_finished(self.sweep()) { next_event } else { 0 }, Ordering::Relaxed);
     }
 
     /// Returns the latest sweep.
@@ -115,7 +115,7 @@ impl Sweeper {
 
     pub(super) fn set_finished(&self, sweep: Sweep) {
         self.finished.fetch_max(sweep.number, Ordering::Relaxed);
-        self.update_wanted();
+        self.update_due();
     }
 
     /// Returns the earliest time at which a new key that finds the table full starts a sweep; 0 means immediately.
@@ -127,13 +127,13 @@ impl Sweeper {
     }
 
     /// Records a sweep of a full table, with the earliest expiry among the remaining rows, or 0 if there is room.
-    pub(super) fn set_full_until(&self, now_ms: u64, first_end: u64) {
-        self.full_until.store(first_end, Ordering::Relaxed);
+    pub(super) fn set_full_until(&self, now_ms: u64, first_expiry: u64) {
+        self.full_until.store(first_expiry, Ordering::Relaxed);
         self.full_pause_until.store(now_ms + MIN_INTERVAL_MS, Ordering::Relaxed);
     }
 
     /// Records that a row may now expire earlier than the last sweep saw.
-    pub(super) fn forget_first_end(&self) {
+    pub(super) fn invalidate_first_expiry(&self) {
         self.full_until.store(0, Ordering::Relaxed);
     }
 
@@ -141,7 +141,7 @@ impl Sweeper {
     pub(super) fn clear(&self) {
         let mut next_sweep = self.next_sweep.lock();
         *next_sweep = 0;
-        for time in [&self.wanted_from, &self.next_event, &self.time, &self.full_pause_until, &self.full_until] {
+        for time in [&self.due_from, &self.next_event, &self.time, &self.full_pause_until, &self.full_until] {
             time.store(0, Ordering::Relaxed);
         }
     }

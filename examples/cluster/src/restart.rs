@@ -16,7 +16,7 @@ use tokio::time::sleep;
 #[derive(Default)]
 struct Counts {
     allowed: AtomicU32,
-    refused: AtomicU32,
+    denied: AtomicU32,
 }
 
 #[expect(clippy::print_stdout, reason = "it shows what happens")]
@@ -49,7 +49,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
                 // A restarting process refuses the connection; the next request goes to another one.
                 match request(&visitors[turn % 3]).await {
                     Ok(200) => _ = counts.allowed.fetch_add(1, Ordering::Relaxed),
-                    Ok(429) => _ = counts.refused.fetch_add(1, Ordering::Relaxed),
+                    Ok(429) => _ = counts.denied.fetch_add(1, Ordering::Relaxed),
                     _ => {}
                 }
                 sleep(Duration::from_millis(15)).await;
@@ -65,13 +65,13 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         println!("restarted service {}: {} requests allowed", number + 1, counts.allowed.load(Ordering::Relaxed));
     }
     // Continue well past the limit, to show that no extra request is allowed.
-    while counts.refused.load(Ordering::Relaxed) < 500 {
+    while counts.denied.load(Ordering::Relaxed) < 500 {
         sleep(Duration::from_millis(100)).await;
     }
     is_over.store(true, Ordering::Relaxed);
     load.join_all().await;
     let allowed = counts.allowed.load(Ordering::Relaxed);
-    println!("{allowed} requests allowed, {} refused", counts.refused.load(Ordering::Relaxed));
+    println!("{allowed} requests allowed, {} refused", counts.denied.load(Ordering::Relaxed));
     if allowed == 1_000 { Ok(()) } else { Err("the services did not keep the limit".into()) }
 }
 
@@ -79,7 +79,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
 async fn request(address: &str) -> Result<u16, Box<dyn Error + Send + Sync>> {
     let mut connection = TcpStream::connect(address).await?;
     connection.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).await?;
-    Ok(answer.split(' ').nth(1).ok_or("no status")?.parse()?)
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await?;
+    Ok(response.split(' ').nth(1).ok_or("no status")?.parse()?)
 }

@@ -5,20 +5,20 @@ use std::time::Duration;
 
 /// A policy's parameters, with durations in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Numbers {
+pub(super) enum PolicyParams {
     Fixed { limit: u64, window_ms: u64 },
     Bucket { capacity: u64, refill: u64, period_ms: u64 },
     Sliding { limit: u64, window_ms: u64 },
 }
 
-impl Numbers {
-    pub(super) fn of(policy: &Policy) -> Numbers {
+impl PolicyParams {
+    pub(super) fn of(policy: &Policy) -> PolicyParams {
         let ms = |length: Duration| u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         match *policy {
-            Policy::FixedWindow { limit, window } => Numbers::Fixed { limit, window_ms: ms(window) },
-            Policy::SlidingWindow { limit, window } => Numbers::Sliding { limit, window_ms: ms(window) },
+            Policy::FixedWindow { limit, window } => PolicyParams::Fixed { limit, window_ms: ms(window) },
+            Policy::SlidingWindow { limit, window } => PolicyParams::Sliding { limit, window_ms: ms(window) },
             Policy::TokenBucket { capacity, refill, refill_period } => {
-                Numbers::Bucket { capacity, refill, period_ms: ms(refill_period) }
+                PolicyParams::Bucket { capacity, refill, period_ms: ms(refill_period) }
             }
         }
     }
@@ -26,25 +26,25 @@ impl Numbers {
     /// Returns how many permits an unused key can take at one time. That is also the greatest cost of a request.
     pub(super) fn burst(self) -> u64 {
         match self {
-            Numbers::Fixed { limit, .. } | Numbers::Sliding { limit, .. } => limit,
-            Numbers::Bucket { capacity, .. } => capacity,
+            PolicyParams::Fixed { limit, .. } | PolicyParams::Sliding { limit, .. } => limit,
+            PolicyParams::Bucket { capacity, .. } => capacity,
         }
     }
 
     /// Returns the window or the refill period.
     pub(super) fn span_ms(self) -> u64 {
         match self {
-            Numbers::Fixed { window_ms, .. } | Numbers::Sliding { window_ms, .. } => window_ms,
-            Numbers::Bucket { period_ms, .. } => period_ms,
+            PolicyParams::Fixed { window_ms, .. } | PolicyParams::Sliding { window_ms, .. } => window_ms,
+            PolicyParams::Bucket { period_ms, .. } => period_ms,
         }
     }
 
-    /// Returns the permits that a key can take in each [`span_ms`](Numbers::span_ms) in the long run.
+    /// Returns the permits that a key can take in each [`span_ms`](PolicyParams::span_ms) in the long run.
     pub(super) fn sustained(self) -> u64 {
         match self {
-            Numbers::Fixed { limit, .. } | Numbers::Sliding { limit, .. } => limit,
-            Numbers::Bucket { capacity: 0, .. } => 0,
-            Numbers::Bucket { refill, .. } => refill,
+            PolicyParams::Fixed { limit, .. } | PolicyParams::Sliding { limit, .. } => limit,
+            PolicyParams::Bucket { capacity: 0, .. } => 0,
+            PolicyParams::Bucket { refill, .. } => refill,
         }
     }
 
@@ -52,9 +52,11 @@ impl Numbers {
     pub(super) fn most_in(self, span_ms: u64) -> u64 {
         match self {
             // A period up to the length of a window touches at most two windows, a slightly longer one three.
-            Numbers::Fixed { limit, window_ms } => limit.saturating_mul((span_ms.max(1) - 1).div_ceil(window_ms) + 1),
-            Numbers::Sliding { limit, window_ms } => limit.saturating_mul(span_ms.div_ceil(window_ms)),
-            Numbers::Bucket { capacity, refill, period_ms } => {
+            PolicyParams::Fixed { limit, window_ms } => {
+                limit.saturating_mul((span_ms.max(1) - 1).div_ceil(window_ms) + 1)
+            }
+            PolicyParams::Sliding { limit, window_ms } => limit.saturating_mul(span_ms.div_ceil(window_ms)),
+            PolicyParams::Bucket { capacity, refill, period_ms } => {
                 let gained = u128::from(span_ms.max(1) - 1) * u128::from(refill) / u128::from(period_ms);
                 // A bucket with a great refill is full again after each millisecond.
                 let full_each = capacity.saturating_mul(span_ms.max(1));
@@ -66,32 +68,32 @@ impl Numbers {
     /// Returns the longest time until a key that took all permits has all of them again.
     pub(super) fn empty_to_full_ms(self) -> u64 {
         match self {
-            Numbers::Fixed { window_ms, .. } | Numbers::Sliding { window_ms, .. } => window_ms,
-            Numbers::Bucket { capacity, refill, period_ms } => {
+            PolicyParams::Fixed { window_ms, .. } | PolicyParams::Sliding { window_ms, .. } => window_ms,
+            PolicyParams::Bucket { capacity, refill, period_ms } => {
                 capacity.saturating_mul(period_ms).div_ceil(refill.max(1))
             }
         }
     }
 
     /// Returns whether `other` makes this policy redundant, because this one allows everything that `other` does.
-    pub(super) fn is_idle_beside(self, other: Numbers) -> bool {
+    pub(super) fn is_redundant_with(self, other: PolicyParams) -> bool {
         match (self, other) {
-            (Numbers::Fixed { limit, window_ms }, Numbers::Fixed { limit: theirs, window_ms: inner_ms })
+            (PolicyParams::Fixed { limit, window_ms }, PolicyParams::Fixed { limit: theirs, window_ms: inner_ms })
                 if window_ms.is_multiple_of(inner_ms) =>
             {
                 theirs.saturating_mul(window_ms / inner_ms) <= limit
             }
-            (Numbers::Fixed { limit, window_ms } | Numbers::Sliding { limit, window_ms }, _) => {
+            (PolicyParams::Fixed { limit, window_ms } | PolicyParams::Sliding { limit, window_ms }, _) => {
                 other.most_in(window_ms) <= limit
             }
             (
-                Numbers::Bucket { capacity, refill, period_ms },
-                Numbers::Bucket { capacity: less, refill: slower, period_ms: longer_ms },
+                PolicyParams::Bucket { capacity, refill, period_ms },
+                PolicyParams::Bucket { capacity: less, refill: slower, period_ms: longer_ms },
             ) => {
                 less <= capacity
                     && u128::from(slower) * u128::from(period_ms) <= u128::from(refill) * u128::from(longer_ms)
             }
-            (Numbers::Bucket { .. }, _) => false,
+            (PolicyParams::Bucket { .. }, _) => false,
         }
     }
 }
@@ -124,9 +126,9 @@ mod tests {
 
     #[test]
     fn a_fixed_window_allows_twice_its_limit_at_a_boundary() {
-        let fixed = Numbers::of(&"100/minute".parse().unwrap());
+        let fixed = PolicyParams::of(&"100/minute".parse().unwrap());
         assert_eq!([1, 2, 60_000, 60_001, 60_002].map(|span_ms| fixed.most_in(span_ms)), [100, 200, 200, 200, 300]);
-        let bucket = Numbers::of(&"bucket 10 + 1/s".parse().unwrap());
+        let bucket = PolicyParams::of(&"bucket 10 + 1/s".parse().unwrap());
         assert_eq!([1, 1000, 1001, 10_001].map(|span_ms| bucket.most_in(span_ms)), [10, 10, 11, 20]);
         assert_eq!(bucket.empty_to_full_ms(), 10_000);
     }
@@ -134,7 +136,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_key_exceeds_the_bound_and_a_greedy_one_reaches_it(policy in small(), span_ms in 1u64..30) {
-            let most = Numbers::of(&policy).most_in(span_ms);
+            let most = PolicyParams::of(&policy).most_in(span_ms);
             let best = (0..12)
                 .flat_map(|start| {
                     let granted = greedy(std::slice::from_ref(&policy), start, 60);
@@ -142,9 +144,9 @@ mod tests {
                     granted.windows(length).map(|span| span.iter().sum::<u64>()).collect::<Vec<_>>()
                 })
                 .max();
-            let spills = match Numbers::of(&policy) {
+            let spills = match PolicyParams::of(&policy) {
                 // A bucket that is filled nearly completely each millisecond loses parts of permits.
-                Numbers::Bucket { capacity, refill, period_ms } => refill + period_ms > capacity * period_ms,
+                PolicyParams::Bucket { capacity, refill, period_ms } => refill + period_ms > capacity * period_ms,
                 _ => false,
             };
             prop_assert!(best == Some(most) || spills && best < Some(most), "{best:?} of {most}");
@@ -156,7 +158,7 @@ mod tests {
             other in small(),
             calls in proptest::collection::vec((0u64..4, 1u64..4), 1..60),
         ) {
-            if Numbers::of(&one).is_idle_beside(Numbers::of(&other)) {
+            if PolicyParams::of(&one).is_redundant_with(PolicyParams::of(&other)) {
                 let both = Limiter::from_config(Config::stack([one, other.clone()])).unwrap();
                 let alone = Limiter::new(other).unwrap();
                 let mut now = 0;

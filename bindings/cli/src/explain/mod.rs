@@ -5,7 +5,7 @@ mod words;
 
 use crate::args::ExplainArgs;
 use crate::failure::Failure;
-use bound::Numbers;
+use bound::PolicyParams;
 use ratelimit_core::{Config, Limiter};
 use serde::Serialize;
 
@@ -28,7 +28,7 @@ pub(crate) struct Explanation {
 struct PolicyExplanation {
     policy: String,
     #[serde(skip)]
-    numbers: Numbers,
+    numbers: PolicyParams,
     algorithm: &'static str,
     burst: u64,
     /// The permits in each span in the long run.
@@ -48,7 +48,7 @@ impl Explanation {
     pub(crate) fn new(args: &ExplainArgs) -> Result<Explanation, Failure> {
         let config = Config::stack(args.limit.policies.clone()).max_identities(args.max_identities);
         let limiter = Limiter::from_config(config).map_err(|error| Failure::Usage(error.to_string()))?;
-        let numbers: Vec<Numbers> = limiter.policies().iter().map(Numbers::of).collect();
+        let numbers: Vec<PolicyParams> = limiter.policies().iter().map(PolicyParams::of).collect();
         let bytes = limiter.max_bytes_per_identity();
         let policies = limiter.policies().iter().enumerate().map(|(index, policy)| PolicyExplanation {
             policy: policy.to_string(),
@@ -81,28 +81,30 @@ impl Explanation {
 }
 
 /// Finds a policy that makes the one at `index` redundant. Of two equal policies, only the later one is redundant.
-fn idle_beside(policies: &[Numbers], index: usize) -> Option<usize> {
+fn idle_beside(policies: &[PolicyParams], index: usize) -> Option<usize> {
     let policy = policies[index];
     (0..policies.len()).find(|&other| {
-        let mutual = policies[other].is_idle_beside(policy);
-        other != index && policy.is_idle_beside(policies[other]) && (!mutual || other < index)
+        let mutual = policies[other].is_redundant_with(policy);
+        other != index && policy.is_redundant_with(policies[other]) && (!mutual || other < index)
     })
 }
 
 /// Finds the policy that allows the least in the long run. The one at `without` is not considered.
-fn slowest(policies: &[Numbers], without: Option<usize>) -> Option<usize> {
+fn slowest(policies: &[PolicyParams], without: Option<usize>) -> Option<usize> {
     // Rates are fractions, and are compared by their cross products.
     let slower = |&one: &usize, &other: &usize| {
         let (one, other) = (policies[one], policies[other]);
-        let product = |permits: Numbers, span: Numbers| u128::from(permits.sustained()) * u128::from(span.span_ms());
+        let product =
+            |permits: PolicyParams, span: PolicyParams| u128::from(permits.sustained()) * u128::from(span.span_ms());
         product(one, other).cmp(&product(other, one))
     };
     (0..policies.len()).filter(|&index| Some(index) != without).min_by(slower)
 }
 
 /// Returns the time after which a window is used up, if a key takes all that the other policies allow.
-fn used_up_after_ms(policies: &[Numbers], index: usize) -> Option<u64> {
-    let (Numbers::Fixed { limit, window_ms } | Numbers::Sliding { limit, window_ms }) = policies[index] else {
+fn used_up_after_ms(policies: &[PolicyParams], index: usize) -> Option<u64> {
+    let (PolicyParams::Fixed { limit, window_ms } | PolicyParams::Sliding { limit, window_ms }) = policies[index]
+    else {
         return None;
     };
     let pace = policies[slowest(policies, Some(index))?];

@@ -1,17 +1,17 @@
 //! Writes the explanation in words.
 
-use super::bound::Numbers;
+use super::bound::PolicyParams;
 use super::{Explanation, PolicyExplanation};
 use crate::text::{counted, grouped, span};
 use std::fmt::{self, Display, Formatter};
 
-impl Numbers {
+impl PolicyParams {
     /// Returns the name of the algorithm.
     pub(super) const fn algorithm(self) -> &'static str {
         match self {
-            Numbers::Fixed { .. } => "fixed window",
-            Numbers::Bucket { .. } => "token bucket",
-            Numbers::Sliding { .. } => "sliding window",
+            PolicyParams::Fixed { .. } => "fixed window",
+            PolicyParams::Bucket { .. } => "token bucket",
+            PolicyParams::Sliding { .. } => "sliding window",
         }
     }
 }
@@ -88,14 +88,14 @@ impl PolicyExplanation {
     fn in_words(&self, length: &str) -> String {
         let count = grouped(self.burst);
         match self.numbers {
-            Numbers::Fixed { .. } => {
+            PolicyParams::Fixed { .. } => {
                 format!("Fixed window: up to {count} in each {length}. Windows are counted from 1970 in UTC.")
             }
-            Numbers::Bucket { .. } => format!(
+            PolicyParams::Bucket { .. } => format!(
                 "Token bucket: holds up to {count} permits and gains {} every {length}, evenly. It starts full.",
                 grouped(self.sustained)
             ),
-            Numbers::Sliding { .. } => {
+            PolicyParams::Sliding { .. } => {
                 format!("Sliding window: up to {count} in any {length}, wherever it begins, exact to the millisecond.")
             }
         }
@@ -104,12 +104,12 @@ impl PolicyExplanation {
     fn worst_case(&self, length: &str) -> String {
         let most = grouped(self.most_in_any_span);
         match self.numbers {
-            Numbers::Fixed { .. } if self.span_ms == 1 => format!("{most} in any {length}"),
-            Numbers::Fixed { limit, .. } => {
+            PolicyParams::Fixed { .. } if self.span_ms == 1 => format!("{most} in any {length}"),
+            PolicyParams::Fixed { limit, .. } => {
                 let limit = grouped(limit);
                 format!("{most} within 2 ms: {limit} at the end of a window, {limit} at the start of the next")
             }
-            Numbers::Bucket { capacity, refill, .. } => {
+            PolicyParams::Bucket { capacity, refill, .. } => {
                 format!(
                     "{} at once, and {} more in the next {}",
                     grouped(capacity),
@@ -117,16 +117,16 @@ impl PolicyExplanation {
                     span(self.span_ms)
                 )
             }
-            Numbers::Sliding { .. } => format!("{most} in any {length}"),
+            PolicyParams::Sliding { .. } => format!("{most} in any {length}"),
         }
     }
 
     fn empty_to_full(&self) -> String {
         let time = span(self.empty_to_full_ms);
         match self.numbers {
-            Numbers::Fixed { .. } => format!("at the start of the next window, at most {time}"),
-            Numbers::Bucket { .. } => time,
-            Numbers::Sliding { .. } => format!("{time} after the last allowed request"),
+            PolicyParams::Fixed { .. } => format!("at the start of the next window, at most {time}"),
+            PolicyParams::Bucket { .. } => time,
+            PolicyParams::Sliding { .. } => format!("{time} after the last allowed request"),
         }
     }
 

@@ -35,7 +35,7 @@ pub(super) fn in_cell(text: &[u8], dates: &mut Option<Dates>) -> Result<u64, Fau
     if let Some(unix_ms) = counted.or_else(|| time::any(text).ok()) {
         return Ok(unix_ms);
     }
-    let wrong = || Fault::Said(format!("the time is \"{}\", must be like 2015-05-17 10:05:03", printable(text)));
+    let wrong = || Fault::Message(format!("the time is \"{}\", must be like 2015-05-17 10:05:03", printable(text)));
     let spelled = Spelled::split(text).ok_or_else(wrong)?;
     let by_year = (spelled.date[0].len() == 4).then_some(Dates::Ymd);
     let by_points = spelled.has_points.then_some(Dates::Dmy);

@@ -9,7 +9,7 @@ pub(crate) enum Fault {
     /// The line breaks a rule of its format.
     Rule(&'static str),
     /// The line breaks a rule of its format, and the message names the position or the value.
-    Said(String),
+    Message(String),
     /// Continuing would give wrong results, so the replay stops.
     Fatal(String),
     /// The line begins like JSON but is not JSON.
@@ -26,7 +26,7 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fault::Rule(rule) => f.write_str(rule),
-            Fault::Said(text) | Fault::Fatal(text) => f.write_str(text),
+            Fault::Message(text) | Fault::Fatal(text) => f.write_str(text),
             Fault::Json(error) if error.is_eof() => f.write_str(
                 "the JSON object does not end on this line. Write each on its own line, as `jq -c '.[]'` does",
             ),

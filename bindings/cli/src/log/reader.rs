@@ -11,7 +11,7 @@ use crate::field::Field;
 use std::borrow::Cow;
 
 /// How many headers a line can have, as with `kubectl logs --prefix --timestamps`.
-const MOST_HEADERS: usize = 3;
+const MAX_PREFIXES: usize = 3;
 
 /// How a line is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,7 +107,7 @@ impl LineReader {
                 return Ok(Read::Nothing);
             }
         }
-        let (headers, found) = self.detect(line, record, MOST_HEADERS)?;
+        let (headers, found) = self.detect(line, record, MAX_PREFIXES)?;
         self.layout = Some(Layout { headers, format: found.format, client_word: found.client_word });
         Ok(Read::Request(found.rest))
     }

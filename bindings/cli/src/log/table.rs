@@ -46,7 +46,7 @@ impl Table {
             }
             if names.iter().filter(|name| !name.is_empty()).count() > 2 {
                 let names = text::list(&names);
-                fault = Some(Fault::Said(format!("no known time column among {names}. Name it with --time-field")));
+                fault = Some(Fault::Message(format!("no known time column among {names}. Name it with --time-field")));
             }
         }
         fault.map(Err)

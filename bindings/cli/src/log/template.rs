@@ -9,7 +9,7 @@ use crate::text::printable;
 use memchr::{memchr, memmem, memrchr};
 
 /// The most places at which another request is looked for in the rest of a line.
-const MOST_TRIES: usize = 64;
+const MAX_ATTEMPTS: usize = 64;
 
 /// A time and the text after it are not longer than this.
 const LONGEST_TIME: usize = 64;
@@ -203,13 +203,13 @@ impl TemplateReader {
         let before = &line[..found.as_ptr().addr() - line.as_ptr().addr()];
         let column = String::from_utf8_lossy(before).chars().count() + 1;
         let found = printable(&found[..found.len().min(SHOWN)]);
-        Some(Fault::Said(format!("{MISMATCH} at column {column}, '{found}': {reason}")))
+        Some(Fault::Message(format!("{MISMATCH} at column {column}, '{found}': {reason}")))
     }
 
     /// Looks for another request at each word that is not between quotes.
     fn next_request(&self, mut rest: &[u8]) -> usize {
         let mut record = Record::default();
-        for _ in 0..MOST_TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             rest = rest.trim_ascii_start();
             let found =
                 self.template.split(rest).is_ok_and(|(values, _)| self.columns.read(&values, &mut record).is_ok());

@@ -9,14 +9,14 @@ use crate::key::KeySpec;
 use crate::log::{Format, Header};
 use crate::replay::Replayed;
 use crate::requests::{ReadLog, SHOWN};
-use crate::simulation::{Outcome, Refusal};
+use crate::simulation::{Denial, Outcome};
 use crate::text;
 use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
 use std::time::Duration;
 
 /// How many of the most denied identities are listed.
-const MOST_REFUSED: usize = 5;
+const TOP_DENIED: usize = 5;
 
 /// The figures of a replay. The JSON has its members in this order.
 #[derive(Debug, Serialize)]
@@ -87,15 +87,15 @@ struct LimitReport {
     /// Identities with at least one denial.
     identities_refused: usize,
     requests_per_second: u64,
-    first_refusals: Vec<RefusalReport>,
-    longest_waits: Vec<RefusalReport>,
-    most_refused: Vec<RefusedKey>,
+    first_refusals: Vec<DenialReport>,
+    longest_waits: Vec<DenialReport>,
+    most_refused: Vec<DeniedKey>,
     #[serde(skip_serializing_if = "Option::is_none")]
     digest: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
-struct RefusalReport {
+struct DenialReport {
     log: String,
     line: u64,
     time_ms: u64,
@@ -106,7 +106,7 @@ struct RefusalReport {
 }
 
 #[derive(Debug, Serialize)]
-struct RefusedKey {
+struct DeniedKey {
     key: KeyText,
     refused: u64,
     requests: u64,
@@ -178,7 +178,7 @@ impl LogReport {
 impl LimitReport {
     fn new(outcome: &Outcome, keys: &KeySpec, replayed: &Replayed) -> LimitReport {
         let refusals =
-            |refusals: &[Refusal]| refusals.iter().map(|refusal| RefusalReport::new(refusal, keys, replayed)).collect();
+            |refusals: &[Denial]| refusals.iter().map(|refusal| DenialReport::new(refusal, keys, replayed)).collect();
         let refused = outcome.refused.iter().filter(|&&refused| refused > 0).count();
         LimitReport {
             limit: outcome.limit.to_string(),
@@ -197,9 +197,9 @@ impl LimitReport {
     }
 }
 
-impl RefusalReport {
-    fn new(refusal: &Refusal, keys: &KeySpec, replayed: &Replayed) -> RefusalReport {
-        RefusalReport {
+impl DenialReport {
+    fn new(refusal: &Denial, keys: &KeySpec, replayed: &Replayed) -> DenialReport {
+        DenialReport {
             log: replayed.logs.get(refusal.place.log).map(|log| log.source.to_string()).unwrap_or_default(),
             line: refusal.place.line,
             time_ms: refusal.time_ms,
@@ -212,14 +212,14 @@ impl RefusalReport {
 }
 
 /// Returns the identities with the most denials. Ties go to the one seen first.
-fn most_refused(outcome: &Outcome, keys: &KeySpec, replayed: &Replayed) -> Vec<RefusedKey> {
+fn most_refused(outcome: &Outcome, keys: &KeySpec, replayed: &Replayed) -> Vec<DeniedKey> {
     let mut ranked: Vec<(usize, u64)> =
         outcome.refused.iter().copied().enumerate().filter(|&(_, refused)| refused > 0).collect();
     ranked.sort_by_key(|&(identity, refused)| (Reverse(refused), identity));
-    ranked.truncate(MOST_REFUSED);
+    ranked.truncate(TOP_DENIED);
     let listed = |(identity, refused)| {
         let (key, requests) = replayed.identities.get(identity);
-        RefusedKey { key: KeyText::new(key, keys), refused, requests }
+        DeniedKey { key: KeyText::new(key, keys), refused, requests }
     };
     ranked.into_iter().map(listed).collect()
 }

@@ -1,6 +1,6 @@
 //! Writes the report as a table: one row for each figure, one column for each limit.
 
-use super::{LimitReport, LogReport, RefusalReport, Report};
+use super::{DenialReport, LimitReport, LogReport, Report};
 use crate::calendar;
 use crate::log::Format;
 use crate::text::{counted, grouped, percent, span};
@@ -18,7 +18,7 @@ impl Display for Report {
         writeln!(f)?;
         write_rows(f, &self.rows())?;
         for limit in &self.limits {
-            self.write_refusals(f, limit)?;
+            self.write_denials(f, limit)?;
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Report {
         rows
     }
 
-    fn write_refusals(&self, f: &mut Formatter<'_>, limit: &LimitReport) -> fmt::Result {
+    fn write_denials(&self, f: &mut Formatter<'_>, limit: &LimitReport) -> fmt::Result {
         writeln!(f, "\n{}", limit.limit)?;
         if let Some(digest) = &limit.digest {
             writeln!(f, "  decisions' SHA-256: {digest}")?;
@@ -136,7 +136,7 @@ impl Report {
         Ok(())
     }
 
-    fn write_list(&self, f: &mut Formatter<'_>, refusals: &[RefusalReport]) -> fmt::Result {
+    fn write_list(&self, f: &mut Formatter<'_>, refusals: &[DenialReport]) -> fmt::Result {
         for refusal in refusals {
             let log = if self.logs.len() > 1 { format!("{}:", refusal.log) } else { "line ".to_owned() };
             write!(

@@ -15,7 +15,7 @@ type Bytes = Box<dyn Read>;
 /// How many bytes are read to detect the file type. A tar archive's magic number is at offset 257.
 const HEAD: u64 = 262;
 /// The maximum number of compression layers. Logs are sometimes compressed twice.
-const MOST_LAYERS: usize = 3;
+const MAX_LAYERS: usize = 3;
 
 /// Files that are not read: their first bytes, where these are, and what the file is.
 const UNSUPPORTED: [(usize, &[u8], &str); 10] = [
@@ -47,7 +47,7 @@ impl From<io::Error> for Unreadable {
 
 /// Returns the decoded text. Compression is detected from magic bytes, not from the file name.
 pub(crate) fn text(mut bytes: Bytes) -> Result<Bytes, Unreadable> {
-    for _ in 0..MOST_LAYERS {
+    for _ in 0..MAX_LAYERS {
         let mut head = Vec::new();
         bytes.by_ref().take(HEAD).read_to_end(&mut head)?;
         if let Some((_, _, what)) =
