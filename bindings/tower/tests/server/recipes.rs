@@ -8,7 +8,9 @@ use http::{Request, StatusCode};
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
 use ratelimit_core::{Error, Limiter};
 #[cfg(feature = "shared")]
-use ratelimit_tower::ratelimit_any::OpenError;
+use ratelimit_tower::SharedLimited;
+#[cfg(feature = "shared")]
+use ratelimit_tower::ratelimit_any::{OnStoreError, OpenError, Options, Policy};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use tower_service::Service;
 
@@ -61,9 +63,13 @@ async fn the_site_and_failed_logins_are_limited() -> Result<(), Error> {
 #[cfg(feature = "shared")]
 #[tokio::test]
 async fn the_site_is_limited_in_a_store() -> Result<(), OpenError> {
-    /// `store` is an address such as `redis://cache:6379`.
+    /// `store` is a URL such as `redis://cache:6379`.
     fn site_limit(store: &str) -> Result<RateLimitLayer, OpenError> {
-        RateLimitLayer::open("100/minute", "site", store, KeyFrom::ip(&ClientOptions::default())?)
+        // If the store is down, keep limiting in this process. The default fails open.
+        let options = Options::new().name("site").address(store).on_store_error(OnStoreError::Local);
+        let handle = options.open(&Policy::parse_stack("100/minute")?)?;
+        let limited = SharedLimited::from_handle(handle, &TermsOptions::default())?;
+        Ok(RateLimitLayer::shared(limited, KeyFrom::ip(&ClientOptions::default())?))
     }
 
     assert!(limits_to_100_a_minute(&Router::new().layer(site_limit("memory://")?)).await);
