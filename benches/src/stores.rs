@@ -27,8 +27,8 @@ pub(crate) fn run(url: &str, folder: &str) -> Outcome {
     let at = |name, address: &str| Options::new().name(name).address(address);
     let redis = open(LIMIT, &at("fixed", url))?;
     let folder = open(LIMIT, &Options::new().name("fixed").folder(folder))?;
-    row("folder", "ours in memory", 1, 100_000, &folder, &open(LIMIT, &Options::new())?);
-    row("folder", "ours in Redis", 1, 4_000, &folder, &redis);
+    row("file store", "ours in memory", 1, 100_000, &folder, &open(LIMIT, &Options::new())?);
+    row("file store", "ours in Redis", 1, 4_000, &folder, &redis);
 
     for (what, limit, options) in [
         ("Redis, token bucket, 64 at a time", "bucket 1000000 + 10/s", at("bucket", url)),
