@@ -16,9 +16,9 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
+use ratelimit_any::{Handle, OnStoreError, Options};
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::Policy;
-use ratelimit_shared::Shared;
 use std::env;
 use std::error::Error;
 use std::sync::Arc;
@@ -29,8 +29,10 @@ use tokio::signal::unix::{SignalKind, signal};
 async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), Box<dyn Error>> {
     let config = ClusterConfig::new(others).listen(cluster).secret(env::var("RATELIMIT_SECRET")?);
     let cluster = Cluster::join(config)?;
-    let limiter = Shared::new(&Policy::parse_stack("1000/day")?, "site", &cluster)?;
-    let app = Router::new().route("/", get(hello)).with_state(Arc::new(limiter));
+    // If the cluster fails, this process keeps limiting by itself. The default would allow every request.
+    let options = Options::new().name("site").store(Arc::new(cluster.clone())).on_store_error(OnStoreError::Local);
+    let limiter = options.open(&Policy::parse_stack("1000/day")?)?;
+    let app = Router::new().route("/", get(hello)).with_state(limiter);
 
     // On SIGTERM, finish the requests in flight, then hand the counters over to the remaining processes.
     let mut terminate = signal(SignalKind::terminate())?;
@@ -40,7 +42,7 @@ async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), B
     Ok(())
 }
 
-async fn hello(State(limiter): State<Arc<Shared>>) -> Result<&'static str, StatusCode> {
+async fn hello(State(limiter): State<Handle>) -> Result<&'static str, StatusCode> {
     let decision = limiter.check("everyone").await;
     if decision.is_allowed() { Ok("hello\n") } else { Err(StatusCode::TOO_MANY_REQUESTS) }
 }
