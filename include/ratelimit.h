@@ -13,36 +13,37 @@
  *   ratelimit_decision decision;
  *   if (ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision) == RATELIMIT_OK &&
  *       decision.kind != RATELIMIT_ALLOWED) {
- *     refuse(decision.retry_after_ms);
+ *     deny(decision.retry_after_ms);
  *   }
  *
  *   ratelimit_free(limiter);
  *
  * Rules for all functions:
  *
- * Results. A function that can fail returns a ratelimit_status and writes its results through its last pointers. It
- * writes them only if the status is RATELIMIT_OK. ratelimit_last_error_message explains any other status: it names the
- * field, its value and what is allowed. The comment of each function lists its errors. In addition, any function can
- * return RATELIMIT_PANICKED after a bug in the library; ratelimit_check_many may then have written some decisions. If a
- * request is refused, this is not an error: the status is RATELIMIT_OK, and the decision says it.
+ * Results. A function that can fail returns a ratelimit_status, and writes its results through its last pointer
+ * arguments only if the status is RATELIMIT_OK. For any other status, ratelimit_last_error_message names the field, its
+ * value and what is allowed. Each function's comment lists its errors. In addition, any function can return
+ * RATELIMIT_PANICKED after a bug in the library; ratelimit_check_many may then have written some decisions. A denied
+ * request is not an error: the status is RATELIMIT_OK, so always read the decision's kind.
  *
- * Arguments. Pointers must not be NULL unless the comment allows it. NULL, a number that is not in its enum, or an
- * impossible length returns an error. The library cannot detect a pointer to too little memory, or to freed memory
- * other than a limiter. Enums are passed and stored as int32_t. Text is bytes with a length. Text that the library
- * returns also ends in a NUL.
+ * Arguments. Pointers must not be NULL unless the comment allows it. NULL, an invalid enum value or an impossible
+ * length returns an error. The library cannot detect a pointer to too little memory, or to freed memory other than a
+ * limiter. Enums are passed and stored as int32_t. Strings are passed as a pointer and a length. Strings that the
+ * library returns are NUL-terminated.
  *
  * Units. Times are in milliseconds, as uint64_t, and their names end in _ms. now_ms is your own time or RATELIMIT_NOW.
  * Permits are whole numbers, and nothing is rounded.
  *
- * Ownership. Free limiters with ratelimit_free. All other memory is yours. The library keeps no pointer to it after a
- * call, except your functions and their contexts. Strings that functions return belong to the library.
- * If memory runs out, the process ends.
+ * Ownership. Free limiters with ratelimit_free. The memory that you pass remains yours: after a call, the library keeps
+ * no pointers except to your callbacks and their contexts. Strings that functions return belong to the library. Running
+ * out of memory terminates the process.
  *
- * Threads. Any thread may call any function at any time, also with the same limiter. But no other call may use a
- * limiter while it is freed, or later. Calls for different keys rarely wait for each other. Each thread has its own
- * last error. After fork() parent and child count separately if the limiter is in memory. Do not fork while another
- * thread is in a call. In memory, a successful check takes one short lock and allocates nothing for a stored key, except
- * when the log of a sliding window grows.
+ * Threads. Every function is thread-safe, also on the same limiter, but no call may use a limiter during or after
+ * ratelimit_free. Calls for different keys rarely contend. The last error is thread-local. A successful in-memory check
+ * takes one short lock, and does not allocate for a stored key except when the log of a sliding window grows.
+ *
+ * Forks. After fork(), an in-memory limiter has separate counters in parent and child. Do not fork while another thread
+ * is in a call.
  *
  * Versions. A program that was compiled with this header works with every library of the same ABI version. That is the
  * number at the end of the library's name: libratelimit.so.ABI. New fields of ratelimit_config are added at its end.
@@ -100,33 +101,33 @@
 #define RATELIMIT_HTTP_LIMIT_INIT \
   { sizeof(ratelimit_http_limit), NULL, 0, NULL, 0, RATELIMIT_HTTP_STANDARD, 429, NULL }
 
-/** The offset of an error that is not about a text. */
+/** The offset of an error that is not about a policy string. */
 #define RATELIMIT_NO_OFFSET SIZE_MAX
 
-/** As timeout_ms: wait for ever. */
+/** Pass as timeout_ms to wait without a timeout. */
 #define RATELIMIT_FOREVER UINT64_MAX
 
 /** The default of ratelimit_config.max_identities. */
 #define RATELIMIT_DEFAULT_MAX_IDENTITIES 100000
 
-/** As now_ms: the time of the limiter's clock. */
+/** Pass as now_ms to use the limiter's clock. */
 #define RATELIMIT_NOW UINT64_MAX
 
 /** The most policies that a limiter can have. */
 #define RATELIMIT_MAX_POLICIES 4
 
-/** As retry_after_ms: waiting never helps. */
+/** The value of retry_after_ms when the request can never be allowed. */
 #define RATELIMIT_NEVER UINT64_MAX
 
-/** Instead of a status: an inner limit refused the request. */
+/** Passed to ratelimit_http_refunds in place of a status when an inner limit denied the request. */
 #define RATELIMIT_HTTP_REFUSED_WITHIN UINT32_MAX
 
 /** The ABI version of this header. It changes when programs have to be compiled again. */
 #define RATELIMIT_ABI_VERSION 0
 
 /**
- * The result of a call. With any status except RATELIMIT_OK the caller's memory is unchanged. If a request is refused,
- * the status is RATELIMIT_OK: a refusal is a decision, not an error.
+ * The result of a call. With any status except RATELIMIT_OK, the caller's memory is unchanged. A denied request has
+ * the status RATELIMIT_OK: a denial is a decision, not an error.
  */
 typedef enum {
   /** The call succeeded. */
@@ -141,13 +142,13 @@ typedef enum {
   RATELIMIT_SLIDING_LOG_TOO_LONG = 4,
   /** There is no policy, or there are more than RATELIMIT_MAX_POLICIES. */
   RATELIMIT_POLICY_COUNT = 5,
-  /** The text of a policy does not follow the grammar. */
+  /** A policy string has a syntax error. */
   RATELIMIT_POLICY_SYNTAX = 6,
   /** Not used in C, where arguments are integers. */
   RATELIMIT_NOT_AN_INTEGER = 7,
   /** The value is not allowed for this field. */
   RATELIMIT_MALFORMED = 8,
-  /** The saved bytes are incomplete or changed, or ratelimit_save did not write them. */
+  /** The saved bytes are truncated or corrupt, or ratelimit_save did not write them. */
   RATELIMIT_DAMAGED = 9,
   /** The saved bytes, or the file in config.path, have the format of a later version of the library. */
   RATELIMIT_NEWER_VERSION = 10,
@@ -159,7 +160,7 @@ typedef enum {
   RATELIMIT_TOO_MANY_WAITERS = 13,
   /** A required pointer is NULL. */
   RATELIMIT_NULL_POINTER = 100,
-  /** A number is not in its enum. */
+  /** A number is not a value of its enum. */
   RATELIMIT_UNKNOWN_VALUE = 101,
   /** The `size` of a ratelimit_config or another struct is not one that this library knows. */
   RATELIMIT_CONFIG_SIZE = 102,
@@ -173,22 +174,22 @@ typedef enum {
   RATELIMIT_NOT_A_LIMITER = 106,
   /** A bug in the library stopped the call. It may have taken its permits. */
   RATELIMIT_PANICKED = 107,
-  /** This limiter or its store does not have the function, or this system does not have limiters with config.path. */
+  /** The limiter or its store does not support the operation, or this system does not support the file store. */
   RATELIMIT_UNSUPPORTED = 108,
-  /** The system refused an operation on the folder config.path or its file. The message has its reason. */
+  /** An operating system error on the file store's directory or file. The message has the cause. */
   RATELIMIT_FILE_ERROR = 109,
   /** The file in config.path was not written by this library, or for another limit. */
   RATELIMIT_FOREIGN_FILE = 110,
   /** The file in config.path is in use by processes that cannot share a lock with this one. */
   RATELIMIT_FILE_IN_USE = 111,
   /**
-   * The store did not work before the timeout of ratelimit_ready, or the system has no thread for a call with a
-   * callback. The message has the cause.
+   * The store did not become ready within the timeout of ratelimit_ready, or no thread could be started for an
+   * asynchronous call. The message has the cause.
    */
   RATELIMIT_NOT_READY = 112,
 } ratelimit_status;
 
-/** The algorithms. None is 0, so a policy that was not filled in is an error. */
+/** The algorithms. None has the value 0, so a zero-initialized policy is an error. */
 typedef enum {
   /**
    * `limit` permits in each window of `window_ms`. The first window starts at time 0. It needs the least memory, but
@@ -211,7 +212,7 @@ typedef enum {
 typedef enum {
   /** Any bytes: an address, a name. */
   RATELIMIT_KEY_PLAIN = 0,
-  /** A list of parts from ratelimit_key_join. It is never the same key as a plain one, whatever the bytes. */
+  /** A composite key from ratelimit_key_join. It never equals a plain key, even one with the same bytes. */
   RATELIMIT_KEY_PARTS = 1,
 } ratelimit_key_kind;
 
@@ -221,67 +222,67 @@ typedef enum {
   RATELIMIT_ALLOWED = 0,
   /** There are not enough permits now. */
   RATELIMIT_DENIED = 1,
-  /** The table is full (config.max_identities), and this key is new. */
+  /** The key is new, and the limiter has reached its cap on keys, config.max_identities. */
   RATELIMIT_SATURATED = 2,
   /** The cost is above the limit. Waiting never helps. */
   RATELIMIT_EXCEEDS_LIMIT = 3,
 } ratelimit_kind;
 
-/** Who made a decision. */
+/** What made a decision: the store, the local fallback, or neither. */
 typedef enum {
-  /** The place that keeps the counts: memory, a folder, a server, a cluster or config.increment. */
+  /** The limiter's own counters: in memory, in a file, on a server, in a cluster or behind config.increment. */
   RATELIMIT_DECIDED_BY_STORE = 0,
-  /** A limiter in this process, because the store was busy or had failed. */
+  /** The local fallback, because the store was busy or had failed. */
   RATELIMIT_DECIDED_BY_LOCAL = 1,
-  /** Nothing counted the request: config.on_store_error allowed or denied it. */
+  /** The limiter failed open or closed, as set by config.on_store_error. Nothing was counted. */
   RATELIMIT_DECIDED_BY_NOBODY = 2,
 } ratelimit_decider;
 
 /**
- * What a limiter answers if its store has failed: it returned an error, or answered nothing until the deadline. If the
- * store is only busy, this process counts alone, except with RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded returns
- * true for all such decisions.
+ * How checks are decided while the store has failed: it returned an error, or did not reply before the deadline. A
+ * store that is only busy has not failed, and the local fallback then decides, except with
+ * RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded is true for all these decisions.
  */
 typedef enum {
-  /** Allows the request. */
+  /** Fails open: requests are allowed and not counted. This is the default. */
   RATELIMIT_ON_STORE_ERROR_ALLOW = 0,
-  /** Denies the request for a second. */
+  /** Fails closed: requests are denied, with a retry time of one second. */
   RATELIMIT_ON_STORE_ERROR_DENY = 1,
-  /** Decides with the same policies in memory. This process then counts alone. */
+  /** Falls back to an in-memory limiter with the same policies, so each process counts separately. */
   RATELIMIT_ON_STORE_ERROR_LOCAL = 2,
 } ratelimit_on_store_error;
 
 /** The kinds of warnings. */
 typedef enum {
   /**
-   * The process has forked since the limiter was made. Parent and child count separately, so a key can use its whole
-   * limit in each. Each child gets the warning once, in its first call with the limiter.
+   * The process has forked since the limiter was created. Parent and child have separate counters, so a key can use
+   * its whole limit in each. Each child gets the warning once, on its first call with the limiter.
    */
   RATELIMIT_WARNING_FORKED = 1,
   /**
-   * A store is busy or cannot be used (at most once a second), or works again. Or a cluster has a problem.
-   * Or the limiter does not share the counts that it seems to share; the message says why.
+   * A store is busy or has failed (at most once a second), or has recovered. Also reports problems in a cluster, and
+   * limiters that look shared but have separate counters. The message has the cause.
    */
   RATELIMIT_WARNING_STORE = 2,
 } ratelimit_warning;
 
-/** The fields that are sent with a response. */
+/** Selects the rate limit headers of a response. */
 typedef enum {
   /** RateLimit-Policy and RateLimit as in draft-ietf-httpapi-ratelimit-headers-12. */
   RATELIMIT_HTTP_STANDARD = 0,
-  /** These, and X-RateLimit-Limit, -Remaining and -Reset (in seconds from now). */
+  /** The standard headers, plus X-RateLimit-Limit, -Remaining and -Reset (in seconds from now). */
   RATELIMIT_HTTP_LEGACY = 1,
-  /** None. A refusal still has Retry-After. */
+  /** No rate limit headers. A denial still has Retry-After. */
   RATELIMIT_HTTP_OFF = 2,
 } ratelimit_http_style;
 
-/** A process in a cluster. Join once, and use it for all limiters: set config.cluster. */
+/** This process's membership in a cluster. Join once, and set it as config.cluster of every limiter. */
 typedef struct ratelimit_cluster ratelimit_cluster;
 
-/** A limiter. Make one and share it: all threads may use it at the same time. */
+/** A rate limiter. It is thread-safe: create it once and share it. */
 typedef struct ratelimit_limiter ratelimit_limiter;
 
-/** How many permits a key may take, and when it gets new ones. */
+/** One rate limit: an algorithm with its parameters. */
 typedef struct {
   /** A ratelimit_algorithm. */
   int32_t algorithm;
@@ -294,33 +295,32 @@ typedef struct {
 } ratelimit_policy;
 
 /**
- * Returns the time in milliseconds. A time above 2^52 - 1 counts as 2^52 - 1.
+ * A custom clock: returns the time in milliseconds. Values above 2^52 - 1 are clamped.
  *
- * Each call with RATELIMIT_NOW calls it once, on its own thread. So several threads can call it at the same time. No
- * lock is held. It must return normally: no exception, no longjmp, no exit of the thread. `context` is
- * config.clock_context.
+ * Each call with RATELIMIT_NOW reads it once, on the calling thread and with no lock held, so it must be thread-safe.
+ * It must return normally: no exception, longjmp or thread exit. `context` is config.clock_context.
  */
 typedef uint64_t (*ratelimit_clock_fn)(void *context);
 
 /**
- * Receives a warning: a ratelimit_warning and its text in English. `message` ends in a NUL and is valid until the
- * function returns. `context` is config.warning_context.
+ * A warning callback: receives a ratelimit_warning and its English message. `message` is NUL-terminated and valid
+ * until the callback returns. `context` is config.warning_context.
  *
- * It is called on the thread of the call that causes the warning. For a started wait, and for a warning that belongs to no
- * call, that is a thread of the library. No lock is held. It may use the limiter, but not wait for its permits or free it.
- * It must return normally: no exception, no longjmp, no exit of the thread.
+ * It runs on the thread of the call that causes the warning, or on a library thread for an asynchronous call or a
+ * background warning. No lock is held. It may use the limiter, but must not wait for its permits or free it. It must
+ * return normally: no exception, longjmp or thread exit.
  */
 typedef void (*ratelimit_warning_fn)(void *context, int32_t warning, const char *message);
 
 /**
- * Adds 1 to the count of `key` in window number `window`, atomically, and writes the new count to `count`. Returns 0, or
- * any other number if it cannot; then config.on_store_error decides.
+ * A custom store: atomically increments the counter of `key` in window number `window`, and writes its new value to
+ * `count`. Returns 0 on success. Any other value is a store failure, and config.on_store_error decides the check.
  *
- * `key` is short printable ASCII, ends in a NUL and is valid until the function returns. A call for an older window than
- * the key has counts in the newer one. From `expires_at_ms` on, in Unix time, the count can be deleted.
+ * `key` is short, printable ASCII, NUL-terminated, and valid until the callback returns. If the key is already in a
+ * newer window, count the call in that one. The counter can be deleted from the Unix time `expires_at_ms` on.
  *
- * It is called on the thread of the check, or for a started wait on a thread of the library. Several threads may call it
- * at once, and no lock is held. It must return normally, and should give up before config.deadline_ms. `context` is
+ * It runs on the thread of the check, or on a library thread for an asynchronous call. No lock is held, so it must be
+ * thread-safe. It must return normally, and should time out before config.deadline_ms. `context` is
  * config.increment_context.
  */
 typedef int32_t (*ratelimit_increment_fn)(void *context,
@@ -329,15 +329,15 @@ typedef int32_t (*ratelimit_increment_fn)(void *context,
                                           uint64_t expires_at_ms,
                                           uint64_t *count);
 
-/** An option with the name that it has in every language, and its value as text, such as "max_waiters" and "100". */
+/** An option by its language-independent name, with its value as a string, such as "max_waiters" and "100". */
 typedef struct {
   /** The name. */
   const char *name;
-  /** How many bytes `name` has, without a NUL. */
+  /** The length of `name` in bytes, without a NUL. */
   size_t name_length;
   /** The value, in UTF-8. The secret of a cluster can be any bytes. */
   const char *value;
-  /** How many bytes `value` has, without a NUL. */
+  /** The length of `value` in bytes, without a NUL. */
   size_t value_length;
 } ratelimit_option;
 
@@ -354,80 +354,79 @@ typedef struct {
   /** How many: 1 to RATELIMIT_MAX_POLICIES. */
   size_t policy_count;
   /**
-   * How many keys the limiter may store, 1 to 2^32 - 1. When the table is full, new keys are refused
-   * (RATELIMIT_SATURATED). Existing keys keep their state. With `path`, another value than the file has takes effect
-   * when no other process uses the file.
+   * The cap on stored keys, 1 to 2^32 - 1. At the cap, new keys are denied as RATELIMIT_SATURATED, and existing keys
+   * keep their state. With `path`, a changed cap takes effect once no other process has the file open.
    */
   uint64_t max_identities;
   /**
-   * The clock for calls with RATELIMIT_NOW; NULL for the system's: Unix time that never goes back. It must stay
-   * valid until the limiter is freed.
+   * The clock for calls with RATELIMIT_NOW; NULL for the system clock, a monotonic Unix time. It must stay valid
+   * until the limiter is freed.
    */
   ratelimit_clock_fn clock;
   /** The argument of `clock`. */
   void *clock_context;
   /**
-   * Receives warnings. It must stay valid until the limiter is freed. With NULL there is no warning of forks, and
-   * those of a store go where ratelimit_on_warning says.
+   * The warning callback, which must stay valid until the limiter is freed. With NULL, forks are not reported, and
+   * store warnings go to the callback of ratelimit_on_warning, or to stderr.
    */
   ratelimit_warning_fn warning;
   /** The argument of `warning`. */
   void *warning_context;
   /**
-   * A folder, in UTF-8, such as "/run/app/limits": all processes of this machine with the same path, name and
-   * policies share one exact limit. NULL for a limiter in memory. Only Linux has such limiters. The last part of the
-   * path is created if it is missing. Nobody else may write to the folder.
+   * The directory of a file store, in UTF-8, such as "/run/app/limits"; NULL for none. All processes on this machine
+   * with the same path, name and policies share one exact limit. It requires Linux. The last component of the path
+   * is created if it is missing. No other user may have write access to it.
    */
   const char *path;
-  /** How many bytes `path` has, without a NUL. */
+  /** The length of `path` in bytes, without a NUL. */
   size_t path_length;
-  /** The name of the limit in the folder or store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`. */
+  /** Identifies the limit in its store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`. */
   const char *name;
-  /** How many bytes `name` has, without a NUL. */
+  /** The length of `name` in bytes, without a NUL. */
   size_t name_length;
   /** A ratelimit_on_store_error. Ignored for a limiter in memory. */
   int32_t on_store_error;
   /**
-   * How long a call may wait for its store, connecting included. 0 for the default, one second. Ignored for a limiter
-   * in memory.
+   * How long a call waits for the store, including the time to connect. 0 selects the default, one second. Ignored
+   * for an in-memory limiter.
    */
   uint64_t deadline_ms;
   /**
-   * The address of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
-   * "cluster://a:7946,b:7946". Limiters with the same store, name and policies share one limit. NULL for none. Calls
-   * block until the store answers. Not together with `path`, `increment` or `cluster`.
+   * The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
+   * "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and policies share their counters.
+   * Calls block until the store replies. It cannot be combined with `path`, `increment` or `cluster`.
    */
   const char *store;
-  /** How many bytes `store` has, without a NUL. */
+  /** The length of `store` in bytes, without a NUL. */
   size_t store_length;
   /**
-   * Your own store: a function that counts in any database. NULL for none. It serves one fixed window, and calls with
-   * a cost of 1. Not together with `path` or `store`.
+   * A custom store: a callback that increments a counter in any database; NULL for none. It supports one fixed
+   * window and a cost of 1. It cannot be combined with `path`, `store` or `cluster`.
    */
   ratelimit_increment_fn increment;
   /** The argument of `increment`. */
   void *increment_context;
   /**
-   * How long a key that `store` or `increment` denied is denied without asking again, at most until the refusal ends.
-   * 0 asks each time.
+   * How long the deny cache keeps a denial from `store` or `increment`, at most until its retry time. Until then the
+   * key is denied without a round trip. 0 disables the cache.
    */
   uint64_t refusal_memory_ms;
   /**
-   * A cluster from ratelimit_cluster_join: its processes share one exact limit if they have the same name and policies.
-   * NULL for none. Not together with `path`, `store` or `increment`.
+   * A cluster from ratelimit_cluster_join; NULL for none. Its processes share one exact limit if they use the same
+   * name and policies. It cannot be combined with `path`, `store` or `increment`.
    */
   const ratelimit_cluster *cluster;
   /**
-   * Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
-   * "local"), refusal_memory_ms, max_identities, max_waiters, and lockout_ms: a check that is denied then blocks its
-   * key for so long, as ratelimit_block does. May be NULL if `option_count` is 0.
+   * Options by name, which override the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
+   * "local"), refusal_memory_ms, max_identities, max_waiters and lockout_ms. With lockout_ms, a denied check blocks
+   * its key for that long. May be NULL if `option_count` is 0.
    */
   const ratelimit_option *options;
   /** How many options there are. */
   size_t option_count;
 } ratelimit_config;
 
-/** What is limited: an address, a user, an API key. The library keeps no pointer to it after the call. */
+/** A rate limit key, such as an IP address, a user or an API token. The library keeps no pointer to it after the call. */
 typedef struct {
   /**
    * Any bytes, NUL included. Use UTF-8 for text, so that the key is the same in other languages. May be NULL if
@@ -441,7 +440,7 @@ typedef struct {
 } ratelimit_key;
 
 /**
- * Whether a request may pass, how many permits are left, and how long to wait.
+ * The result of a check: whether the request is allowed, how many permits remain, and when to retry.
  *
  * Waits are in milliseconds from the call's now_ms. For an HTTP header in seconds round up:
  * (retry_after_ms + 999) / 1000.
@@ -456,13 +455,13 @@ typedef struct {
   uint32_t policy;
   /** The limit of that policy. */
   uint32_t limit;
-  /** Permits that can still be taken now, the smallest number of all policies. 0 when saturated or exceeds_limit. */
+  /** The permits still available: the minimum over all policies. 0 when saturated or exceeds_limit. */
   uint32_t remaining;
   /** The cost of the request. */
   uint32_t cost;
   /**
-   * Read it with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it
-   * in a copy.
+   * Opaque flags. Read them with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and
+   * ratelimit_decided_by, and preserve them when you copy a decision.
    */
   uint32_t reserved;
   /** Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated. */
@@ -480,19 +479,23 @@ typedef struct {
 } ratelimit_decision;
 
 /**
- * Receives the answer of ratelimit_consume_start: a ratelimit_status, and the decision if that is RATELIMIT_OK, else NULL.
- * The decision is valid until the function returns. `context` is the one that was passed to ratelimit_consume_start.
+ * The completion callback of an asynchronous call such as ratelimit_consume_start. It receives a ratelimit_status, and
+ * the decision if that is RATELIMIT_OK, or else NULL. The decision is valid until the callback returns. `context` is
+ * the one that was passed with the call.
  *
- * It is called once, on a thread of the library that only passes on answers, in their order. There
- * ratelimit_last_error_message explains an error. It may call any function, also one that blocks, but not free its own
- * limiter. Other answers wait until it returns, so it must not wait for one of them. It must return normally: no
- * exception, no longjmp, no exit of the thread.
+ * It runs once, on a library thread that runs only these callbacks, in order of completion. After an error,
+ * ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, but must not free
+ * its own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
+ * normally: no exception, longjmp or thread exit.
  */
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
 
-/** The permits that ratelimit_check_all or ratelimit_consume_all asks of one limiter. */
+/** One part of ratelimit_check_all or ratelimit_consume_all: a limiter, a key and a cost. */
 typedef struct {
-  /** The limiter, in any store. One with config.increment must be the last, and cannot wait together with others. */
+  /**
+   * The limiter, in any store. One with config.increment must be the last request of a check, or the only request of
+   * a wait.
+   */
   ratelimit_limiter *limiter;
   /** The key. */
   ratelimit_key key;
@@ -501,8 +504,9 @@ typedef struct {
 } ratelimit_request;
 
 /**
- * Receives the answer of ratelimit_consume_all_or_start, under the rules of ratelimit_consume_fn. `decisions` and `index`
- * are those of ratelimit_check_all. After an error they are NULL and 0, and `count` is 0.
+ * The completion callback of ratelimit_consume_all_or_start. It runs once, on the library's callback thread, under the
+ * rules of ratelimit_consume_fn. `decisions` has `count` entries, and `index` is the denied request, or `count` if all
+ * were allowed. After an error, `decisions` is NULL, and `count` and `index` are 0.
  */
 typedef void (*ratelimit_consume_all_fn)(void *context,
                                          int32_t status,
@@ -514,9 +518,9 @@ typedef void (*ratelimit_consume_all_fn)(void *context,
 typedef struct {
   /** Checks that took their permits. */
   uint64_t allowed;
-  /** Checks that a policy refused. */
+  /** Checks that a policy denied. */
   uint64_t denied;
-  /** Checks of a new key that were refused because the table was full. */
+  /** Checks of a new key that were denied because the limiter was full. */
   uint64_t saturated;
   /** Checks whose cost was above the limit. */
   uint64_t exceeds_limit;
@@ -526,7 +530,7 @@ typedef struct {
 typedef struct {
   /** How many keys the limiter stores now. Keys that have their full limit again are left out. */
   uint64_t keys;
-  /** How many of the limiter's policies start afresh, because no saved policy is equal to them. */
+  /** The number of policies that match no saved policy. Their counters start from zero. */
   uint64_t changed_policies;
 } ratelimit_restored;
 
@@ -539,8 +543,8 @@ typedef struct {
 } ratelimit_part;
 
 /**
- * How to find a client's address and make its key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT, which trusts no
- * proxy.
+ * Controls how a client's IP address is found and turned into a key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT,
+ * which trusts no proxy.
  */
 typedef struct {
   /** sizeof(ratelimit_http_client_options). */
@@ -558,8 +562,8 @@ typedef struct {
   /** How many networks. */
   size_t trusted_network_count;
   /**
-   * The field in which the proxies write the client's address; NULL for X-Forwarded-For. "Forwarded" is parsed as
-   * RFC 7239 defines it, any other field as a list of addresses.
+   * The header in which the proxies write the client's address; NULL for X-Forwarded-For. "Forwarded" is parsed
+   * according to RFC 7239, and any other header as a list of addresses.
    */
   const char *forwarding_field;
   /** The length of its name. */
@@ -590,11 +594,11 @@ typedef struct {
   int32_t fields;
   /** The status for a saturated request: 429 or 503. */
   uint32_t saturated_status;
-  /** The limiter's decision. For ratelimit_http_respond it may be NULL: then the limiter was not asked. */
+  /** The limiter's decision. For ratelimit_http_respond it may be NULL, if this limit did not check the request. */
   const ratelimit_decision *decision;
 } ratelimit_http_limit;
 
-/** A range of statuses, 100 to 999. Both ends belong to it. */
+/** An inclusive range of HTTP statuses, 100 to 999. */
 typedef struct {
   /** The lowest status. */
   uint32_t first;
@@ -603,62 +607,63 @@ typedef struct {
 } ratelimit_http_statuses;
 
 /**
- * What a response contains because of its limits, as ratelimit_http_respond writes it. The texts end in a NUL. Except
- * content_type, they are in the caller's buffer, and NULL if that is NULL.
+ * What the limits contribute to an HTTP response, from ratelimit_http_respond. The strings are NUL-terminated. All
+ * except content_type point into the caller's buffer, and are NULL if that is NULL.
  */
 typedef struct {
-  /** The status of a refusal: 429, or 503 if a saturated limit asks for it. 0 if the request is allowed. */
+  /** The HTTP status of a denial: 429, or 503 if a saturated limit is configured for it. 0 if the request is allowed. */
   uint32_t status;
-  /** The content type of the refusal's body, which belongs to the library. Empty if the request is allowed. */
+  /** The content type of a denial's body, owned by the library. Empty if the request is allowed. */
   const char *content_type;
-  /** The fields to set, also on a refusal: lines such as "retry-after: 30\r\n". Names are in lower case. */
+  /** The headers to set, whether allowed or denied: lines such as "retry-after: 30\r\n". Names are in lower case. */
   const char *fields;
-  /** The body of a refusal. Empty if the request is allowed. */
+  /** The body of a denial. Empty if the request is allowed. */
   const char *body;
   /**
-   * A text to write to the log once: a policy is shown under another name than it was given, because an earlier
-   * policy has the same name. Empty if there is none.
+   * A message to log once: a policy was renamed in the headers because an earlier one has the same name. Usually
+   * empty.
    */
   const char *warning;
 } ratelimit_http_response;
 
 /**
- * How a process joins a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and `max_identities`. All
- * text is in UTF-8; a length of 0 means the default.
+ * The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and
+ * `max_identities`. Strings are UTF-8, and a length of 0 selects the default.
  */
 typedef struct {
   /** sizeof(ratelimit_cluster_config). */
   size_t size;
   /**
-   * Where other processes may listen: names or IP addresses with ports, separated by commas, such as
-   * "app-0.internal:7946,app-1.internal:7946". They are tried again and again. The list may contain this process.
+   * The seed addresses: comma-separated host names or IP addresses with ports, such as
+   * "app-0.internal:7946,app-1.internal:7946". They are retried continually. The list may include this process.
    */
   const char *addresses;
-  /** How many bytes `addresses` has, without a NUL. */
+  /** The length of `addresses` in bytes, without a NUL. */
   size_t addresses_length;
   /**
-   * The IP address and port on which this process listens; by default "127.0.0.1:7946". If another process has the
-   * port, a free one is used and the others are told.
+   * The IP address and port on which this process listens; by default "127.0.0.1:7946". If the port is taken, a free
+   * one is used and announced to the peers.
    */
   const char *listen;
-  /** How many bytes `listen` has, without a NUL. */
+  /** The length of `listen` in bytes, without a NUL. */
   size_t listen_length;
   /** The name of the cluster; by default "default". Processes with different names do not connect. */
   const char *name;
-  /** How many bytes `name` has, without a NUL. */
+  /** The length of `name` in bytes, without a NUL. */
   size_t name_length;
   /**
-   * The secret that all processes of the cluster know: at least 32 random bytes. Connections are encrypted. Without it
-   * only addresses of this machine are allowed.
+   * The cluster's shared secret: at least 32 random bytes. With it, connections are encrypted. Without it, only
+   * addresses of this machine are allowed.
    */
   const void *secret;
-  /** How many bytes `secret` has. */
+  /** The length of `secret` in bytes. */
   size_t secret_length;
-  /** How many keys of each limiter are stored if this process decides. Use the same number in all processes. */
+  /** The cap on each limiter's keys while this process is the leader. Use the same number in all processes. */
   uint64_t max_identities;
   /**
-   * More options, which win over the fields above: announce, insecure ("true" or "false"), and cert, key and ca in
-   * PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count` is 0.
+   * Options by name, which override the fields above: announce, insecure ("true" or "false"), and cert, key and ca
+   * in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count`
+   * is 0.
    */
   const ratelimit_option *options;
   /** How many options there are. */
@@ -669,19 +674,19 @@ typedef struct {
 extern "C" {
 #endif // __cplusplus
 
-/* ---- Make and free a limiter ---- */
+/* ---- Create and free a limiter ---- */
 
 /**
- * Makes a limiter. Without a store it uses no thread and no file. It does not wait for a server or a cluster: see
- * ratelimit_ready. Free it with ratelimit_free.
+ * Creates a limiter from a config. Without a store it uses no thread and no file. It does not wait for a server or a
+ * cluster; ratelimit_ready does. Free it with ratelimit_free.
  *
- * - `config`: is copied. Only its functions and their contexts must stay valid.
+ * - `config`: is copied. Only its callbacks and their contexts must stay valid.
  * - `limiter`: receives the limiter.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_CONFIG_SIZE, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_POLICY_COUNT,
- * RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also with
- * RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
- * RATELIMIT_FILE_IN_USE, RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
+ * RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also
+ * with RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE, RATELIMIT_FILE_IN_USE,
+ * RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
  */
 RATELIMIT_API
 RATELIMIT_MUST_USE
@@ -689,10 +694,11 @@ ratelimit_status ratelimit_new(const ratelimit_config *config,
                                ratelimit_limiter **limiter);
 
 /**
- * Makes a limiter from text, such as "5/second; 1000/day". It uses the system's clock and the default max_identities,
- * and gives no warnings. For other settings use ratelimit_policies_from_text and ratelimit_new.
+ * Creates an in-memory limiter from a policy string, such as "5/second; 1000/day". It uses the system clock and the
+ * default max_identities, and reports no warnings. For other settings, use ratelimit_policies_from_text and
+ * ratelimit_new.
  *
- * - `text`: `length` bytes; a NUL at the end is not needed.
+ * - `text`: `length` bytes; it need not be NUL-terminated.
  * - `limiter`: receives the limiter.
  *
  * Fails as ratelimit_policies_from_text does.
@@ -706,10 +712,10 @@ ratelimit_status ratelimit_new_from_text(const char *text,
 /**
  * Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
  *
- * Waits that ratelimit_consume_start has started with this pointer end before, with RATELIMIT_CLOSED.
+ * Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED.
  *
- * No other call may use the limiter at the same time or later. Later calls return RATELIMIT_FREED. This is safe until
- * at least 1,024 more limiters have been freed; then the memory can belong to a new limiter.
+ * No other call may use the limiter concurrently or afterwards. As a safeguard, later calls return RATELIMIT_FREED
+ * until at least 1,024 more limiters have been freed. After that, the memory can belong to a new limiter.
  *
  * Fails with RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
  */
@@ -718,13 +724,13 @@ RATELIMIT_API ratelimit_status ratelimit_free(ratelimit_limiter *limiter);
 /* ---- Check requests ---- */
 
 /**
- * Checks whether a request may pass, and takes `cost` permits if it may.
+ * Checks whether a request is within the limit, and takes `cost` permits if it is.
  *
- * If the request is refused, no permits are taken and the status is still RATELIMIT_OK: see decision->kind.
+ * A denied request takes no permits, and its status is still RATELIMIT_OK: read decision->kind.
  *
  * - `cost`: permits, 1 to 2^32 - 1.
- * - `now_ms`: milliseconds on the limiter's clock, 0 to 2^52 - 1, or RATELIMIT_NOW. Time never goes back for a key.
- *   Never pass a time far in the future, such as one from a client: it blocks keys until that time.
+ * - `now_ms`: milliseconds on the limiter's clock, 0 to 2^52 - 1, or RATELIMIT_NOW. Time never moves backwards for a
+ *   key, so never pass an untrusted time: one far in the future stalls keys until then.
  * - `decision`: receives the decision.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE (`cost`, `now_ms`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE,
@@ -739,7 +745,7 @@ ratelimit_status ratelimit_check(ratelimit_limiter *limiter,
                                  ratelimit_decision *decision);
 
 /**
- * Checks several keys in order, like one ratelimit_check for each. A key may be there more than once.
+ * Checks each key in order, and takes `cost` permits from each one that is allowed. Keys may repeat.
  *
  * - `keys`: `count` of them; may be NULL if `count` is 0.
  * - `cost`: permits for each key.
@@ -758,10 +764,10 @@ ratelimit_status ratelimit_check_many(ratelimit_limiter *limiter,
                                       ratelimit_decision *decisions);
 
 /**
- * Returns the decision that ratelimit_check would return, and takes no permits.
+ * Returns the decision that a check would make, without taking permits.
  *
- * Another thread can take the permits before the next call. To take permits, call ratelimit_check and use its
- * decision.
+ * It reserves nothing, so another thread can take the permits before your next call. To take permits, call
+ * ratelimit_check and use its decision.
  *
  * Arguments and failures are those of ratelimit_check.
  */
@@ -774,7 +780,7 @@ ratelimit_status ratelimit_peek(const ratelimit_limiter *limiter,
                                 ratelimit_decision *decision);
 
 /**
- * Returns the largest cost that ratelimit_check would allow now: 0 if none, also for a new key when the table is full.
+ * Returns the largest cost that a check would allow now. That is 0 for a new key while the limiter is full.
  *
  * Another thread can take permits before the next call.
  *
@@ -791,13 +797,13 @@ ratelimit_status ratelimit_remaining(const ratelimit_limiter *limiter,
                                      uint32_t *remaining);
 
 /**
- * Refunds the permits of an allowed decision, as long as its window has not ended (in a bucket: as long as they have
- * not been refilled).
+ * Releases the permits of an allowed decision, unless time already has: its window has ended, or its bucket has
+ * refilled.
  *
- * For other decisions nothing is refunded. A key never gets more permits than its limit, however often you refund.
+ * Other decisions release nothing. A key never rises above its limit, even if a decision is refunded twice.
  *
  * - `key`: the key that was checked.
- * - `decision`: the decision of that check, with all its fields. The permits go back to who counted them.
+ * - `decision`: the whole decision of that check. The refund goes to the store or local fallback that counted it.
  * - `now_ms`: as for ratelimit_check.
  * - `refunded`: receives how many permits were refunded; may be NULL.
  *
@@ -814,12 +820,12 @@ ratelimit_status ratelimit_refund(ratelimit_limiter *limiter,
 /* ---- Wait for permits ---- */
 
 /**
- * Waits until the permits are taken, and blocks the thread. Calls for the same key get their permits in the order in
- * which they came. While they wait they take nothing.
+ * Blocks until `cost` permits are available, and takes them. Calls for the same key are served FIFO, and hold no
+ * permits while they wait.
  *
- * If the permits cannot be had within the timeout, the status is RATELIMIT_OK and the decision is the last refusal:
- * ratelimit_is_timed_out returns true for it. A wait that would take longer than the timeout ends at once. A cost above
- * the limit is refused at once too (RATELIMIT_EXCEEDS_LIMIT).
+ * After a timeout, the status is RATELIMIT_OK and the decision is the last denial, for which ratelimit_is_timed_out is
+ * true. The call returns immediately if the wait would exceed the timeout, or if the cost is above the limit
+ * (RATELIMIT_EXCEEDS_LIMIT).
  *
  * - `cost`: permits, 1 to 2^32 - 1.
  * - `timeout_ms`: how long to wait at most. 0 does not wait; RATELIMIT_FOREVER waits for ever.
@@ -836,8 +842,9 @@ ratelimit_status ratelimit_consume(ratelimit_limiter *limiter,
                                    ratelimit_decision *decision);
 
 /**
- * Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
- * answer. A wait never begins a lockout, not even with a timeout of 0: see ratelimit_check_or_start.
+ * Waits for `cost` permits asynchronously, for at most `timeout_ms`. It returns once the call has joined the key's
+ * FIFO queue, and `done` receives the result. A wait never starts a lockout, even with a timeout of 0;
+ * ratelimit_check_or_start does.
  *
  * - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
  * - `context`: is passed to `done`.
@@ -857,10 +864,11 @@ ratelimit_status ratelimit_consume_start(ratelimit_limiter *limiter,
                                          uint64_t *ticket);
 
 /**
- * Does the same as ratelimit_consume_start, but an answer that is known at once is returned, and `done` is not called. So
- * a free permit in memory or in a folder needs no other thread.
+ * Waits for `cost` permits without blocking the thread. If the result is known immediately, it is returned and `done`
+ * is not called, so an available permit in memory or in a file store needs no other thread. Otherwise `done` is called
+ * later with `context`.
  *
- * - `decision`: receives the decision if it is known at once.
+ * - `decision`: receives the decision if it is known immediately.
  * - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
  *
  * Fails as ratelimit_consume and ratelimit_consume_start do. Then `done` is not called.
@@ -877,8 +885,9 @@ ratelimit_status ratelimit_consume_or_start(ratelimit_limiter *limiter,
                                             uint64_t *ticket);
 
 /**
- * Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
- * are those of ratelimit_consume_or_start.
+ * Checks a request at the current time, without blocking the thread on a server or a cluster. If the decision is known
+ * immediately, `decision` receives it, `ticket` receives 0, and `done` is not called. Otherwise `ticket` receives a
+ * number for ratelimit_consume_cancel, and `done` is called later with `context`.
  *
  * Fails as ratelimit_check and ratelimit_consume_start do. Then `done` is not called.
  */
@@ -893,36 +902,34 @@ ratelimit_status ratelimit_check_or_start(ratelimit_limiter *limiter,
                                           uint64_t *ticket);
 
 /**
- * Ends the started call that has this ticket. It then takes nothing.
+ * Cancels the asynchronous call with this ticket, which then takes no permits.
  *
- * - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
- *   may be NULL.
+ * - `cancelled`: receives true if `done` will not be called, and false if it has been or is about to be; may be NULL.
  *
- * Always returns RATELIMIT_OK, also for a number that no wait has.
+ * Always returns RATELIMIT_OK, even for an unknown ticket.
  */
-RATELIMIT_API
-ratelimit_status ratelimit_consume_cancel(uint64_t ticket,
-                                          bool *cancelled);
+RATELIMIT_API ratelimit_status ratelimit_consume_cancel(uint64_t ticket, bool *cancelled);
 
 /**
- * Ends all calls that wait for permits of a limiter, with RATELIMIT_CLOSED, and lets later ones fail at once. All other
- * functions still work. Call it before ratelimit_free if a thread can be in ratelimit_consume.
+ * Cancels all waiting calls of a limiter with RATELIMIT_CLOSED, and makes later ones fail immediately. Functions that
+ * do not wait still work. Call it before ratelimit_free if a thread can be blocked in ratelimit_consume.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
  */
 RATELIMIT_API ratelimit_status ratelimit_close(ratelimit_limiter *limiter);
 
-/* ---- The same counts under other limits ---- */
+/* ---- Views: other limits on the same counters ---- */
 
 /**
- * Makes a view: a limiter with the counts, options, waiting calls and statistics of another one, but other limits, such
- * as those of a customer's plan. It asks no store, so a program can make one for each request.
+ * Creates a view: a limiter that applies other limits, such as those of a customer's plan, to the same counters. It
+ * shares the original's options, waiting calls and statistics. Creating a view does not query the store, so you can
+ * create one per request.
  *
- * Free it with ratelimit_free, before or after the original. The functions of the original's config must stay valid until
- * both are freed. ratelimit_close closes both.
+ * Free it with ratelimit_free, before or after the original. The callbacks of the original's config must stay valid
+ * until both are freed. ratelimit_close closes both.
  *
- * - `text`: `length` bytes, such as "50/second; 80000/day". It has the algorithms and windows of the original in the same
- *   order. The limit of a window can be any, also 0. A bucket must be the same.
+ * - `text`: a policy string of `length` bytes, such as "50/second; 80000/day", with the original's algorithms and
+ *   windows in the same order. The limit of a window can be higher, lower or 0. A token bucket cannot change.
  * - `view`: receives the view.
  *
  * Fails as ratelimit_policies_from_text does, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
@@ -936,7 +943,9 @@ ratelimit_status ratelimit_with_limits(ratelimit_limiter *limiter,
                                        ratelimit_limiter **view);
 
 /**
- * Does the same as ratelimit_with_limits with `count` policies.
+ * Creates a view from `count` policies: a limiter that applies them to the original's counters. They must have the
+ * same algorithms and windows in the same order, and a token bucket cannot change. Free the view with ratelimit_free;
+ * ratelimit_with_limits has the details.
  *
  * Fails as ratelimit_new does for its policies, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
  * RATELIMIT_NOT_A_LIMITER.
@@ -951,12 +960,12 @@ ratelimit_status ratelimit_with_policies(ratelimit_limiter *limiter,
 /* ---- True costs and blocks ---- */
 
 /**
- * Takes permits even if the key then has used more than its limit. It is for a cost that is known only afterwards.
- * A bucket carries the debt on; a window forgets it when it ends.
+ * Records a cost that is known only afterwards, even if it takes the key over its limit. A token bucket carries the
+ * debt forward; a window forgets it when it ends.
  *
  * - `cost`, `now_ms`: as for ratelimit_check.
- * - `decision`: receives an allowed decision. Nothing is taken only if the table has no room for the key
- *   (RATELIMIT_SATURATED) or the limit is 0 (RATELIMIT_EXCEEDS_LIMIT).
+ * - `decision`: receives an allowed decision, unless the limiter has no room for the key (RATELIMIT_SATURATED) or the
+ *   limit is 0 (RATELIMIT_EXCEEDS_LIMIT). In those cases nothing is recorded.
  *
  * Fails as ratelimit_check does, and with RATELIMIT_UNSUPPORTED (config.increment).
  */
@@ -969,12 +978,12 @@ ratelimit_status ratelimit_charge(ratelimit_limiter *limiter,
                                   ratelimit_decision *decision);
 
 /**
- * Corrects the estimate that a decision took: charges what is missing, or gives back what was too much. Call it once for
- * a decision. A window that has ended gets nothing back.
+ * Corrects the estimated cost of a decision to the true cost, by charging or releasing the difference. Call it once
+ * per decision. Nothing is released into a window that has ended.
  *
  * - `key`, `decision`, `now_ms`: as for ratelimit_refund.
  * - `cost`: the true cost, 0 to 2^32 - 1.
- * - `change`: receives how many permits were taken, or below 0 given back; may be NULL.
+ * - `change`: receives the adjustment, which is negative if permits were released; may be NULL.
  *
  * Fails as ratelimit_refund does, and with RATELIMIT_MALFORMED (`cost`), RATELIMIT_UNSUPPORTED (config.increment).
  */
@@ -988,8 +997,8 @@ ratelimit_status ratelimit_settle(ratelimit_limiter *limiter,
                                   int64_t *change);
 
 /**
- * Gives back the permits of a request that a later limit has refused. It is ratelimit_settle with a cost of 0, or
- * ratelimit_refund if the store cannot settle. A refund alone would lose what a bucket has refilled since the decision.
+ * Rolls back an allowed decision after a later limit denied the request. It settles to a cost of 0, or refunds if the
+ * store cannot settle. A plain refund would lose what a token bucket has refilled since the decision.
  *
  * Arguments and failures are those of ratelimit_refund.
  */
@@ -1001,12 +1010,13 @@ ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
                                 uint32_t *refunded);
 
 /**
- * Denies all requests of a key for a time: see ratelimit_is_blocked. Its counts stay. Of several blocks the latest end
- * holds. ratelimit_reset ends a block.
+ * Denies every check of a key for a time; ratelimit_is_blocked identifies such denials. The key's counters are kept.
+ * If blocks overlap, the latest end applies. ratelimit_reset lifts a block.
  *
  * - `ms`: how long, from 1 ms to 366 days.
  * - `now_ms`: as for ratelimit_check.
- * - `decision`: receives that of a ratelimit_peek afterwards. With RATELIMIT_SATURATED the key is not blocked.
+ * - `decision`: receives what ratelimit_peek would return afterwards. RATELIMIT_SATURATED means that the key is not
+ *   blocked.
  *
  * Fails as ratelimit_check does, and with RATELIMIT_MALFORMED (`ms`), RATELIMIT_UNSUPPORTED (config.increment).
  */
@@ -1021,17 +1031,19 @@ ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
 /* ---- Several limits at once: all or nothing ---- */
 
 /**
- * Takes the permits of all requests, or of none. It checks them in order, and gives back the earlier ones after a refusal.
- * Until then other calls can be refused for those, so put the narrowest limit first. Warnings go to the first limiter that
- * has a store.
+ * Takes the permits of all requests, or of none.
+ *
+ * The requests are checked in order, and the earlier ones are rolled back after a denial. That is not atomic: a
+ * concurrent call can be denied because of permits that are about to be rolled back, so put the tightest limit first.
+ * Warnings go to the first limiter that has a store.
  *
  * - `requests`: `count` of them; may be NULL if `count` is 0.
  * - `now_ms`: as for ratelimit_check. With RATELIMIT_NOW each limiter reads its own clock.
- * - `decisions`: receives `count` decisions. Either all are allowed, or each is the refusal with the longest wait.
- * - `index`: receives the index of the request with that refusal, or `count` if all are allowed.
+ * - `decisions`: receives `count` decisions. Either all are allowed, or each is the denial with the longest wait.
+ * - `index`: receives the index of the request that this denial belongs to, or `count` if all are allowed.
  *
- * Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests have the same counts and key, and with
- * RATELIMIT_UNSUPPORTED (config.increment). Then nothing is taken.
+ * Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests name the same counters and key, and with
+ * RATELIMIT_UNSUPPORTED (config.increment). A failed call takes no permits.
  */
 RATELIMIT_API
 RATELIMIT_MUST_USE
@@ -1042,10 +1054,10 @@ ratelimit_status ratelimit_check_all(const ratelimit_request *requests,
                                      size_t *index);
 
 /**
- * Waits until ratelimit_check_all allows the requests, and blocks the thread. It holds no permits while it waits, and
- * promises no order among such calls.
+ * Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits, and
+ * such calls are not FIFO. `decisions` and `index` receive the result, as in ratelimit_check_all.
  *
- * `timeout_ms` is that of ratelimit_consume. Fails as ratelimit_check_all and ratelimit_consume do.
+ * `timeout_ms` is the longest wait, or RATELIMIT_FOREVER. Fails as ratelimit_check_all and ratelimit_consume do.
  */
 RATELIMIT_API
 RATELIMIT_MUST_USE
@@ -1056,9 +1068,11 @@ ratelimit_status ratelimit_consume_all(const ratelimit_request *requests,
                                        size_t *index);
 
 /**
- * Does the same as ratelimit_consume_all, but blocks no thread. `done`, `context` and `ticket` are those of
- * ratelimit_consume_or_start: `decisions` and `index` are written only if the ticket is 0. The wait ends with
- * RATELIMIT_CLOSED if one of its limiters is freed.
+ * Waits until all requests can be allowed together, without blocking the thread.
+ *
+ * If the result is known immediately, `ticket` receives 0, `decisions` and `index` are written as in
+ * ratelimit_check_all, and `done` is not called. Otherwise `ticket` receives a number for ratelimit_consume_cancel,
+ * and `done` is called later with `context`. The wait ends with RATELIMIT_CLOSED if one of its limiters is freed.
  *
  * Fails as ratelimit_consume_all does. Then `done` is not called.
  */
@@ -1086,7 +1100,7 @@ ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *request
 RATELIMIT_API ratelimit_status ratelimit_reset(ratelimit_limiter *limiter, const ratelimit_key *key, bool *had_row);
 
 /**
- * Removes all keys whose limits are full again. You need not call this: each check does a small part of the work.
+ * Removes all idle keys, whose limits are full again. Calling it is optional: checks sweep incrementally.
  *
  * - `now_ms`: as for ratelimit_check. Later calls never use an earlier time.
  * - `removed`: receives how many keys were removed; may be NULL.
@@ -1096,8 +1110,8 @@ RATELIMIT_API ratelimit_status ratelimit_reset(ratelimit_limiter *limiter, const
 RATELIMIT_API ratelimit_status ratelimit_sweep(ratelimit_limiter *limiter, uint64_t now_ms, uint64_t *removed);
 
 /**
- * Returns how many keys the limiter stores (with config.path: for all processes), at most config.max_identities. A
- * started sweep is finished first, which can take some time with many keys.
+ * Returns the number of stored keys, at most config.max_identities. With a file store, that includes the keys of all
+ * processes. A sweep in progress is completed first, which can take a while with many keys.
  *
  * - `len`: receives the number.
  *
@@ -1121,8 +1135,8 @@ ratelimit_status ratelimit_stats(const ratelimit_limiter *limiter,
 /**
  * Returns how many decisions the limiter has made without its store. ratelimit_stats counts them too.
  *
- * - `busy`: receives the number of those for which the store or this process had no time.
- * - `failed`: receives the number of those for which the store could not be used.
+ * - `busy`: receives the number made while the store or this process was overloaded.
+ * - `failed`: receives the number made while the store had failed.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
  */
@@ -1133,7 +1147,8 @@ ratelimit_status ratelimit_degraded_stats(const ratelimit_limiter *limiter,
                                           uint64_t *failed);
 
 /**
- * Blocks until a write to the store has worked. Use it at start and in health checks. It takes no permits of your keys.
+ * Blocks until a write to the store succeeds. Use it at startup and in health checks. It takes no permits of your
+ * keys.
  *
  * - `timeout_ms`: how long to try at most, or RATELIMIT_FOREVER. 0 tries once, for config.deadline_ms.
  *
@@ -1143,7 +1158,7 @@ ratelimit_status ratelimit_degraded_stats(const ratelimit_limiter *limiter,
 RATELIMIT_API RATELIMIT_MUST_USE ratelimit_status ratelimit_ready(ratelimit_limiter *limiter, uint64_t timeout_ms);
 
 /**
- * Forgets all keys and all times of earlier calls. The counts of ratelimit_stats stay.
+ * Forgets all keys, and the times of earlier calls. The statistics are kept.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
  */
@@ -1152,10 +1167,10 @@ RATELIMIT_API ratelimit_status ratelimit_clear(ratelimit_limiter *limiter);
 /* ---- Save and restore ---- */
 
 /**
- * Writes the state of all keys as bytes, for ratelimit_restore after a restart.
+ * Serializes the state of all keys, for ratelimit_restore after a restart.
  *
- * Get the length first, then call again with a buffer. If other threads use the limiter, the state can grow between
- * the two calls: allocate some more, and repeat both after RATELIMIT_BUFFER_TOO_SMALL.
+ * Query the length first, then call again with a buffer. Other threads can grow the state between the two calls, so
+ * allocate some extra, and repeat both calls after RATELIMIT_BUFFER_TOO_SMALL.
  *
  * Every later version can restore the bytes, in any language. A key of more than 64 bytes is saved as its SHA-256,
  * shorter ones as they are: protect the bytes like the keys.
@@ -1174,12 +1189,12 @@ ratelimit_status ratelimit_save(const ratelimit_limiter *limiter,
                                 size_t *length);
 
 /**
- * Forgets all keys and loads those that ratelimit_save has written, here or in another language.
+ * Replaces all keys with those that ratelimit_save wrote, in C or in another language.
  *
- * A policy that has changed since then starts afresh. The others continue.
+ * The counters of a policy that has changed since then start from zero. The others are kept.
  *
  * - `bytes`: `length` bytes, all that were saved.
- * - `now_ms`: as for ratelimit_check. Later times in the bytes become this time.
+ * - `now_ms`: as for ratelimit_check. Later timestamps in the saved state are clamped to it.
  * - `restored`: receives the result; may be NULL.
  *
  * Fails with RATELIMIT_DAMAGED, RATELIMIT_NEWER_VERSION, RATELIMIT_TOO_MANY_KEYS, RATELIMIT_OUT_OF_RANGE (`now_ms`),
@@ -1197,11 +1212,11 @@ ratelimit_status ratelimit_restore(ratelimit_limiter *limiter,
 /* ---- Warnings ---- */
 
 /**
- * Sets the function that receives the warnings of clusters and connections, which belong to no limiter, and
- * RATELIMIT_WARNING_STORE of limiters without config.warning. Until it is set, they are written to stderr.
+ * Sets the process-wide warning callback. It receives the warnings of clusters and connections, which belong to no
+ * limiter, and RATELIMIT_WARNING_STORE from limiters without config.warning. By default they go to stderr.
  *
- * - `warning`: the function, or NULL to ignore these warnings. It must stay valid until the process ends.
- * - `context`: is passed to the function, and must stay valid as long.
+ * - `warning`: the callback, or NULL to silence these warnings. It must stay valid until the process exits.
+ * - `context`: is passed to the callback, and must stay valid for as long.
  *
  * Always returns RATELIMIT_OK.
  */
@@ -1210,14 +1225,14 @@ RATELIMIT_API ratelimit_status ratelimit_on_warning(ratelimit_warning_fn warning
 /* ---- Policies ---- */
 
 /**
- * Parses policies from text: "100/minute", "5/second; 1000/day", "sliding 30/10s", "bucket 10 + 1/s".
+ * Parses a policy string, such as "100/minute", "5/second; 1000/day", "sliding 30/10s" or "bucket 10 + 1/s".
  *
- * - `text`: `length` bytes; a NUL at the end is not needed.
+ * - `text`: `length` bytes; it need not be NUL-terminated.
  * - `policies`: receives up to `capacity` policies; RATELIMIT_MAX_POLICIES is always enough.
  * - `count`: receives how many there are.
  *
  * Fails with RATELIMIT_POLICY_SYNTAX, RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE,
- * RATELIMIT_SLIDING_LOG_TOO_LONG, RATELIMIT_POLICY_COUNT (ratelimit_last_error_offset has the place in the text);
+ * RATELIMIT_SLIDING_LOG_TOO_LONG, RATELIMIT_POLICY_COUNT (ratelimit_last_error_offset has the position in the string);
  * RATELIMIT_BUFFER_TOO_SMALL; RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG.
  */
 RATELIMIT_API
@@ -1229,8 +1244,8 @@ ratelimit_status ratelimit_policies_from_text(const char *text,
                                               size_t *count);
 
 /**
- * Writes policies as text, always with the algorithm: "fixed 100/minute; sliding 5/30s". ratelimit_policies_from_text
- * returns the same policies for this text.
+ * Formats policies as a policy string that always names the algorithm: "fixed 100/minute; sliding 5/30s".
+ * ratelimit_policies_from_text parses it back to the same policies.
  *
  * The policies are validated like those of ratelimit_new.
  *
@@ -1252,7 +1267,7 @@ ratelimit_status ratelimit_policies_to_text(const ratelimit_policy *policies,
 /* ---- Keys ---- */
 
 /**
- * Joins parts into one key. Different lists are always different keys: ("a", "bc") is not ("ab", "c").
+ * Builds a composite key from parts. Different lists never collide: ("a", "bc") differs from ("ab", "c").
  *
  * Use the bytes as a ratelimit_key of kind RATELIMIT_KEY_PARTS. They are the same in every language. The sum of the
  * parts' lengths, plus 21 bytes for each part, is always enough as `capacity`.
@@ -1273,7 +1288,7 @@ ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
 
 /* ---- Decisions ---- */
 
-/** Returns who made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY. */
+/** Returns what made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY. */
 RATELIMIT_API RATELIMIT_MUST_USE int32_t ratelimit_decided_by(const ratelimit_decision *decision);
 
 /** Returns whether the key is blocked, by ratelimit_block or the option lockout_ms. It is false for NULL. */
@@ -1286,18 +1301,16 @@ RATELIMIT_API RATELIMIT_MUST_USE bool ratelimit_is_blocked(const ratelimit_decis
 RATELIMIT_API RATELIMIT_MUST_USE bool ratelimit_is_degraded(const ratelimit_decision *decision);
 
 /**
- * Returns whether a decision ended a wait without permits, because the timeout had passed or would have. It is false for
+ * Returns whether a wait gave up without permits, because its timeout had passed or would have. It is false for
  * decisions of functions that do not wait, and for NULL.
  */
-RATELIMIT_API
-RATELIMIT_MUST_USE
-bool ratelimit_is_timed_out(const ratelimit_decision *decision);
+RATELIMIT_API RATELIMIT_MUST_USE bool ratelimit_is_timed_out(const ratelimit_decision *decision);
 
 /* ---- Limits over HTTP ---- */
 
 /**
  * Finds the client of a request and writes its key: an IPv4 address, or the network of an IPv6 address such as
- * "2001:db8:1:2::/64". Use the text as a ratelimit_key of kind RATELIMIT_KEY_PLAIN.
+ * "2001:db8:1:2::/64". Use the string as a ratelimit_key of kind RATELIMIT_KEY_PLAIN.
  *
  * With trusted proxies the client has the rightmost address that is not a trusted proxy's. If an entry is not an
  * address, or no entry is left, the key is the address of the last trusted proxy. If no address is known, it is
@@ -1305,12 +1318,12 @@ bool ratelimit_is_timed_out(const ratelimit_decision *decision);
  *
  * - `options`: NULL for RATELIMIT_HTTP_CLIENT_OPTIONS_INIT.
  * - `peer`: the peer's address as text, with or without a port; NULL if there is none, as on a local socket.
- * - `lines`: `line_count` lines of the forwarding field, in order; may be NULL if there are none.
+ * - `lines`: the `line_count` values of the forwarding header, in order; may be NULL if there are none.
  * - `buffer`: receives the key and a NUL; 48 bytes are always enough. NULL with a `capacity` of 0 to get the length
  *   only.
  * - `length`: receives the key's length, without the NUL; may be NULL.
- * - `untrusted_field`: receives whether the lines were ignored because the peer is not trusted. Log that once: either
- *   a client sends false addresses, or a proxy is not configured. May be NULL.
+ * - `untrusted_field`: receives whether the header was ignored because the peer is not trusted. Log that once: either
+ *   a client is spoofing its address, or a proxy is not configured. May be NULL.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE, RATELIMIT_MALFORMED (`trusted_proxies`, `forwarding_field`, `ipv6_prefix`),
  * RATELIMIT_CONFIG_SIZE, RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG, RATELIMIT_BUFFER_TOO_SMALL.
@@ -1327,7 +1340,7 @@ ratelimit_status ratelimit_http_client(const ratelimit_http_client_options *opti
                                        bool *untrusted_field);
 
 /**
- * Writes the key from a header: its first line that is not empty, without spaces and tabs at both ends.
+ * Writes the key for a header: its first non-empty value, trimmed of spaces and tabs.
  *
  * - `lines`: `line_count` lines of the header, in order; may be NULL if there are none.
  * - `buffer`: receives the key's bytes, without a NUL; NULL with a `capacity` of 0 to get the length only. The sum of
@@ -1345,13 +1358,13 @@ ratelimit_status ratelimit_http_header_key(const ratelimit_part *lines,
                                            size_t *length);
 
 /**
- * Writes the fields of a response as lines, such as "retry-after: 30\r\n", for the limits that were asked about its
- * request. The result is the same in every language. ratelimit_http_respond writes the refusal too.
+ * Writes the rate limit headers of a response as lines, such as "retry-after: 30\r\n", for the limits that checked its
+ * request. The result is the same in every language. ratelimit_http_respond also builds the status and body.
  *
- * They include the fields of a refusal: Retry-After if waiting helps, and X-RateLimit-Saturated. Names are in lower
- * case.
+ * For a denial they include Retry-After if waiting helps, and X-RateLimit-Saturated if the limiter is full. Names are
+ * in lower case.
  *
- * - `limits`: `count` of them, outermost first. Only the last one can have refused.
+ * - `limits`: `count` of them, outermost first. Only the last one can be a denial.
  * - `buffer`: receives the lines and a NUL; NULL with a `capacity` of 0 to get the length only.
  * - `length`: receives the length of the lines, without the NUL; may be NULL.
  *
@@ -1368,10 +1381,10 @@ ratelimit_status ratelimit_http_fields(const ratelimit_http_limit *limits,
                                        size_t *length);
 
 /**
- * Writes status, content type and body of the response to a refused request, for one limit. With several limits use
- * ratelimit_http_respond.
+ * Writes the status, content type and body of the response to a request that one limit denied. With several limits,
+ * use ratelimit_http_respond.
  *
- * - `limit`: the limit that refused; NULL for a request that is refused because it has no key.
+ * - `limit`: the limit that denied the request; NULL to deny a request because it has no key.
  * - `accept`: `accept_count` lines of the request's Accept; may be NULL if there are none. A client that does not
  *   accept JSON gets plain text.
  * - `status`: receives the status. If the request is allowed, it is 0 and the body is empty.
@@ -1394,11 +1407,11 @@ ratelimit_status ratelimit_http_refusal(const ratelimit_http_limit *limit,
 
 /**
  * Returns whether to refund a request after its response: if the status is in one of the ranges, and always if an
- * inner limit refused. Then call ratelimit_refund.
+ * inner limit denied it. If so, call ratelimit_refund, or ratelimit_undo after an inner denial.
  *
  * - `ranges`: `count` of them; may be NULL if there are none.
- * - `status`: the status of the handler's response; RATELIMIT_HTTP_REFUSED_WITHIN if an inner limit refused; 0 if
- *   there was no response.
+ * - `status`: the status of the handler's response; RATELIMIT_HTTP_REFUSED_WITHIN if an inner limit denied the
+ *   request; 0 if there was no response.
  * - `refunds`: receives the result.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE, RATELIMIT_MALFORMED (`refund_if`), RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG.
@@ -1413,18 +1426,18 @@ ratelimit_status ratelimit_http_refunds(const ratelimit_http_statuses *ranges,
 /* ---- Limits over HTTP: a whole response ---- */
 
 /**
- * Writes what a response contains, for all limits that are attached to the request's route: its fields, and the status
- * and body of a refusal. The result is the same in every language.
+ * Builds the response for all limits on a request's route: its headers, and for a denial the status and body. The
+ * result is the same in every language.
  *
- * Policy names are distinct across all limits, without regard to case: a name that an earlier policy has gets a
- * number, such as "default-2". For a request that is refused because it has no key, use ratelimit_http_refusal.
+ * Policy names are made unique across all limits, ignoring case: a repeated name gets a number, such as "default-2".
+ * To deny a request because it has no key, use ratelimit_http_refusal.
  *
- * - `limits`: `count` of them, outermost first. A limit that was not asked has NULL as its decision: its names stay
- *   reserved. Only the last one that was asked can have refused.
+ * - `limits`: `count` of them, outermost first. A limit that did not check the request has a NULL decision, and its
+ *   names stay reserved. Only the last one with a decision can be a denial.
  * - `accept`: `accept_count` lines of the request's Accept; may be NULL if there are none. A client that does not
  *   accept JSON gets plain text.
- * - `buffer`: receives the texts; NULL with a `capacity` of 0 to get the length only.
- * - `length`: receives how many bytes the texts need, NULs included; may be NULL.
+ * - `buffer`: receives the strings; NULL with a `capacity` of 0 to get the length only.
+ * - `length`: receives how many bytes the strings need, NULs included; may be NULL.
  * - `response`: receives the result.
  *
  * Fails as ratelimit_http_fields does.
@@ -1443,9 +1456,9 @@ ratelimit_status ratelimit_http_respond(const ratelimit_http_limit *limits,
 /* ---- The last error of each thread ---- */
 
 /**
- * Returns the message of this thread's last error in English and UTF-8, with the field, its value and what is allowed.
- * Successful calls do not change it. Empty if there was no error, never NULL. It is valid until the thread's next
- * error or its end. Do not free it.
+ * Returns the message of this thread's last error, in English and UTF-8. It names the field, its value and what is
+ * allowed. Successful calls do not change it. It is empty if there was no error, and never NULL. It stays valid until
+ * the thread's next error or its exit. Do not free it.
  */
 RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_last_error_message(void);
 
@@ -1457,14 +1470,14 @@ RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_last_error_message(void);
 RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_last_error_field(void);
 
 /**
- * Returns the offset in bytes of this thread's last error in the text of a policy; RATELIMIT_NO_OFFSET if the error
- * was not about a text.
+ * Returns the byte offset of this thread's last error in a policy string, or RATELIMIT_NO_OFFSET if the error was not
+ * about one.
  */
 RATELIMIT_API RATELIMIT_MUST_USE size_t ratelimit_last_error_offset(void);
 
 /* ---- Statuses ---- */
 
-/** Returns a short English text for a status, also for an unknown one. Never NULL. Do not free it. */
+/** Returns a short English description of a status, even an unknown one. Never NULL. Do not free it. */
 RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_status_text(int32_t status);
 
 /* ---- Versions ---- */
@@ -1478,11 +1491,11 @@ RATELIMIT_API RATELIMIT_MUST_USE uint32_t ratelimit_abi_version(void);
 /** Returns the version of the library, such as "0.1.0". Never NULL. Do not free it. */
 RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_version(void);
 
-/* ---- Connect processes without a server ---- */
+/* ---- Clusters: share limits without a server ---- */
 
 /**
- * Joins a cluster of connected processes, which share exact limits without a server. Returns at once: the others are
- * searched in the background, and it is no error if none runs. The child of a fork joins at its first call.
+ * Joins a cluster, whose processes share exact limits without a server. Returns immediately: peers are discovered in
+ * the background, and it is not an error if none is running. A forked child joins on its first call.
  *
  * - `config`: is copied.
  * - `cluster`: receives the cluster. Free it with ratelimit_cluster_free.
@@ -1496,11 +1509,12 @@ ratelimit_status ratelimit_cluster_join(const ratelimit_cluster_config *config,
                                         ratelimit_cluster **cluster);
 
 /**
- * Leaves a cluster in order: gives the counts of this process to the others. Later calls of its limiters are decided by
- * config.on_store_error.
+ * Leaves a cluster gracefully, handing this process's counters over to its peers. Afterwards, config.on_store_error
+ * decides the calls of its limiters.
  *
- * - `deadline_ms`: how long this may take. After that the others can grant the permits of this process again.
- * - `in_order`: receives whether the others have the counts; may be NULL.
+ * - `deadline_ms`: how long the handover may take. If it does not finish, the peers can grant this process's permits
+ *   again.
+ * - `in_order`: receives whether the peers have the counters; may be NULL.
  *
  * Fails with RATELIMIT_NULL_POINTER.
  */
@@ -1510,8 +1524,8 @@ ratelimit_status ratelimit_cluster_leave(ratelimit_cluster *cluster,
                                          bool *in_order);
 
 /**
- * Leaves all clusters of this process like ratelimit_cluster_leave, also those that config.store has joined. Call it
- * before the program ends.
+ * Leaves all clusters of this process gracefully, including those joined through config.store. Call it before the
+ * program exits. `deadline_ms` limits the handover, and `in_order`, which may be NULL, receives whether it finished.
  *
  * Always returns RATELIMIT_OK.
  */

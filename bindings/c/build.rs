@@ -1,4 +1,4 @@
-//! Names the shared library to the linker, so that programs ask for one of this ABI and not for any file of the name.
+//! Sets the shared library's soname, so that programs load only a library with this ABI version.
 
 /// The same number as `RATELIMIT_ABI_VERSION`; a test compares them.
 const ABI_VERSION: u32 = 0;
@@ -13,7 +13,7 @@ fn main() {
         "windows" => {}
         _ => {
             println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libratelimit.so.{ABI_VERSION}");
-            // The library can have threads, so it must stay in memory when a program closes it.
+            // The library can have threads, so it must stay in memory after dlclose.
             println!("cargo:rustc-cdylib-link-arg=-Wl,-z,nodelete");
         }
     }

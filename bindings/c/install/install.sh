@@ -3,7 +3,7 @@
 #
 #     DESTDIR=... install.sh BUILT VERSION PREFIX
 #
-# BUILT is the folder in which cargo left the libraries. Everything goes to DESTDIR PREFIX, and speaks of PREFIX only.
+# BUILT is the directory with cargo's libraries. Files are installed under DESTDIR/PREFIX, but refer only to PREFIX.
 set -eu
 built=$1 version=$2 prefix=$3
 here=$(cd "$(dirname "$0")" && pwd)

@@ -15,11 +15,12 @@ use core::ptr;
 use ratelimit_any::Handle;
 use ratelimit_core::{Decisions, KeyRef};
 
-/// The permits that ratelimit_check_all or ratelimit_consume_all asks of one limiter.
+/// One part of ratelimit_check_all or ratelimit_consume_all: a limiter, a key and a cost.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_request {
-    /// The limiter, in any store. One with config.increment must be the last, and cannot wait together with others.
+    /// The limiter, in any store. One with config.increment must be the last request of a check, or the only request of
+    /// a wait.
     pub limiter: *mut ratelimit_limiter,
     /// The key.
     pub key: ratelimit_key,
@@ -27,8 +28,9 @@ pub struct ratelimit_request {
     pub cost: u64,
 }
 
-/// Receives the answer of ratelimit_consume_all_or_start, under the rules of ratelimit_consume_fn. `decisions` and `index`
-/// are those of ratelimit_check_all. After an error they are NULL and 0, and `count` is 0.
+/// The completion callback of ratelimit_consume_all_or_start. It runs once, on the library's callback thread, under the
+/// rules of ratelimit_consume_fn. `decisions` has `count` entries, and `index` is the denied request, or `count` if all
+/// were allowed. After an error, `decisions` is NULL, and `count` and `index` are 0.
 pub type ratelimit_consume_all_fn = Option<
     unsafe extern "C" fn(
         context: *mut c_void,
@@ -39,17 +41,19 @@ pub type ratelimit_consume_all_fn = Option<
     ),
 >;
 
-/// Takes the permits of all requests, or of none. It checks them in order, and gives back the earlier ones after a refusal.
-/// Until then other calls can be refused for those, so put the narrowest limit first. Warnings go to the first limiter that
-/// has a store.
+/// Takes the permits of all requests, or of none.
+///
+/// The requests are checked in order, and the earlier ones are rolled back after a denial. That is not atomic: a
+/// concurrent call can be denied because of permits that are about to be rolled back, so put the tightest limit first.
+/// Warnings go to the first limiter that has a store.
 ///
 /// - `requests`: `count` of them; may be NULL if `count` is 0.
 /// - `now_ms`: as for ratelimit_check. With RATELIMIT_NOW each limiter reads its own clock.
-/// - `decisions`: receives `count` decisions. Either all are allowed, or each is the refusal with the longest wait.
-/// - `index`: receives the index of the request with that refusal, or `count` if all are allowed.
+/// - `decisions`: receives `count` decisions. Either all are allowed, or each is the denial with the longest wait.
+/// - `index`: receives the index of the request that this denial belongs to, or `count` if all are allowed.
 ///
-/// Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests have the same counts and key, and with
-/// RATELIMIT_UNSUPPORTED (config.increment). Then nothing is taken.
+/// Fails as ratelimit_check does, with RATELIMIT_MALFORMED if two requests name the same counters and key, and with
+/// RATELIMIT_UNSUPPORTED (config.increment). A failed call takes no permits.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_check_all(
@@ -67,10 +71,10 @@ pub unsafe extern "C" fn ratelimit_check_all(
     })
 }
 
-/// Waits until ratelimit_check_all allows the requests, and blocks the thread. It holds no permits while it waits, and
-/// promises no order among such calls.
+/// Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits, and
+/// such calls are not FIFO. `decisions` and `index` receive the result, as in ratelimit_check_all.
 ///
-/// `timeout_ms` is that of ratelimit_consume. Fails as ratelimit_check_all and ratelimit_consume do.
+/// `timeout_ms` is the longest wait, or RATELIMIT_FOREVER. Fails as ratelimit_check_all and ratelimit_consume do.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_consume_all(
@@ -88,9 +92,11 @@ pub unsafe extern "C" fn ratelimit_consume_all(
     })
 }
 
-/// Does the same as ratelimit_consume_all, but blocks no thread. `done`, `context` and `ticket` are those of
-/// ratelimit_consume_or_start: `decisions` and `index` are written only if the ticket is 0. The wait ends with
-/// RATELIMIT_CLOSED if one of its limiters is freed.
+/// Waits until all requests can be allowed together, without blocking the thread.
+///
+/// If the result is known immediately, `ticket` receives 0, `decisions` and `index` are written as in
+/// ratelimit_check_all, and `done` is not called. Otherwise `ticket` receives a number for ratelimit_consume_cancel,
+/// and `done` is called later with `context`. The wait ends with RATELIMIT_CLOSED if one of its limiters is freed.
 ///
 /// Fails as ratelimit_consume_all does. Then `done` is not called.
 #[must_use]
@@ -169,7 +175,7 @@ fn converted(decided: &Decisions, count: usize) -> (Vec<ratelimit_decision>, usi
     ((0..count).map(of_part).collect(), decided.index.unwrap_or(count))
 }
 
-/// The caller's function and its arguments.
+/// The caller's completion callback and its arguments.
 struct AllDoneCallback {
     done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision, usize, usize),
     context: *mut c_void,

@@ -1,4 +1,4 @@
-//! The threads that run the caller's functions. They do nothing else, so a function can block or call the library.
+//! The threads that run the caller's callbacks. They do nothing else, so a callback can block or call the library.
 
 use crate::started::lock;
 use ratelimit_any::PerProcess;
@@ -7,26 +7,26 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::{io, thread};
 
-/// Passes on the answers of started waits.
+/// Runs the completion callbacks of asynchronous calls.
 pub(crate) static COMPLETIONS: CallbackThread = CallbackThread { name: "ratelimit-done", sender: PerProcess::new() };
-/// Passes on warnings. A slow log must not delay answers.
+/// Runs warning callbacks. It is a separate thread so that a slow logger cannot delay completions.
 pub(crate) static WARNINGS: CallbackThread = CallbackThread { name: "ratelimit-warn", sender: PerProcess::new() };
 
 type Callback = Box<dyn FnOnce() + Send>;
 
 thread_local! {
-    /// What this thread has to run, if it is one of these.
+    /// This thread's queue, if it is a callback thread.
     static QUEUE: OnceCell<Receiver<Callback>> = const { OnceCell::new() };
 }
 
-/// A thread that runs functions in order. It starts at its first use in each process.
+/// A thread that runs callbacks in FIFO order. It starts on first use in each process.
 pub(crate) struct CallbackThread {
     name: &'static str,
     sender: PerProcess<Mutex<Option<Sender<Callback>>>>,
 }
 
 impl CallbackThread {
-    /// Queues a function. It is dropped if the thread cannot start, which a successful `start` rules out.
+    /// Queues a callback. It is dropped if the thread cannot start, which a successful `start` rules out.
     pub(crate) fn send(&self, callback: impl FnOnce() + Send + 'static) {
         if let Ok(sender) = self.start() {
             let _ = sender.send(Box::new(callback));
@@ -47,7 +47,7 @@ impl CallbackThread {
     }
 }
 
-/// Runs the functions that wait for this thread. A function calls it if it cannot return before later ones have run.
+/// Drains this thread's queue. A callback that must wait for later callbacks calls this to avoid a deadlock.
 pub(crate) fn run_pending() {
     let _ =
         QUEUE.try_with(|queue| queue.get().into_iter().flat_map(Receiver::try_iter).for_each(|callback| callback()));

@@ -14,13 +14,13 @@ use ratelimit_core::{Decision, Field, KeyRef};
 /// How many keys are passed to core at once.
 const BATCH: usize = 64;
 
-/// Checks whether a request may pass, and takes `cost` permits if it may.
+/// Checks whether a request is within the limit, and takes `cost` permits if it is.
 ///
-/// If the request is refused, no permits are taken and the status is still RATELIMIT_OK: see decision->kind.
+/// A denied request takes no permits, and its status is still RATELIMIT_OK: read decision->kind.
 ///
 /// - `cost`: permits, 1 to 2^32 - 1.
-/// - `now_ms`: milliseconds on the limiter's clock, 0 to 2^52 - 1, or RATELIMIT_NOW. Time never goes back for a key.
-///   Never pass a time far in the future, such as one from a client: it blocks keys until that time.
+/// - `now_ms`: milliseconds on the limiter's clock, 0 to 2^52 - 1, or RATELIMIT_NOW. Time never moves backwards for a
+///   key, so never pass an untrusted time: one far in the future stalls keys until then.
 /// - `decision`: receives the decision.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE (`cost`, `now_ms`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE,
@@ -46,8 +46,8 @@ pub unsafe extern "C" fn ratelimit_check(
     })
 }
 
-/// Checks with any arguments, and returns errors. It is a function of its own to keep the machine code of the usual
-/// call short.
+/// The general path: any arguments, any store, and error reporting. It is out of line to keep the fast path's machine
+/// code short.
 ///
 /// # Safety
 /// As for [`ratelimit_check`].
@@ -64,7 +64,7 @@ unsafe fn check(
     decide(limiter, key, cost, true, now_ms, out)
 }
 
-/// Checks several keys in order, like one ratelimit_check for each. A key may be there more than once.
+/// Checks each key in order, and takes `cost` permits from each one that is allowed. Keys may repeat.
 ///
 /// - `keys`: `count` of them; may be NULL if `count` is 0.
 /// - `cost`: permits for each key.
@@ -95,7 +95,7 @@ pub unsafe extern "C" fn ratelimit_check_many(
             // SAFETY: the header requires that a key points to its bytes.
             unsafe { key::borrow(key) }?;
         }
-        // Without a key core would not check the cost.
+        // With no keys, core would never validate the cost.
         Field::Cost.judge(cost)?;
         let mut written = 0;
         let mut put = |decision: Decision| {
@@ -122,7 +122,7 @@ pub unsafe extern "C" fn ratelimit_check_many(
     })
 }
 
-/// Checks, or without `take` peeks, and writes the decision for the caller.
+/// Checks, or peeks if `take` is false, and writes the decision to the caller's memory.
 #[inline(always)]
 fn decide(
     store: &Store,
@@ -146,10 +146,10 @@ fn decide(
     Ok(())
 }
 
-/// Returns the decision that ratelimit_check would return, and takes no permits.
+/// Returns the decision that a check would make, without taking permits.
 ///
-/// Another thread can take the permits before the next call. To take permits, call ratelimit_check and use its
-/// decision.
+/// It reserves nothing, so another thread can take the permits before your next call. To take permits, call
+/// ratelimit_check and use its decision.
 ///
 /// Arguments and failures are those of ratelimit_check.
 #[must_use]
@@ -168,7 +168,7 @@ pub unsafe extern "C" fn ratelimit_peek(
     })
 }
 
-/// Returns the largest cost that ratelimit_check would allow now: 0 if none, also for a new key when the table is full.
+/// Returns the largest cost that a check would allow now. That is 0 for a new key while the limiter is full.
 ///
 /// Another thread can take permits before the next call.
 ///
@@ -192,13 +192,13 @@ pub unsafe extern "C" fn ratelimit_remaining(
     })
 }
 
-/// Refunds the permits of an allowed decision, as long as its window has not ended (in a bucket: as long as they have
-/// not been refilled).
+/// Releases the permits of an allowed decision, unless time already has: its window has ended, or its bucket has
+/// refilled.
 ///
-/// For other decisions nothing is refunded. A key never gets more permits than its limit, however often you refund.
+/// Other decisions release nothing. A key never rises above its limit, even if a decision is refunded twice.
 ///
 /// - `key`: the key that was checked.
-/// - `decision`: the decision of that check, with all its fields. The permits go back to who counted them.
+/// - `decision`: the whole decision of that check. The refund goes to the store or local fallback that counted it.
 /// - `now_ms`: as for ratelimit_check.
 /// - `refunded`: receives how many permits were refunded; may be NULL.
 ///

@@ -8,8 +8,8 @@ use core::ffi::c_char;
 use ratelimit_core::http::{ClientOptions, TrustedProxies};
 use ratelimit_core::{Error, Field};
 
-/// How to find a client's address and make its key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT, which trusts no
-/// proxy.
+/// Controls how a client's IP address is found and turned into a key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT,
+/// which trusts no proxy.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_http_client_options {
@@ -23,8 +23,8 @@ pub struct ratelimit_http_client_options {
     pub trusted_networks: *const ratelimit_part,
     /// How many networks.
     pub trusted_network_count: usize,
-    /// The field in which the proxies write the client's address; NULL for X-Forwarded-For. "Forwarded" is parsed as
-    /// RFC 7239 defines it, any other field as a list of addresses.
+    /// The header in which the proxies write the client's address; NULL for X-Forwarded-For. "Forwarded" is parsed
+    /// according to RFC 7239, and any other header as a list of addresses.
     pub forwarding_field: *const c_char,
     /// The length of its name.
     pub forwarding_field_length: usize,
@@ -35,7 +35,7 @@ pub struct ratelimit_http_client_options {
 /// Reads options.
 ///
 /// # Safety
-/// A pointer that is not NULL points to `size` bytes, and those options at what their fields say.
+/// A non-NULL pointer is valid for `size` bytes, and the pointers in the struct are valid for their lengths.
 pub(crate) unsafe fn client_options(pointer: *const ratelimit_http_client_options) -> Result<ClientOptions, Failure> {
     let mut options = ClientOptions::default();
     if pointer.is_null() {
@@ -61,7 +61,7 @@ pub(crate) unsafe fn client_options(pointer: *const ratelimit_http_client_option
     Ok(options)
 }
 
-/// Converts bytes to text. Invalid UTF-8 becomes characters that are not allowed in networks and field names.
+/// Converts bytes to a string. Invalid UTF-8 becomes U+FFFD, which core rejects in networks and header names.
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

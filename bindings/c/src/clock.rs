@@ -3,14 +3,13 @@
 use core::ffi::c_void;
 use ratelimit_core::{Clock, Limiter};
 
-/// As now_ms: the time of the limiter's clock.
+/// Pass as now_ms to use the limiter's clock.
 pub const RATELIMIT_NOW: u64 = u64::MAX;
 
-/// Returns the time in milliseconds. A time above 2^52 - 1 counts as 2^52 - 1.
+/// A custom clock: returns the time in milliseconds. Values above 2^52 - 1 are clamped.
 ///
-/// Each call with RATELIMIT_NOW calls it once, on its own thread. So several threads can call it at the same time. No
-/// lock is held. It must return normally: no exception, no longjmp, no exit of the thread. `context` is
-/// config.clock_context.
+/// Each call with RATELIMIT_NOW reads it once, on the calling thread and with no lock held, so it must be thread-safe.
+/// It must return normally: no exception, longjmp or thread exit. `context` is config.clock_context.
 pub type ratelimit_clock_fn = Option<unsafe extern "C" fn(context: *mut c_void) -> u64>;
 
 /// The caller's clock: its function and the function's argument.
@@ -44,7 +43,7 @@ pub(crate) fn time(limiter: &Limiter, now_ms: u64) -> u64 {
     given_time(now_ms).unwrap_or_else(|| limiter.clock().now_ms())
 }
 
-/// Returns nothing for RATELIMIT_NOW.
+/// Returns `None` for RATELIMIT_NOW.
 #[inline]
 pub(crate) fn given_time(now_ms: u64) -> Option<u64> {
     (now_ms != RATELIMIT_NOW).then_some(now_ms)

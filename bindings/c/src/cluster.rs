@@ -1,4 +1,4 @@
-//! Connect processes without a server.
+//! Clusters: share limits without a server.
 
 use crate::failure::{Failure, guarded};
 use crate::memory::{self, OutPtr, put_if_wanted};
@@ -11,50 +11,51 @@ use ratelimit_any::{Cluster, ClusterConfig, leave_all};
 use ratelimit_core::driver::Call;
 use std::time::Duration;
 
-/// A process in a cluster. Join once, and use it for all limiters: set config.cluster.
+/// This process's membership in a cluster. Join once, and set it as config.cluster of every limiter.
 #[derive(Debug)]
 pub struct ratelimit_cluster {
     /// The memory holds a [`Cluster`].
     _opaque: (),
 }
 
-/// How a process joins a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and `max_identities`. All
-/// text is in UTF-8; a length of 0 means the default.
+/// The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and
+/// `max_identities`. Strings are UTF-8, and a length of 0 selects the default.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_cluster_config {
     /// sizeof(ratelimit_cluster_config).
     pub size: usize,
-    /// Where other processes may listen: names or IP addresses with ports, separated by commas, such as
-    /// "app-0.internal:7946,app-1.internal:7946". They are tried again and again. The list may contain this process.
+    /// The seed addresses: comma-separated host names or IP addresses with ports, such as
+    /// "app-0.internal:7946,app-1.internal:7946". They are retried continually. The list may include this process.
     pub addresses: *const c_char,
-    /// How many bytes `addresses` has, without a NUL.
+    /// The length of `addresses` in bytes, without a NUL.
     pub addresses_length: usize,
-    /// The IP address and port on which this process listens; by default "127.0.0.1:7946". If another process has the
-    /// port, a free one is used and the others are told.
+    /// The IP address and port on which this process listens; by default "127.0.0.1:7946". If the port is taken, a free
+    /// one is used and announced to the peers.
     pub listen: *const c_char,
-    /// How many bytes `listen` has, without a NUL.
+    /// The length of `listen` in bytes, without a NUL.
     pub listen_length: usize,
     /// The name of the cluster; by default "default". Processes with different names do not connect.
     pub name: *const c_char,
-    /// How many bytes `name` has, without a NUL.
+    /// The length of `name` in bytes, without a NUL.
     pub name_length: usize,
-    /// The secret that all processes of the cluster know: at least 32 random bytes. Connections are encrypted. Without it
-    /// only addresses of this machine are allowed.
+    /// The cluster's shared secret: at least 32 random bytes. With it, connections are encrypted. Without it, only
+    /// addresses of this machine are allowed.
     pub secret: *const c_void,
-    /// How many bytes `secret` has.
+    /// The length of `secret` in bytes.
     pub secret_length: usize,
-    /// How many keys of each limiter are stored if this process decides. Use the same number in all processes.
+    /// The cap on each limiter's keys while this process is the leader. Use the same number in all processes.
     pub max_identities: u64,
-    /// More options, which win over the fields above: announce, insecure ("true" or "false"), and cert, key and ca in
-    /// PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count` is 0.
+    /// Options by name, which override the fields above: announce, insecure ("true" or "false"), and cert, key and ca
+    /// in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count`
+    /// is 0.
     pub options: *const ratelimit_option,
     /// How many options there are.
     pub option_count: usize,
 }
 
-/// Joins a cluster of connected processes, which share exact limits without a server. Returns at once: the others are
-/// searched in the background, and it is no error if none runs. The child of a fork joins at its first call.
+/// Joins a cluster, whose processes share exact limits without a server. Returns immediately: peers are discovered in
+/// the background, and it is not an error if none is running. A forked child joins on its first call.
 ///
 /// - `config`: is copied.
 /// - `cluster`: receives the cluster. Free it with ratelimit_cluster_free.
@@ -107,11 +108,12 @@ pub unsafe extern "C" fn ratelimit_cluster_join(
     })
 }
 
-/// Leaves a cluster in order: gives the counts of this process to the others. Later calls of its limiters are decided by
-/// config.on_store_error.
+/// Leaves a cluster gracefully, handing this process's counters over to its peers. Afterwards, config.on_store_error
+/// decides the calls of its limiters.
 ///
-/// - `deadline_ms`: how long this may take. After that the others can grant the permits of this process again.
-/// - `in_order`: receives whether the others have the counts; may be NULL.
+/// - `deadline_ms`: how long the handover may take. If it does not finish, the peers can grant this process's permits
+///   again.
+/// - `in_order`: receives whether the peers have the counters; may be NULL.
 ///
 /// Fails with RATELIMIT_NULL_POINTER.
 #[unsafe(no_mangle)]
@@ -131,8 +133,8 @@ pub unsafe extern "C" fn ratelimit_cluster_leave(
     })
 }
 
-/// Leaves all clusters of this process like ratelimit_cluster_leave, also those that config.store has joined. Call it
-/// before the program ends.
+/// Leaves all clusters of this process gracefully, including those joined through config.store. Call it before the
+/// program exits. `deadline_ms` limits the handover, and `in_order`, which may be NULL, receives whether it finished.
 ///
 /// Always returns RATELIMIT_OK.
 #[unsafe(no_mangle)]
@@ -158,11 +160,11 @@ pub unsafe extern "C" fn ratelimit_cluster_free(cluster: *mut ratelimit_cluster)
     })
 }
 
-/// Returns the cluster of a pointer, or nothing for NULL.
+/// Returns the cluster behind a pointer, or `None` for NULL.
 ///
 /// # Safety
 /// A pointer that is not NULL is from `ratelimit_cluster_join`, and its cluster is not freed while the result is used.
 pub(crate) unsafe fn joined<'a>(cluster: *const ratelimit_cluster) -> Option<&'a Cluster> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     unsafe { cluster.cast::<Cluster>().as_ref() }
 }

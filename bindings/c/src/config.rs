@@ -20,17 +20,17 @@ pub const RATELIMIT_DEFAULT_MAX_IDENTITIES: u64 = 100_000;
 
 const _: () = assert!(RATELIMIT_DEFAULT_MAX_IDENTITIES == ratelimit_core::DEFAULT_MAX_IDENTITIES);
 
-/// What a limiter answers if its store has failed: it returned an error, or answered nothing until the deadline. If the
-/// store is only busy, this process counts alone, except with RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded returns
-/// true for all such decisions.
+/// How checks are decided while the store has failed: it returned an error, or did not reply before the deadline. A
+/// store that is only busy has not failed, and the local fallback then decides, except with
+/// RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded is true for all these decisions.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_on_store_error {
-    /// Allows the request.
+    /// Fails open: requests are allowed and not counted. This is the default.
     RATELIMIT_ON_STORE_ERROR_ALLOW = 0,
-    /// Denies the request for a second.
+    /// Fails closed: requests are denied, with a retry time of one second.
     RATELIMIT_ON_STORE_ERROR_DENY = 1,
-    /// Decides with the same policies in memory. This process then counts alone.
+    /// Falls back to an in-memory limiter with the same policies, so each process counts separately.
     RATELIMIT_ON_STORE_ERROR_LOCAL = 2,
 }
 
@@ -46,55 +46,54 @@ pub struct ratelimit_config {
     pub policies: *const ratelimit_policy,
     /// How many: 1 to RATELIMIT_MAX_POLICIES.
     pub policy_count: usize,
-    /// How many keys the limiter may store, 1 to 2^32 - 1. When the table is full, new keys are refused
-    /// (RATELIMIT_SATURATED). Existing keys keep their state. With `path`, another value than the file has takes effect
-    /// when no other process uses the file.
+    /// The cap on stored keys, 1 to 2^32 - 1. At the cap, new keys are denied as RATELIMIT_SATURATED, and existing keys
+    /// keep their state. With `path`, a changed cap takes effect once no other process has the file open.
     pub max_identities: u64,
-    /// The clock for calls with RATELIMIT_NOW; NULL for the system's: Unix time that never goes back. It must stay
-    /// valid until the limiter is freed.
+    /// The clock for calls with RATELIMIT_NOW; NULL for the system clock, a monotonic Unix time. It must stay valid
+    /// until the limiter is freed.
     pub clock: ratelimit_clock_fn,
     /// The argument of `clock`.
     pub clock_context: *mut c_void,
-    /// Receives warnings. It must stay valid until the limiter is freed. With NULL there is no warning of forks, and
-    /// those of a store go where ratelimit_on_warning says.
+    /// The warning callback, which must stay valid until the limiter is freed. With NULL, forks are not reported, and
+    /// store warnings go to the callback of ratelimit_on_warning, or to stderr.
     pub warning: ratelimit_warning_fn,
     /// The argument of `warning`.
     pub warning_context: *mut c_void,
-    /// A folder, in UTF-8, such as "/run/app/limits": all processes of this machine with the same path, name and
-    /// policies share one exact limit. NULL for a limiter in memory. Only Linux has such limiters. The last part of the
-    /// path is created if it is missing. Nobody else may write to the folder.
+    /// The directory of a file store, in UTF-8, such as "/run/app/limits"; NULL for none. All processes on this machine
+    /// with the same path, name and policies share one exact limit. It requires Linux. The last component of the path
+    /// is created if it is missing. No other user may have write access to it.
     pub path: *const c_char,
-    /// How many bytes `path` has, without a NUL.
+    /// The length of `path` in bytes, without a NUL.
     pub path_length: usize,
-    /// The name of the limit in the folder or store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`.
+    /// Identifies the limit in its store, in UTF-8. Required with `path`, `store`, `increment` and `cluster`.
     pub name: *const c_char,
-    /// How many bytes `name` has, without a NUL.
+    /// The length of `name` in bytes, without a NUL.
     pub name_length: usize,
     /// A ratelimit_on_store_error. Ignored for a limiter in memory.
     pub on_store_error: i32,
-    /// How long a call may wait for its store, connecting included. 0 for the default, one second. Ignored for a limiter
-    /// in memory.
+    /// How long a call waits for the store, including the time to connect. 0 selects the default, one second. Ignored
+    /// for an in-memory limiter.
     pub deadline_ms: u64,
-    /// The address of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
-    /// "cluster://a:7946,b:7946". Limiters with the same store, name and policies share one limit. NULL for none. Calls
-    /// block until the store answers. Not together with `path`, `increment` or `cluster`.
+    /// The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
+    /// "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and policies share their counters.
+    /// Calls block until the store replies. It cannot be combined with `path`, `increment` or `cluster`.
     pub store: *const c_char,
-    /// How many bytes `store` has, without a NUL.
+    /// The length of `store` in bytes, without a NUL.
     pub store_length: usize,
-    /// Your own store: a function that counts in any database. NULL for none. It serves one fixed window, and calls with
-    /// a cost of 1. Not together with `path` or `store`.
+    /// A custom store: a callback that increments a counter in any database; NULL for none. It supports one fixed
+    /// window and a cost of 1. It cannot be combined with `path`, `store` or `cluster`.
     pub increment: ratelimit_increment_fn,
     /// The argument of `increment`.
     pub increment_context: *mut c_void,
-    /// How long a key that `store` or `increment` denied is denied without asking again, at most until the refusal ends.
-    /// 0 asks each time.
+    /// How long the deny cache keeps a denial from `store` or `increment`, at most until its retry time. Until then the
+    /// key is denied without a round trip. 0 disables the cache.
     pub refusal_memory_ms: u64,
-    /// A cluster from ratelimit_cluster_join: its processes share one exact limit if they have the same name and policies.
-    /// NULL for none. Not together with `path`, `store` or `increment`.
+    /// A cluster from ratelimit_cluster_join; NULL for none. Its processes share one exact limit if they use the same
+    /// name and policies. It cannot be combined with `path`, `store` or `increment`.
     pub cluster: *const ratelimit_cluster,
-    /// Options by name, which win over the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
-    /// "local"), refusal_memory_ms, max_identities, max_waiters, and lockout_ms: a check that is denied then blocks its
-    /// key for so long, as ratelimit_block does. May be NULL if `option_count` is 0.
+    /// Options by name, which override the fields above: name, store, deadline_ms, on_store_error ("allow", "deny" or
+    /// "local"), refusal_memory_ms, max_identities, max_waiters and lockout_ms. With lockout_ms, a denied check blocks
+    /// its key for that long. May be NULL if `option_count` is 0.
     pub options: *const ratelimit_option,
     /// How many options there are.
     pub option_count: usize,
@@ -108,10 +107,10 @@ const EARLIER_SIZES: [usize; 4] = [
     offset_of!(ratelimit_config, options),
 ];
 
-/// Makes the limiter of a config.
+/// Creates a limiter from a config.
 ///
 /// # Safety
-/// A pointer that is not NULL points to `size` bytes, and that config at what its fields say.
+/// A non-NULL pointer is valid for `size` bytes, and the pointers in the config are valid for their lengths.
 pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Failure> {
     // SAFETY: the caller promises a config of the size that it says.
     let config = unsafe { memory::read_sized(pointer, ["config", "config.size"], "ratelimit_config", &EARLIER_SIZES) }?;
@@ -136,7 +135,7 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
     Ok(Store { handle, callbacks: HostCallbacks { increment, on_warning } })
 }
 
-/// Reads the fields that concern a store. Together with the options by name they must have at most one store.
+/// Reads the store's fields. Fields and named options together may select at most one store.
 ///
 /// # Safety
 /// Each pointer that is not NULL points to as many bytes as the config says.
@@ -183,7 +182,7 @@ unsafe fn store_options(config: &ratelimit_config, named: &[(&str, &[u8])]) -> R
     })
 }
 
-/// Borrows text that can be missing.
+/// Borrows an optional string.
 ///
 /// # Safety
 /// As for [`memory::text`].
@@ -195,7 +194,7 @@ unsafe fn text<'a>(
     if pointer.is_null() && length == 0 {
         return Ok(None);
     }
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let text = unsafe { memory::text(pointer, length, fields) }?;
     Ok(Some(text))
 }

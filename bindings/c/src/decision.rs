@@ -6,7 +6,7 @@ use crate::policy::RATELIMIT_MAX_POLICIES;
 use core::mem::offset_of;
 use ratelimit_core::{DecidedBy, Decision, Kind};
 
-/// As retry_after_ms: waiting never helps.
+/// The value of retry_after_ms when the request can never be allowed.
 pub const RATELIMIT_NEVER: u64 = u64::MAX;
 
 /// The kinds of decisions. Only RATELIMIT_ALLOWED takes permits.
@@ -17,25 +17,25 @@ pub enum ratelimit_kind {
     RATELIMIT_ALLOWED = 0,
     /// There are not enough permits now.
     RATELIMIT_DENIED = 1,
-    /// The table is full (config.max_identities), and this key is new.
+    /// The key is new, and the limiter has reached its cap on keys, config.max_identities.
     RATELIMIT_SATURATED = 2,
     /// The cost is above the limit. Waiting never helps.
     RATELIMIT_EXCEEDS_LIMIT = 3,
 }
 
-/// Who made a decision.
+/// What made a decision: the store, the local fallback, or neither.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_decider {
-    /// The place that keeps the counts: memory, a folder, a server, a cluster or config.increment.
+    /// The limiter's own counters: in memory, in a file, on a server, in a cluster or behind config.increment.
     RATELIMIT_DECIDED_BY_STORE = 0,
-    /// A limiter in this process, because the store was busy or had failed.
+    /// The local fallback, because the store was busy or had failed.
     RATELIMIT_DECIDED_BY_LOCAL = 1,
-    /// Nothing counted the request: config.on_store_error allowed or denied it.
+    /// The limiter failed open or closed, as set by config.on_store_error. Nothing was counted.
     RATELIMIT_DECIDED_BY_NOBODY = 2,
 }
 
-/// Whether a request may pass, how many permits are left, and how long to wait.
+/// The result of a check: whether the request is allowed, how many permits remain, and when to retry.
 ///
 /// Waits are in milliseconds from the call's now_ms. For an HTTP header in seconds round up:
 /// (retry_after_ms + 999) / 1000.
@@ -49,12 +49,12 @@ pub struct ratelimit_decision {
     pub policy: u32,
     /// The limit of that policy.
     pub limit: u32,
-    /// Permits that can still be taken now, the smallest number of all policies. 0 when saturated or exceeds_limit.
+    /// The permits still available: the minimum over all policies. 0 when saturated or exceeds_limit.
     pub remaining: u32,
     /// The cost of the request.
     pub cost: u32,
-    /// Read it with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and ratelimit_decided_by. Keep it
-    /// in a copy.
+    /// Opaque flags. Read them with ratelimit_is_blocked, ratelimit_is_degraded, ratelimit_is_timed_out and
+    /// ratelimit_decided_by, and preserve them when you copy a decision.
     pub reserved: u32,
     /// Time until `remaining` increases; 0 if it is full or when exceeds_limit, as retry_after_ms when saturated.
     pub reset_after_ms: u64,
@@ -78,8 +78,8 @@ const _: () = assert!(offset_of!(ratelimit_decision, reset_after_ms) == 24);
 const _: () = assert!(offset_of!(ratelimit_decision, retry_after_ms) == 32);
 const _: () = assert!(offset_of!(ratelimit_decision, at_ms) == 40);
 
-/// Reads one field. Core has just written the fields separately. The compiler would read two neighbours at once, and
-/// such a read waits until both writes have left the processor's store buffer: a tenth of the time of a check.
+/// Reads one field with its own load. Core has just stored the fields separately, and the compiler would merge two
+/// adjacent loads. That defeats store forwarding, and the stall costs a tenth of a check.
 #[inline(always)]
 fn read_separately<T: Copy>(field: &T) -> T {
     // SAFETY: a reference always points to a value.
@@ -174,7 +174,7 @@ impl ratelimit_decision {
     }
 }
 
-/// Returns who made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY.
+/// Returns what made a decision, as a ratelimit_decider. For NULL it is RATELIMIT_DECIDED_BY_NOBODY.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_decided_by(decision: *const ratelimit_decision) -> i32 {
@@ -199,7 +199,7 @@ pub unsafe extern "C" fn ratelimit_is_degraded(decision: *const ratelimit_decisi
     unsafe { memory::read(decision, "decision") }.is_ok_and(ratelimit_decision::is_degraded)
 }
 
-/// Returns whether a decision ended a wait without permits, because the timeout had passed or would have. It is false for
+/// Returns whether a wait gave up without permits, because its timeout had passed or would have. It is false for
 /// decisions of functions that do not wait, and for NULL.
 #[must_use]
 #[unsafe(no_mangle)]

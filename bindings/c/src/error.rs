@@ -5,12 +5,12 @@ use core::cell::UnsafeCell;
 use core::ffi::c_char;
 use core::fmt::{self, Write};
 
-/// The offset of an error that is not about a text.
+/// The offset of an error that is not about a policy string.
 ///
 /// cbindgen:ignore
 pub const RATELIMIT_NO_OFFSET: usize = usize::MAX;
 
-/// A C string with a fixed capacity. Longer text is cut. It always ends in a NUL.
+/// A NUL-terminated string of fixed capacity. Longer input is truncated.
 struct Line<const N: usize> {
     bytes: [u8; N],
     length: usize,
@@ -66,9 +66,9 @@ pub(crate) fn remember(failure: &Failure) {
     });
 }
 
-/// Returns the message of this thread's last error in English and UTF-8, with the field, its value and what is allowed.
-/// Successful calls do not change it. Empty if there was no error, never NULL. It is valid until the thread's next
-/// error or its end. Do not free it.
+/// Returns the message of this thread's last error, in English and UTF-8. It names the field, its value and what is
+/// allowed. Successful calls do not change it. It is empty if there was no error, and never NULL. It stays valid until
+/// the thread's next error or its exit. Do not free it.
 #[must_use]
 #[unsafe(no_mangle)]
 pub extern "C" fn ratelimit_last_error_message() -> *const c_char {
@@ -86,8 +86,8 @@ pub extern "C" fn ratelimit_last_error_field() -> *const c_char {
     LAST.with(|last| unsafe { (*last.get()).field.bytes.as_ptr().cast() })
 }
 
-/// Returns the offset in bytes of this thread's last error in the text of a policy; RATELIMIT_NO_OFFSET if the error
-/// was not about a text.
+/// Returns the byte offset of this thread's last error in a policy string, or RATELIMIT_NO_OFFSET if the error was not
+/// about one.
 #[must_use]
 #[unsafe(no_mangle)]
 pub extern "C" fn ratelimit_last_error_offset() -> usize {

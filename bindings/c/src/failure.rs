@@ -13,8 +13,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 pub(crate) enum Failure {
     Core(Error),
     Restore(RestoreError),
-    /// In a box, because its numbers would make the enum's tag smaller. Then each call would write the tag and read it
-    /// with its neighbour, which waits for the processor's store buffer: a sixth of the time of a check.
+    /// Boxed, because inline it would shrink the enum's tag. Every call would then store the tag and load it together
+    /// with the adjacent bytes. That defeats store forwarding, and the stall costs a sixth of a check.
     Open(Box<OpenError>),
     Null {
         field: &'static str,
@@ -42,7 +42,7 @@ pub(crate) enum Failure {
         field: &'static str,
     },
     Wait(WaitError),
-    /// A limiter that others use too cannot be saved.
+    /// A limiter with a store cannot be saved or restored.
     NotInMemory,
     SeveralStores,
     Unsupported(&'static str),

@@ -15,9 +15,9 @@ use ratelimit_core::driver::Operation;
 pub struct ratelimit_stats_t {
     /// Checks that took their permits.
     pub allowed: u64,
-    /// Checks that a policy refused.
+    /// Checks that a policy denied.
     pub denied: u64,
-    /// Checks of a new key that were refused because the table was full.
+    /// Checks of a new key that were denied because the limiter was full.
     pub saturated: u64,
     /// Checks whose cost was above the limit.
     pub exceeds_limit: u64,
@@ -45,7 +45,7 @@ pub unsafe extern "C" fn ratelimit_reset(
     })
 }
 
-/// Removes all keys whose limits are full again. You need not call this: each check does a small part of the work.
+/// Removes all idle keys, whose limits are full again. Calling it is optional: checks sweep incrementally.
 ///
 /// - `now_ms`: as for ratelimit_check. Later calls never use an earlier time.
 /// - `removed`: receives how many keys were removed; may be NULL.
@@ -67,8 +67,8 @@ pub unsafe extern "C" fn ratelimit_sweep(
     })
 }
 
-/// Returns how many keys the limiter stores (with config.path: for all processes), at most config.max_identities. A
-/// started sweep is finished first, which can take some time with many keys.
+/// Returns the number of stored keys, at most config.max_identities. With a file store, that includes the keys of all
+/// processes. A sweep in progress is completed first, which can take a while with many keys.
 ///
 /// - `len`: receives the number.
 ///
@@ -112,8 +112,8 @@ pub unsafe extern "C" fn ratelimit_stats(
 
 /// Returns how many decisions the limiter has made without its store. ratelimit_stats counts them too.
 ///
-/// - `busy`: receives the number of those for which the store or this process had no time.
-/// - `failed`: receives the number of those for which the store could not be used.
+/// - `busy`: receives the number made while the store or this process was overloaded.
+/// - `failed`: receives the number made while the store had failed.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
 #[must_use]
@@ -134,7 +134,8 @@ pub unsafe extern "C" fn ratelimit_degraded_stats(
     })
 }
 
-/// Blocks until a write to the store has worked. Use it at start and in health checks. It takes no permits of your keys.
+/// Blocks until a write to the store succeeds. Use it at startup and in health checks. It takes no permits of your
+/// keys.
 ///
 /// - `timeout_ms`: how long to try at most, or RATELIMIT_FOREVER. 0 tries once, for config.deadline_ms.
 ///
@@ -149,7 +150,7 @@ pub unsafe extern "C" fn ratelimit_ready(limiter: *mut ratelimit_limiter, timeou
     })
 }
 
-/// Forgets all keys and all times of earlier calls. The counts of ratelimit_stats stay.
+/// Forgets all keys, and the times of earlier calls. The statistics are kept.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
 #[unsafe(no_mangle)]

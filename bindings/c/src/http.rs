@@ -13,15 +13,15 @@ use ratelimit_core::http::{
     Address, AttachedLimit, ByIp, FieldStyle, Outcome, Refusal, Statuses, Terms, TermsOptions, fields, header_key,
 };
 
-/// The fields that are sent with a response.
+/// Selects the rate limit headers of a response.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_http_style {
     /// RateLimit-Policy and RateLimit as in draft-ietf-httpapi-ratelimit-headers-12.
     RATELIMIT_HTTP_STANDARD = 0,
-    /// These, and X-RateLimit-Limit, -Remaining and -Reset (in seconds from now).
+    /// The standard headers, plus X-RateLimit-Limit, -Remaining and -Reset (in seconds from now).
     RATELIMIT_HTTP_LEGACY = 1,
-    /// None. A refusal still has Retry-After.
+    /// No rate limit headers. A denial still has Retry-After.
     RATELIMIT_HTTP_OFF = 2,
 }
 
@@ -45,11 +45,11 @@ pub struct ratelimit_http_limit {
     pub fields: i32,
     /// The status for a saturated request: 429 or 503.
     pub saturated_status: u32,
-    /// The limiter's decision. For ratelimit_http_respond it may be NULL: then the limiter was not asked.
+    /// The limiter's decision. For ratelimit_http_respond it may be NULL, if this limit did not check the request.
     pub decision: *const ratelimit_decision,
 }
 
-/// A range of statuses, 100 to 999. Both ends belong to it.
+/// An inclusive range of HTTP statuses, 100 to 999.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_http_statuses {
@@ -59,11 +59,11 @@ pub struct ratelimit_http_statuses {
     pub last: u32,
 }
 
-/// Instead of a status: an inner limit refused the request.
+/// Passed to ratelimit_http_refunds in place of a status when an inner limit denied the request.
 pub const RATELIMIT_HTTP_REFUSED_WITHIN: u32 = u32::MAX;
 
 /// Finds the client of a request and writes its key: an IPv4 address, or the network of an IPv6 address such as
-/// "2001:db8:1:2::/64". Use the text as a ratelimit_key of kind RATELIMIT_KEY_PLAIN.
+/// "2001:db8:1:2::/64". Use the string as a ratelimit_key of kind RATELIMIT_KEY_PLAIN.
 ///
 /// With trusted proxies the client has the rightmost address that is not a trusted proxy's. If an entry is not an
 /// address, or no entry is left, the key is the address of the last trusted proxy. If no address is known, it is
@@ -71,12 +71,12 @@ pub const RATELIMIT_HTTP_REFUSED_WITHIN: u32 = u32::MAX;
 ///
 /// - `options`: NULL for RATELIMIT_HTTP_CLIENT_OPTIONS_INIT.
 /// - `peer`: the peer's address as text, with or without a port; NULL if there is none, as on a local socket.
-/// - `lines`: `line_count` lines of the forwarding field, in order; may be NULL if there are none.
+/// - `lines`: the `line_count` values of the forwarding header, in order; may be NULL if there are none.
 /// - `buffer`: receives the key and a NUL; 48 bytes are always enough. NULL with a `capacity` of 0 to get the length
 ///   only.
 /// - `length`: receives the key's length, without the NUL; may be NULL.
-/// - `untrusted_field`: receives whether the lines were ignored because the peer is not trusted. Log that once: either
-///   a client sends false addresses, or a proxy is not configured. May be NULL.
+/// - `untrusted_field`: receives whether the header was ignored because the peer is not trusted. Log that once: either
+///   a client is spoofing its address, or a proxy is not configured. May be NULL.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE, RATELIMIT_MALFORMED (`trusted_proxies`, `forwarding_field`, `ipv6_prefix`),
 /// RATELIMIT_CONFIG_SIZE, RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG, RATELIMIT_BUFFER_TOO_SMALL.
@@ -114,7 +114,7 @@ pub unsafe extern "C" fn ratelimit_http_client(
     })
 }
 
-/// Writes the key from a header: its first line that is not empty, without spaces and tabs at both ends.
+/// Writes the key for a header: its first non-empty value, trimmed of spaces and tabs.
 ///
 /// - `lines`: `line_count` lines of the header, in order; may be NULL if there are none.
 /// - `buffer`: receives the key's bytes, without a NUL; NULL with a `capacity` of 0 to get the length only. The sum of
@@ -144,13 +144,13 @@ pub unsafe extern "C" fn ratelimit_http_header_key(
     })
 }
 
-/// Writes the fields of a response as lines, such as "retry-after: 30\r\n", for the limits that were asked about its
-/// request. The result is the same in every language. ratelimit_http_respond writes the refusal too.
+/// Writes the rate limit headers of a response as lines, such as "retry-after: 30\r\n", for the limits that checked its
+/// request. The result is the same in every language. ratelimit_http_respond also builds the status and body.
 ///
-/// They include the fields of a refusal: Retry-After if waiting helps, and X-RateLimit-Saturated. Names are in lower
-/// case.
+/// For a denial they include Retry-After if waiting helps, and X-RateLimit-Saturated if the limiter is full. Names are
+/// in lower case.
 ///
-/// - `limits`: `count` of them, outermost first. Only the last one can have refused.
+/// - `limits`: `count` of them, outermost first. Only the last one can be a denial.
 /// - `buffer`: receives the lines and a NUL; NULL with a `capacity` of 0 to get the length only.
 /// - `length`: receives the length of the lines, without the NUL; may be NULL.
 ///
@@ -185,10 +185,10 @@ pub unsafe extern "C" fn ratelimit_http_fields(
     })
 }
 
-/// Writes status, content type and body of the response to a refused request, for one limit. With several limits use
-/// ratelimit_http_respond.
+/// Writes the status, content type and body of the response to a request that one limit denied. With several limits,
+/// use ratelimit_http_respond.
 ///
-/// - `limit`: the limit that refused; NULL for a request that is refused because it has no key.
+/// - `limit`: the limit that denied the request; NULL to deny a request because it has no key.
 /// - `accept`: `accept_count` lines of the request's Accept; may be NULL if there are none. A client that does not
 ///   accept JSON gets plain text.
 /// - `status`: receives the status. If the request is allowed, it is 0 and the body is empty.
@@ -235,11 +235,11 @@ pub unsafe extern "C" fn ratelimit_http_refusal(
 }
 
 /// Returns whether to refund a request after its response: if the status is in one of the ranges, and always if an
-/// inner limit refused. Then call ratelimit_refund.
+/// inner limit denied it. If so, call ratelimit_refund, or ratelimit_undo after an inner denial.
 ///
 /// - `ranges`: `count` of them; may be NULL if there are none.
-/// - `status`: the status of the handler's response; RATELIMIT_HTTP_REFUSED_WITHIN if an inner limit refused; 0 if
-///   there was no response.
+/// - `status`: the status of the handler's response; RATELIMIT_HTTP_REFUSED_WITHIN if an inner limit denied the
+///   request; 0 if there was no response.
 /// - `refunds`: receives the result.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE, RATELIMIT_MALFORMED (`refund_if`), RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG.
@@ -254,7 +254,7 @@ pub unsafe extern "C" fn ratelimit_http_refunds(
     guarded(|| {
         // SAFETY: the header requires so many ranges.
         let ranges = unsafe { Items::new(ranges, count, ["ranges", "count"]) }?;
-        // SAFETY: the header requires memory for an answer.
+        // SAFETY: the header requires memory for a bool.
         let out = unsafe { OutPtr::new(refunds, "refunds") }?;
         let ranges: Vec<_> = ranges.iter().map(|range| [range.first, range.last].map(u64::from)).collect();
         let outcome = match status {
@@ -274,11 +274,11 @@ const LINES: [&str; 2] = ["lines", "line_count"];
 /// # Safety
 /// The part points to its bytes, which do not change while they are borrowed.
 pub(crate) unsafe fn part<'a>(part: ratelimit_part, fields: [&'static str; 2]) -> Result<&'a [u8], Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     unsafe { memory::bytes(part.bytes, part.length, fields) }
 }
 
-/// Borrows an array of them.
+/// Borrows the bytes of each part in an array.
 ///
 /// # Safety
 /// A pointer that is not NULL points to `count` parts, and each at its bytes.
@@ -294,20 +294,20 @@ pub(crate) unsafe fn parts<'a>(
     }
 }
 
-/// Reads a limit that was asked.
+/// Reads a limit that must have a decision.
 ///
 /// # Safety
 /// As for [`read_attached`].
 unsafe fn read(pointer: *const ratelimit_http_limit) -> Result<(Terms, Decision), Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let (terms, decision) = unsafe { read_attached(pointer) }?;
     Ok((terms, decision.ok_or(Failure::Null { field: "limit.decision" })?))
 }
 
-/// Reads a limit; without a decision if it was not asked.
+/// Reads a limit. It has no decision if it did not check the request.
 ///
 /// # Safety
-/// A pointer that is not NULL points to `size` bytes, and that limit at what its fields say.
+/// A non-NULL pointer is valid for `size` bytes, and the pointers in the limit are valid for their lengths.
 pub(crate) unsafe fn read_attached(pointer: *const ratelimit_http_limit) -> Result<(Terms, Option<Decision>), Failure> {
     // SAFETY: the caller promises a limit of the size that it says, so many policies and names, and a decision.
     let (limit, policies, names, decision) = unsafe {

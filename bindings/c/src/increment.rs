@@ -1,17 +1,17 @@
-//! A store of the caller's own.
+//! A custom store, implemented by a callback.
 
 use core::ffi::{c_char, c_void};
 use ratelimit_core::Hit;
 use std::ffi::CString;
 
-/// Adds 1 to the count of `key` in window number `window`, atomically, and writes the new count to `count`. Returns 0, or
-/// any other number if it cannot; then config.on_store_error decides.
+/// A custom store: atomically increments the counter of `key` in window number `window`, and writes its new value to
+/// `count`. Returns 0 on success. Any other value is a store failure, and config.on_store_error decides the check.
 ///
-/// `key` is short printable ASCII, ends in a NUL and is valid until the function returns. A call for an older window than
-/// the key has counts in the newer one. From `expires_at_ms` on, in Unix time, the count can be deleted.
+/// `key` is short, printable ASCII, NUL-terminated, and valid until the callback returns. If the key is already in a
+/// newer window, count the call in that one. The counter can be deleted from the Unix time `expires_at_ms` on.
 ///
-/// It is called on the thread of the check, or for a started wait on a thread of the library. Several threads may call it
-/// at once, and no lock is held. It must return normally, and should give up before config.deadline_ms. `context` is
+/// It runs on the thread of the check, or on a library thread for an asynchronous call. No lock is held, so it must be
+/// thread-safe. It must return normally, and should time out before config.deadline_ms. `context` is
 /// config.increment_context.
 pub type ratelimit_increment_fn = Option<
     unsafe extern "C" fn(

@@ -12,11 +12,11 @@ use ratelimit_core::{AsKey, Key, KeyRef};
 pub enum ratelimit_key_kind {
     /// Any bytes: an address, a name.
     RATELIMIT_KEY_PLAIN = 0,
-    /// A list of parts from ratelimit_key_join. It is never the same key as a plain one, whatever the bytes.
+    /// A composite key from ratelimit_key_join. It never equals a plain key, even one with the same bytes.
     RATELIMIT_KEY_PARTS = 1,
 }
 
-/// What is limited: an address, a user, an API key. The library keeps no pointer to it after the call.
+/// A rate limit key, such as an IP address, a user or an API token. The library keeps no pointer to it after the call.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_key {
@@ -48,8 +48,9 @@ pub(crate) unsafe fn key<'a>(pointer: *const ratelimit_key) -> Result<KeyRef<'a>
     if pointer.is_null() {
         return Err(Failure::Null { field: "key" });
     }
-    // Each field is read separately. The caller has just written them separately, and one read of two neighbours would
-    // wait until both writes have left the processor's store buffer.
+    // Load each field separately. The caller has just stored them separately, so one load of two adjacent fields would
+    // defeat store forwarding and stall.
+    // SAFETY: the caller promises a key whose pointer is valid for its length.
     // SAFETY: the caller promises a key, and that at its bytes.
     unsafe {
         borrow(ratelimit_key {
@@ -66,7 +67,7 @@ pub(crate) unsafe fn key<'a>(pointer: *const ratelimit_key) -> Result<KeyRef<'a>
 /// The key points to its bytes, which do not change while they are borrowed.
 #[inline]
 pub(crate) unsafe fn borrow<'a>(key: ratelimit_key) -> Result<KeyRef<'a>, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let bytes = unsafe { memory::bytes(key.bytes, key.length, ["key.bytes", "key.length"]) }?;
     match key.kind {
         0 => Ok(KeyRef::plain(bytes)),
@@ -79,7 +80,7 @@ pub(crate) unsafe fn borrow<'a>(key: ratelimit_key) -> Result<KeyRef<'a>, Failur
     }
 }
 
-/// Joins parts into one key. Different lists are always different keys: ("a", "bc") is not ("ab", "c").
+/// Builds a composite key from parts. Different lists never collide: ("a", "bc") differs from ("ab", "c").
 ///
 /// Use the bytes as a ratelimit_key of kind RATELIMIT_KEY_PARTS. They are the same in every language. The sum of the
 /// parts' lengths, plus 21 bytes for each part, is always enough as `capacity`.
@@ -109,8 +110,8 @@ pub unsafe extern "C" fn ratelimit_key_join(
         for part in parts.iter() {
             // SAFETY: the header requires that a part points to its bytes.
             let part = unsafe { memory::bytes(part.bytes, part.length, ["part.bytes", "part.length"]) }?;
-            // Each part needs a digit and a colon more. Check each time: parts can share memory, so their total length
-            // can be larger than any memory.
+            // Each part adds at least a digit and a colon. Check after every part: parts can alias, so their total
+            // length can exceed the address space.
             least = least.saturating_add(part.len()).saturating_add(2);
             buffer.fits(least)?;
             borrowed.push(part);

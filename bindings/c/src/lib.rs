@@ -4,8 +4,8 @@
 //! this crate. Each module with functions is a section of the header, in the order below. A function reads its
 //! arguments, calls core and writes the result.
 //!
-//! All arguments are checked before anything else happens: for NULL, for numbers that are not in their enum, for
-//! impossible lengths. A panic is caught and returned as a status.
+//! All arguments are validated first, for NULL, invalid enum values and impossible lengths. A panic is caught at the
+//! FFI boundary and returned as a status.
 
 #![allow(unsafe_code, reason = "C passes pointers")]
 #![allow(non_camel_case_types, clippy::enum_variant_names, reason = "these are the names in C")]

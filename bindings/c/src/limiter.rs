@@ -1,4 +1,4 @@
-//! Make and free a limiter.
+//! Create and free a limiter.
 
 use crate::config::{open, ratelimit_config};
 use crate::failure::{Failure, guarded};
@@ -18,7 +18,7 @@ use ratelimit_core::{Config, Limiter};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A limiter. Make one and share it: all threads may use it at the same time.
+/// A rate limiter. It is thread-safe: create it once and share it.
 #[derive(Debug)]
 pub struct ratelimit_limiter {
     /// The memory holds a [`Slot`].
@@ -27,13 +27,13 @@ pub struct ratelimit_limiter {
 
 #[repr(C)]
 struct Slot {
-    /// [`LIVE`] or [`DEAD`]. With any other value this is not a limiter. It is the first field, so it can be read if a
-    /// pointer points to any 8 bytes.
+    /// [`LIVE`] or [`DEAD`]; any other value means that this is not a limiter. It comes first, so that validating a
+    /// pointer reads only 8 bytes.
     state: AtomicU64,
     contents: UnsafeCell<MaybeUninit<Contents>>,
 }
 
-/// The limiter and the function that receives warnings of forks.
+/// What a live slot holds: the limiter, its fork detection and its pending asynchronous calls.
 pub(crate) struct Contents {
     store: Store,
     warner: ForkWarner,
@@ -53,15 +53,15 @@ impl Contents {
 // it.
 unsafe impl Sync for Slot {}
 
-/// Random numbers: other memory is very unlikely to contain them.
+/// Magic numbers, which other memory is very unlikely to contain.
 const LIVE: u64 = 0x9d3c_56e1_07b8_f24b;
 const DEAD: u64 = 0x31f0_8a6d_c2e9_5475;
 
-/// How many freed handles are kept before one is used again.
+/// How many freed slots are quarantined before one is reused.
 const QUARANTINE_LEN: usize = 1024;
 
-/// Freed handles, oldest first. Their memory is never returned to the system, so the state of a freed limiter can
-/// always be read. The oldest handle is used again when there are more than [`QUARANTINE_LEN`].
+/// Freed slots, oldest first. They are never deallocated, so a use after free can be detected safely. The oldest is
+/// reused once there are more than [`QUARANTINE_LEN`].
 static FREED: Mutex<VecDeque<&'static Slot>> = Mutex::new(VecDeque::new());
 
 impl Slot {
@@ -73,7 +73,7 @@ impl Slot {
             let contents = UnsafeCell::new(MaybeUninit::uninit());
             Box::leak(Box::new(Slot { state: AtomicU64::new(DEAD), contents }))
         });
-        // SAFETY: the handle is not live, and no other thread has it: it is new or was removed from the list.
+        // SAFETY: the slot is not live, and no other thread has it: it is new or was removed from the list.
         unsafe { (*slot.contents.get()).write(contents) };
         slot.state.store(LIVE, Ordering::Release);
         ptr::from_ref(slot).cast_mut().cast()
@@ -84,8 +84,8 @@ impl Slot {
         if self.state.swap(DEAD, Ordering::AcqRel) == DEAD {
             return Err(Failure::Freed);
         }
-        // SAFETY: it was live, and only this thread changed that. The header forbids other calls at the same time, and the
-        // tasks end before.
+        // SAFETY: it was live, and only this thread changed that. The header forbids concurrent calls, and `end` waits
+        // for the asynchronous ones before the drop.
         unsafe {
             (*self.contents.get()).assume_init_ref().pending_waits.get(PendingWaits::default).end();
             (*self.contents.get()).assume_init_drop();
@@ -95,12 +95,12 @@ impl Slot {
     }
 }
 
-/// Returns the pointer that the caller gets, and has to free.
+/// Moves a limiter into a slot, and returns the pointer that the caller must free.
 pub(crate) fn make(store: Store) -> *mut ratelimit_limiter {
     Slot::make(Contents::new(store))
 }
 
-/// Returns the handle of a limiter that is live.
+/// Returns the slot of a live limiter.
 ///
 /// # Safety
 /// A pointer that is not NULL is from [`Slot::make`], or points to 8 readable bytes.
@@ -113,69 +113,69 @@ unsafe fn slot(limiter: *const ratelimit_limiter) -> Result<&'static Slot, Failu
     if !state.is_aligned() {
         return Err(Failure::NotALimiter);
     }
-    // SAFETY: the memory of a handle is never returned to the system. For other pointers the caller promises 8 bytes.
+    // SAFETY: slots are never deallocated. For other pointers the caller promises 8 bytes.
     match unsafe { &*state }.load(Ordering::Acquire) {
-        // SAFETY: only handles begin with this number.
+        // SAFETY: only slots begin with this number.
         LIVE => Ok(unsafe { &*limiter.cast() }),
         DEAD => Err(Failure::Freed),
         _ => Err(Failure::NotALimiter),
     }
 }
 
-/// Returns the content of a handle.
+/// Returns the contents of a live limiter's slot.
 ///
 /// # Safety
 /// As for [`slot`]. The limiter is not freed while the result is used.
 #[inline]
 unsafe fn contents<'a>(limiter: *const ratelimit_limiter) -> Result<&'a Contents, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let slot = unsafe { slot(limiter) }?;
     // SAFETY: it is live, and the caller promises that it stays so.
     Ok(unsafe { (*slot.contents.get()).assume_init_ref() })
 }
 
-/// Returns the limiter for a call, after a warning if one is due.
+/// Returns the limiter for a call, after reporting a fork if there has been one.
 ///
 /// # Safety
 /// As for [`slot`]. The limiter is not freed before the call returns.
 #[inline]
 pub(crate) unsafe fn live<'a>(limiter: *const ratelimit_limiter) -> Result<&'a Store, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let contents = unsafe { contents(limiter) }?;
     contents.warner.warn_if_due();
     Ok(&contents.store)
 }
 
-/// Returns the started waits of a limiter.
+/// Returns the pending asynchronous calls of a limiter.
 ///
 /// # Safety
 /// As for [`live`].
 pub(crate) unsafe fn pending_waits(limiter: *const ratelimit_limiter) -> Result<Arc<PendingWaits>, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     Ok(unsafe { contents(limiter) }?.pending_waits.get(PendingWaits::default))
 }
 
-/// Returns the limiter if it is live and in memory, and no warning is due.
+/// Returns the limiter if the fast path applies: it is live and in memory, and there is no fork to report.
 ///
 /// # Safety
 /// As for [`live`].
 #[inline]
 pub(crate) unsafe fn fast_path<'a>(limiter: *const ratelimit_limiter) -> Option<&'a Limiter> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let contents = unsafe { contents(limiter) }.ok()?;
     contents.store.handle.memory().filter(|_| contents.warner.is_quiet())
 }
 
-/// Makes a limiter. Without a store it uses no thread and no file. It does not wait for a server or a cluster: see
-/// ratelimit_ready. Free it with ratelimit_free.
+/// Creates a limiter from a config. Without a store it uses no thread and no file. It does not wait for a server or a
+/// cluster; ratelimit_ready does. Free it with ratelimit_free.
 ///
-/// - `config`: is copied. Only its functions and their contexts must stay valid.
+/// - `config`: is copied. Only its callbacks and their contexts must stay valid.
 /// - `limiter`: receives the limiter.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_CONFIG_SIZE, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_POLICY_COUNT,
-/// RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also with
-/// RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE,
-/// RATELIMIT_FILE_IN_USE, RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
+/// RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE, RATELIMIT_SLIDING_LOG_TOO_LONG. With a store or options also
+/// with RATELIMIT_MALFORMED, RATELIMIT_TOO_LONG, RATELIMIT_FILE_ERROR, RATELIMIT_FOREIGN_FILE, RATELIMIT_FILE_IN_USE,
+/// RATELIMIT_NEWER_VERSION, RATELIMIT_UNSUPPORTED.
 #[must_use]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_new(
@@ -190,10 +190,11 @@ pub unsafe extern "C" fn ratelimit_new(
     })
 }
 
-/// Makes a limiter from text, such as "5/second; 1000/day". It uses the system's clock and the default max_identities,
-/// and gives no warnings. For other settings use ratelimit_policies_from_text and ratelimit_new.
+/// Creates an in-memory limiter from a policy string, such as "5/second; 1000/day". It uses the system clock and the
+/// default max_identities, and reports no warnings. For other settings, use ratelimit_policies_from_text and
+/// ratelimit_new.
 ///
-/// - `text`: `length` bytes; a NUL at the end is not needed.
+/// - `text`: `length` bytes; it need not be NUL-terminated.
 /// - `limiter`: receives the limiter.
 ///
 /// Fails as ratelimit_policies_from_text does.
@@ -207,7 +208,7 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
     guarded(|| {
         // SAFETY: the header requires `length` bytes and memory for a pointer.
         let (out, stack) = unsafe { (OutPtr::new(limiter, "limiter")?, stack(text, length)?) };
-        // Not with `Options`, so that a program that links statically gets no code of the stores from here.
+        // Avoid `Options`, so that a statically linked program does not pull in the stores through this function.
         out.put(make(Limiter::from_config(Config::stack(stack))?.into()));
         Ok(())
     })
@@ -215,10 +216,10 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
 
 /// Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
 ///
-/// Waits that ratelimit_consume_start has started with this pointer end before, with RATELIMIT_CLOSED.
+/// Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED.
 ///
-/// No other call may use the limiter at the same time or later. Later calls return RATELIMIT_FREED. This is safe until
-/// at least 1,024 more limiters have been freed; then the memory can belong to a new limiter.
+/// No other call may use the limiter concurrently or afterwards. As a safeguard, later calls return RATELIMIT_FREED
+/// until at least 1,024 more limiters have been freed. After that, the memory can belong to a new limiter.
 ///
 /// Fails with RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
 #[unsafe(no_mangle)]

@@ -48,7 +48,7 @@ pub(crate) unsafe fn read_sized<T: Copy>(
     }
 }
 
-/// Borrows UTF-8 text without a NUL. A NUL at its end is usually a length that is too large by 1.
+/// Borrows a UTF-8 string that contains no NUL. A trailing NUL usually means an off-by-one length.
 ///
 /// # Safety
 /// As for [`bytes`].
@@ -57,12 +57,12 @@ pub(crate) unsafe fn text<'a>(
     length: usize,
     fields: [&'static str; 2],
 ) -> Result<&'a str, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     let bytes = unsafe { bytes(pointer.cast(), length, fields) }?;
     as_text(bytes, fields[0])
 }
 
-/// Does the same for bytes that are borrowed already.
+/// Validates that bytes are UTF-8 and contain no NUL.
 pub(crate) fn as_text<'a>(bytes: &'a [u8], field: &'static str) -> Result<&'a str, Failure> {
     str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or(Failure::NotText { field })
 }
@@ -91,7 +91,7 @@ pub(crate) unsafe fn bytes<'a>(
     Ok(unsafe { slice::from_raw_parts(pointer.cast(), length) })
 }
 
-/// An array of the caller. Its items are copied one by one.
+/// An input array in the caller's memory. Its items are copied one by one, so it need not be aligned.
 #[derive(Clone, Copy)]
 pub(crate) struct Items<T> {
     first: *const T,
@@ -130,25 +130,25 @@ impl<T: Copy> Items<T> {
     }
 }
 
-/// A place for a result in the caller's memory.
+/// A non-NULL out parameter.
 #[derive(Clone, Copy)]
 pub(crate) struct OutPtr<T>(NonNull<T>);
 
 impl<T> OutPtr<T> {
-    /// Takes a place for one result.
+    /// Wraps an out parameter for one value.
     ///
     /// # Safety
     /// A pointer that is not NULL points to memory for a `T`, which only the library uses until the call returns.
     #[inline]
     pub(crate) unsafe fn new(pointer: *mut T, field: &'static str) -> Result<OutPtr<T>, Failure> {
-        // `ok_or` would make an error in each call, and drop it again.
+        // `ok_or` would construct and drop an error on every call.
         match NonNull::new(pointer) {
             Some(pointer) => Ok(OutPtr(pointer)),
             None => Err(Failure::Null { field }),
         }
     }
 
-    /// Takes a place for several results. NULL is allowed if the count is 0.
+    /// Wraps an output array. NULL is allowed if the count is 0.
     ///
     /// # Safety
     /// As for [`new`](OutPtr::new), with memory for `count` of them.
@@ -175,7 +175,7 @@ impl<T> OutPtr<T> {
         unsafe { self.0.write_unaligned(value) }
     }
 
-    /// Returns the place for the result with this index.
+    /// Returns the element with this index.
     ///
     /// # Safety
     /// The index is below the count that this was made with.
@@ -197,7 +197,7 @@ pub(crate) unsafe fn put_if_wanted<T>(pointer: *mut T, value: T) {
     }
 }
 
-/// A buffer of the caller.
+/// An output buffer in the caller's memory.
 #[derive(Clone, Copy)]
 pub(crate) struct Buffer {
     first: OutPtr<u8>,
@@ -210,7 +210,7 @@ impl Buffer {
     /// # Safety
     /// A pointer that is not NULL points to `capacity` bytes, which only the library uses until the call returns.
     pub(crate) unsafe fn new(first: *mut u8, capacity: usize) -> Result<Buffer, Failure> {
-        // SAFETY: the caller promises the same.
+        // SAFETY: guaranteed by this function's safety contract.
         let first = unsafe { OutPtr::several(first, capacity, ["buffer", "capacity"]) }?;
         Ok(Buffer { first, capacity })
     }
@@ -245,7 +245,7 @@ impl OptionalBuffer {
         if first.is_null() && capacity == 0 {
             return Ok(OptionalBuffer(None));
         }
-        // SAFETY: the caller promises the same.
+        // SAFETY: guaranteed by this function's safety contract.
         unsafe { Buffer::new(first, capacity) }.map(|buffer| OptionalBuffer(Some(buffer)))
     }
 

@@ -4,17 +4,17 @@ use crate::failure::Failure;
 use crate::memory::{self, Items};
 use core::ffi::c_char;
 
-/// An option with the name that it has in every language, and its value as text, such as "max_waiters" and "100".
+/// An option by its language-independent name, with its value as a string, such as "max_waiters" and "100".
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_option {
     /// The name.
     pub name: *const c_char,
-    /// How many bytes `name` has, without a NUL.
+    /// The length of `name` in bytes, without a NUL.
     pub name_length: usize,
     /// The value, in UTF-8. The secret of a cluster can be any bytes.
     pub value: *const c_char,
-    /// How many bytes `value` has, without a NUL.
+    /// The length of `value` in bytes, without a NUL.
     pub value_length: usize,
 }
 
@@ -26,7 +26,7 @@ pub(crate) unsafe fn named<'a>(
     first: *const ratelimit_option,
     count: usize,
 ) -> Result<Vec<(&'a str, &'a [u8])>, Failure> {
-    // SAFETY: the caller promises the same.
+    // SAFETY: guaranteed by this function's safety contract.
     unsafe {
         let borrow = |option: ratelimit_option| {
             Ok((

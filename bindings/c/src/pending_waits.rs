@@ -1,4 +1,4 @@
-//! The started waits of a limiter. They call its functions, so it is not freed before they have ended.
+//! Tracks a limiter's asynchronous calls. They use its callbacks, so freeing the limiter must wait for them.
 
 use crate::callbacks::run_pending;
 use crate::started::lock;
@@ -17,13 +17,13 @@ pub(crate) struct PendingWaits {
 }
 
 impl PendingWaits {
-    /// Ends the waits, and returns when their functions have returned. The limiter is not closed: its views go on, and a
-    /// wait for several limiters can be in the queue of another one.
+    /// Cancels the waits, and blocks until their callbacks have returned. It does not close the limiter: its views
+    /// remain usable, and a wait for several limiters can be queued on another one.
     pub(crate) fn end(&self) {
         self.is_freed.store(true, Ordering::Release);
         lock(&self.by_ticket).values().for_each(Waker::wake_by_ref);
         while !lock(&self.by_ticket).is_empty() {
-            // This can be the function of another limiter's wait, with those of this limiter queued behind it.
+            // This may be running inside another limiter's callback, with this limiter's callbacks queued behind it.
             run_pending();
             let waits = lock(&self.by_ticket);
             drop(self.changed.wait_timeout_while(waits, Duration::from_millis(5), |waits| !waits.is_empty()));
@@ -31,7 +31,7 @@ impl PendingWaits {
     }
 }
 
-/// The caller's functions for a started wait. `ratelimit_free` does not return while this exists, so they stay valid.
+/// Keeps the caller's callbacks valid for an asynchronous call: `ratelimit_free` blocks while this guard exists.
 pub(crate) struct WaitGuard {
     pub(crate) callbacks: HostCallbacks,
     limiters: Vec<Arc<PendingWaits>>,

@@ -9,7 +9,7 @@ use ratelimit_core::{Error, Policy, PolicyData};
 /// The most policies that a limiter can have.
 pub const RATELIMIT_MAX_POLICIES: usize = 4;
 
-/// The algorithms. None is 0, so a policy that was not filled in is an error.
+/// The algorithms. None has the value 0, so a zero-initialized policy is an error.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_algorithm {
@@ -24,7 +24,7 @@ pub enum ratelimit_algorithm {
     RATELIMIT_SLIDING_WINDOW = 3,
 }
 
-/// How many permits a key may take, and when it gets new ones.
+/// One rate limit: an algorithm with its parameters.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ratelimit_policy {
@@ -75,7 +75,7 @@ pub(crate) unsafe fn policies(
     policies.iter().map(ratelimit_policy::to_core).collect()
 }
 
-/// Parses policies from text.
+/// Parses a policy string.
 ///
 /// # Safety
 /// A pointer that is not NULL points to `length` bytes.
@@ -85,7 +85,7 @@ pub(crate) unsafe fn stack(text: *const c_char, length: usize) -> Result<Vec<Pol
     Ok(Policy::parse_stack(&as_text(bytes))?)
 }
 
-/// Returns the bytes as text. Invalid UTF-8 becomes `?`, which is not allowed in a policy: so core reports it with its
+/// Converts bytes to a string. Each invalid byte becomes `?`, which the grammar rejects, so core reports the right
 /// offset.
 fn as_text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
@@ -96,14 +96,14 @@ fn as_text(bytes: &[u8]) -> String {
     text
 }
 
-/// Parses policies from text: "100/minute", "5/second; 1000/day", "sliding 30/10s", "bucket 10 + 1/s".
+/// Parses a policy string, such as "100/minute", "5/second; 1000/day", "sliding 30/10s" or "bucket 10 + 1/s".
 ///
-/// - `text`: `length` bytes; a NUL at the end is not needed.
+/// - `text`: `length` bytes; it need not be NUL-terminated.
 /// - `policies`: receives up to `capacity` policies; RATELIMIT_MAX_POLICIES is always enough.
 /// - `count`: receives how many there are.
 ///
 /// Fails with RATELIMIT_POLICY_SYNTAX, RATELIMIT_OUT_OF_RANGE, RATELIMIT_BUCKET_TOO_LARGE,
-/// RATELIMIT_SLIDING_LOG_TOO_LONG, RATELIMIT_POLICY_COUNT (ratelimit_last_error_offset has the place in the text);
+/// RATELIMIT_SLIDING_LOG_TOO_LONG, RATELIMIT_POLICY_COUNT (ratelimit_last_error_offset has the position in the string);
 /// RATELIMIT_BUFFER_TOO_SMALL; RATELIMIT_NULL_POINTER, RATELIMIT_TOO_LONG.
 #[must_use]
 #[unsafe(no_mangle)]
@@ -132,8 +132,8 @@ pub unsafe extern "C" fn ratelimit_policies_from_text(
     })
 }
 
-/// Writes policies as text, always with the algorithm: "fixed 100/minute; sliding 5/30s". ratelimit_policies_from_text
-/// returns the same policies for this text.
+/// Formats policies as a policy string that always names the algorithm: "fixed 100/minute; sliding 5/30s".
+/// ratelimit_policies_from_text parses it back to the same policies.
 ///
 /// The policies are validated like those of ratelimit_new.
 ///

@@ -8,12 +8,12 @@ use crate::limiter::{live, ratelimit_limiter};
 use crate::memory::{OutPtr, put_if_wanted, read};
 use crate::status::ratelimit_status;
 
-/// Takes permits even if the key then has used more than its limit. It is for a cost that is known only afterwards.
-/// A bucket carries the debt on; a window forgets it when it ends.
+/// Records a cost that is known only afterwards, even if it takes the key over its limit. A token bucket carries the
+/// debt forward; a window forgets it when it ends.
 ///
 /// - `cost`, `now_ms`: as for ratelimit_check.
-/// - `decision`: receives an allowed decision. Nothing is taken only if the table has no room for the key
-///   (RATELIMIT_SATURATED) or the limit is 0 (RATELIMIT_EXCEEDS_LIMIT).
+/// - `decision`: receives an allowed decision, unless the limiter has no room for the key (RATELIMIT_SATURATED) or the
+///   limit is 0 (RATELIMIT_EXCEEDS_LIMIT). In those cases nothing is recorded.
 ///
 /// Fails as ratelimit_check does, and with RATELIMIT_UNSUPPORTED (config.increment).
 #[must_use]
@@ -33,12 +33,12 @@ pub unsafe extern "C" fn ratelimit_charge(
     })
 }
 
-/// Corrects the estimate that a decision took: charges what is missing, or gives back what was too much. Call it once for
-/// a decision. A window that has ended gets nothing back.
+/// Corrects the estimated cost of a decision to the true cost, by charging or releasing the difference. Call it once
+/// per decision. Nothing is released into a window that has ended.
 ///
 /// - `key`, `decision`, `now_ms`: as for ratelimit_refund.
 /// - `cost`: the true cost, 0 to 2^32 - 1.
-/// - `change`: receives how many permits were taken, or below 0 given back; may be NULL.
+/// - `change`: receives the adjustment, which is negative if permits were released; may be NULL.
 ///
 /// Fails as ratelimit_refund does, and with RATELIMIT_MALFORMED (`cost`), RATELIMIT_UNSUPPORTED (config.increment).
 #[must_use]
@@ -61,8 +61,8 @@ pub unsafe extern "C" fn ratelimit_settle(
     })
 }
 
-/// Gives back the permits of a request that a later limit has refused. It is ratelimit_settle with a cost of 0, or
-/// ratelimit_refund if the store cannot settle. A refund alone would lose what a bucket has refilled since the decision.
+/// Rolls back an allowed decision after a later limit denied the request. It settles to a cost of 0, or refunds if the
+/// store cannot settle. A plain refund would lose what a token bucket has refilled since the decision.
 ///
 /// Arguments and failures are those of ratelimit_refund.
 #[unsafe(no_mangle)]
@@ -83,12 +83,13 @@ pub unsafe extern "C" fn ratelimit_undo(
     })
 }
 
-/// Denies all requests of a key for a time: see ratelimit_is_blocked. Its counts stay. Of several blocks the latest end
-/// holds. ratelimit_reset ends a block.
+/// Denies every check of a key for a time; ratelimit_is_blocked identifies such denials. The key's counters are kept.
+/// If blocks overlap, the latest end applies. ratelimit_reset lifts a block.
 ///
 /// - `ms`: how long, from 1 ms to 366 days.
 /// - `now_ms`: as for ratelimit_check.
-/// - `decision`: receives that of a ratelimit_peek afterwards. With RATELIMIT_SATURATED the key is not blocked.
+/// - `decision`: receives what ratelimit_peek would return afterwards. RATELIMIT_SATURATED means that the key is not
+///   blocked.
 ///
 /// Fails as ratelimit_check does, and with RATELIMIT_MALFORMED (`ms`), RATELIMIT_UNSUPPORTED (config.increment).
 #[must_use]

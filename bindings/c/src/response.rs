@@ -9,36 +9,36 @@ use core::ffi::c_char;
 use ratelimit_core::http::{AttachedLimit, respond};
 use std::ptr;
 
-/// What a response contains because of its limits, as ratelimit_http_respond writes it. The texts end in a NUL. Except
-/// content_type, they are in the caller's buffer, and NULL if that is NULL.
+/// What the limits contribute to an HTTP response, from ratelimit_http_respond. The strings are NUL-terminated. All
+/// except content_type point into the caller's buffer, and are NULL if that is NULL.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_http_response {
-    /// The status of a refusal: 429, or 503 if a saturated limit asks for it. 0 if the request is allowed.
+    /// The HTTP status of a denial: 429, or 503 if a saturated limit is configured for it. 0 if the request is allowed.
     pub status: u32,
-    /// The content type of the refusal's body, which belongs to the library. Empty if the request is allowed.
+    /// The content type of a denial's body, owned by the library. Empty if the request is allowed.
     pub content_type: *const c_char,
-    /// The fields to set, also on a refusal: lines such as "retry-after: 30\r\n". Names are in lower case.
+    /// The headers to set, whether allowed or denied: lines such as "retry-after: 30\r\n". Names are in lower case.
     pub fields: *const c_char,
-    /// The body of a refusal. Empty if the request is allowed.
+    /// The body of a denial. Empty if the request is allowed.
     pub body: *const c_char,
-    /// A text to write to the log once: a policy is shown under another name than it was given, because an earlier
-    /// policy has the same name. Empty if there is none.
+    /// A message to log once: a policy was renamed in the headers because an earlier one has the same name. Usually
+    /// empty.
     pub warning: *const c_char,
 }
 
-/// Writes what a response contains, for all limits that are attached to the request's route: its fields, and the status
-/// and body of a refusal. The result is the same in every language.
+/// Builds the response for all limits on a request's route: its headers, and for a denial the status and body. The
+/// result is the same in every language.
 ///
-/// Policy names are distinct across all limits, without regard to case: a name that an earlier policy has gets a
-/// number, such as "default-2". For a request that is refused because it has no key, use ratelimit_http_refusal.
+/// Policy names are made unique across all limits, ignoring case: a repeated name gets a number, such as "default-2".
+/// To deny a request because it has no key, use ratelimit_http_refusal.
 ///
-/// - `limits`: `count` of them, outermost first. A limit that was not asked has NULL as its decision: its names stay
-///   reserved. Only the last one that was asked can have refused.
+/// - `limits`: `count` of them, outermost first. A limit that did not check the request has a NULL decision, and its
+///   names stay reserved. Only the last one with a decision can be a denial.
 /// - `accept`: `accept_count` lines of the request's Accept; may be NULL if there are none. A client that does not
 ///   accept JSON gets plain text.
-/// - `buffer`: receives the texts; NULL with a `capacity` of 0 to get the length only.
-/// - `length`: receives how many bytes the texts need, NULs included; may be NULL.
+/// - `buffer`: receives the strings; NULL with a `capacity` of 0 to get the length only.
+/// - `length`: receives how many bytes the strings need, NULs included; may be NULL.
 /// - `response`: receives the result.
 ///
 /// Fails as ratelimit_http_fields does.

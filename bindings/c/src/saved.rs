@@ -13,14 +13,14 @@ use core::ffi::c_void;
 pub struct ratelimit_restored {
     /// How many keys the limiter stores now. Keys that have their full limit again are left out.
     pub keys: u64,
-    /// How many of the limiter's policies start afresh, because no saved policy is equal to them.
+    /// The number of policies that match no saved policy. Their counters start from zero.
     pub changed_policies: u64,
 }
 
-/// Writes the state of all keys as bytes, for ratelimit_restore after a restart.
+/// Serializes the state of all keys, for ratelimit_restore after a restart.
 ///
-/// Get the length first, then call again with a buffer. If other threads use the limiter, the state can grow between
-/// the two calls: allocate some more, and repeat both after RATELIMIT_BUFFER_TOO_SMALL.
+/// Query the length first, then call again with a buffer. Other threads can grow the state between the two calls, so
+/// allocate some extra, and repeat both calls after RATELIMIT_BUFFER_TOO_SMALL.
 ///
 /// Every later version can restore the bytes, in any language. A key of more than 64 bytes is saved as its SHA-256,
 /// shorter ones as they are: protect the bytes like the keys.
@@ -50,12 +50,12 @@ pub unsafe extern "C" fn ratelimit_save(
     })
 }
 
-/// Forgets all keys and loads those that ratelimit_save has written, here or in another language.
+/// Replaces all keys with those that ratelimit_save wrote, in C or in another language.
 ///
-/// A policy that has changed since then starts afresh. The others continue.
+/// The counters of a policy that has changed since then start from zero. The others are kept.
 ///
 /// - `bytes`: `length` bytes, all that were saved.
-/// - `now_ms`: as for ratelimit_check. Later times in the bytes become this time.
+/// - `now_ms`: as for ratelimit_check. Later timestamps in the saved state are clamped to it.
 /// - `restored`: receives the result; may be NULL.
 ///
 /// Fails with RATELIMIT_DAMAGED, RATELIMIT_NEWER_VERSION, RATELIMIT_TOO_MANY_KEYS, RATELIMIT_OUT_OF_RANGE (`now_ms`),

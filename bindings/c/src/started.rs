@@ -1,4 +1,4 @@
-//! The waits that hold no thread of the caller. One thread polls them all, so their answers keep their order.
+//! Asynchronous calls, which block none of the caller's threads. One thread polls them all, so they complete in order.
 
 use crate::callbacks::{COMPLETIONS, WARNINGS};
 use crate::failure::Failure;
@@ -18,7 +18,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// How many threads can run config.increment for started waits.
+/// How many threads can run config.increment for asynchronous calls.
 const COUNTING_THREADS: usize = 16;
 
 /// Not the runtime of the stores: a poll can block, for the lock of a file store or in the caller's clock.
@@ -27,7 +27,7 @@ static RUNTIME: RuntimeThread = RuntimeThread::new("ratelimit-wait", |builder| {
 });
 /// The child of a fork has none of its parent's waits.
 static STARTED: PerProcess<Started> = PerProcess::new();
-/// It goes on in the child of a fork, so a ticket of the parent cancels nothing there.
+/// A forked child continues the sequence, so a parent's ticket cancels nothing there.
 static NEXT_TICKET: AtomicU64 = AtomicU64::new(1);
 
 type PendingCall<T> = Call<Result<T, CallError>>;
@@ -39,17 +39,19 @@ struct Started {
 }
 
 struct Wait<T> {
-    /// It is removed by the answer or by `cancel`, whichever comes first.
+    /// Taken by completion or by `cancel`, whichever comes first.
     call: Mutex<Option<PendingCall<T>>>,
     woken: Notify,
 }
 
-/// A wait for any kind of answer.
+/// A type-erased wait. `cancel` drops the call unless it has completed, and returns whether it did. After `true`, the
+/// completion callback never runs.
 trait Cancel: Send + Sync {
     fn cancel(&self) -> bool;
 }
 
-/// Begins a call. If its answer is known at once, `now` gets it and this returns 0. Otherwise it does what [`start`] does.
+/// Starts a call. If it completes immediately, `now` gets the result and this returns 0. Otherwise the call continues
+/// in the background, `later` gets the result, and this returns its ticket.
 ///
 /// # Safety
 /// As for [`pending_waits`], for each limiter.
@@ -69,15 +71,15 @@ pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
             now(result?);
             return Ok(0);
         }
-        // SAFETY: the caller promises the same.
+        // SAFETY: guaranteed by this function's safety contract.
         let limiters =
             limiters.into_iter().map(|limiter| unsafe { pending_waits(limiter) }).collect::<Result<_, _>>()?;
         start(limiters, callbacks, call, later)
     })
 }
 
-/// Goes on with a call in the background, and returns its ticket, which is never 0. If the threads cannot
-/// start, the call is cancelled.
+/// Continues a call in the background, and returns its ticket, which is never 0. If the threads cannot start, the call
+/// is cancelled.
 pub(crate) fn start<T: Send + 'static>(
     limiters: Vec<Arc<PendingWaits>>,
     callbacks: HostCallbacks,
@@ -102,7 +104,7 @@ pub(crate) fn start<T: Send + 'static>(
     Ok(ticket)
 }
 
-/// Ends a wait unless it has its answer; returns whether it did.
+/// Cancels a wait unless it has completed. Returns whether it did.
 pub(crate) fn cancel(ticket: u64) -> bool {
     let wait = lock(&STARTED.get(Started::default).by_ticket).remove(&ticket);
     wait.is_some_and(|wait| wait.cancel())
@@ -110,7 +112,7 @@ pub(crate) fn cancel(ticket: u64) -> bool {
 
 impl<T: Send> Cancel for Wait<T> {
     fn cancel(&self) -> bool {
-        // The call is dropped under the lock. So its task, which keeps the limiter from being freed, ends later.
+        // Drop the call under the lock, so that it is gone before its task ends and lets the limiter be freed.
         let is_cancelled = lock(&self.call).take().map(drop).is_some();
         self.woken.notify_one();
         is_cancelled
@@ -118,7 +120,7 @@ impl<T: Send> Cancel for Wait<T> {
 }
 
 impl<T: Send + 'static> Wait<T> {
-    /// Returns the answer, or nothing if the wait was cancelled.
+    /// Drives the call to its result. Returns `None` if it was cancelled.
     async fn finish(self: Arc<Self>, limiter: &Arc<WaitGuard>) -> Option<WaitResult<T>> {
         let waker = Waker::from(Arc::clone(&self));
         loop {

@@ -2,8 +2,8 @@
 
 use core::ffi::{CStr, c_char};
 
-/// The result of a call. With any status except RATELIMIT_OK the caller's memory is unchanged. If a request is refused,
-/// the status is RATELIMIT_OK: a refusal is a decision, not an error.
+/// The result of a call. With any status except RATELIMIT_OK, the caller's memory is unchanged. A denied request has
+/// the status RATELIMIT_OK: a denial is a decision, not an error.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_status {
@@ -19,13 +19,13 @@ pub enum ratelimit_status {
     RATELIMIT_SLIDING_LOG_TOO_LONG = 4,
     /// There is no policy, or there are more than RATELIMIT_MAX_POLICIES.
     RATELIMIT_POLICY_COUNT = 5,
-    /// The text of a policy does not follow the grammar.
+    /// A policy string has a syntax error.
     RATELIMIT_POLICY_SYNTAX = 6,
     /// Not used in C, where arguments are integers.
     RATELIMIT_NOT_AN_INTEGER = 7,
     /// The value is not allowed for this field.
     RATELIMIT_MALFORMED = 8,
-    /// The saved bytes are incomplete or changed, or ratelimit_save did not write them.
+    /// The saved bytes are truncated or corrupt, or ratelimit_save did not write them.
     RATELIMIT_DAMAGED = 9,
     /// The saved bytes, or the file in config.path, have the format of a later version of the library.
     RATELIMIT_NEWER_VERSION = 10,
@@ -37,7 +37,7 @@ pub enum ratelimit_status {
     RATELIMIT_TOO_MANY_WAITERS = 13,
     /// A required pointer is NULL.
     RATELIMIT_NULL_POINTER = 100,
-    /// A number is not in its enum.
+    /// A number is not a value of its enum.
     RATELIMIT_UNKNOWN_VALUE = 101,
     /// The `size` of a ratelimit_config or another struct is not one that this library knows.
     RATELIMIT_CONFIG_SIZE = 102,
@@ -51,20 +51,20 @@ pub enum ratelimit_status {
     RATELIMIT_NOT_A_LIMITER = 106,
     /// A bug in the library stopped the call. It may have taken its permits.
     RATELIMIT_PANICKED = 107,
-    /// This limiter or its store does not have the function, or this system does not have limiters with config.path.
+    /// The limiter or its store does not support the operation, or this system does not support the file store.
     RATELIMIT_UNSUPPORTED = 108,
-    /// The system refused an operation on the folder config.path or its file. The message has its reason.
+    /// An operating system error on the file store's directory or file. The message has the cause.
     RATELIMIT_FILE_ERROR = 109,
     /// The file in config.path was not written by this library, or for another limit.
     RATELIMIT_FOREIGN_FILE = 110,
     /// The file in config.path is in use by processes that cannot share a lock with this one.
     RATELIMIT_FILE_IN_USE = 111,
-    /// The store did not work before the timeout of ratelimit_ready, or the system has no thread for a call with a
-    /// callback. The message has the cause.
+    /// The store did not become ready within the timeout of ratelimit_ready, or no thread could be started for an
+    /// asynchronous call. The message has the cause.
     RATELIMIT_NOT_READY = 112,
 }
 
-/// Returns a short English text for a status, also for an unknown one. Never NULL. Do not free it.
+/// Returns a short English description of a status, even an unknown one. Never NULL. Do not free it.
 #[must_use]
 #[unsafe(no_mangle)]
 pub extern "C" fn ratelimit_status_text(status: i32) -> *const c_char {

@@ -1,4 +1,4 @@
-//! A limiter in any store, with the caller's functions. Its calls block the thread.
+//! A limiter in any store, with the caller's callbacks. Its calls block the thread.
 
 use crate::clock::given_time;
 use crate::failure::Failure;
@@ -17,7 +17,7 @@ pub(crate) struct Store {
     pub(crate) callbacks: HostCallbacks,
 }
 
-/// The caller's functions that a call can need.
+/// The caller's callbacks that a call can need.
 #[derive(Clone, Copy)]
 pub(crate) struct HostCallbacks {
     pub(crate) increment: Increment,
@@ -35,7 +35,7 @@ impl Store {
         self.block(|handle| handle.start(operation, given_time(now_ms)))
     }
 
-    /// Begins a call of this limiter and waits for its answer.
+    /// Starts a call on this limiter and blocks for its result.
     pub(crate) fn block<T: 'static>(
         &self,
         begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
@@ -48,7 +48,7 @@ impl HostCallbacks {
     pub(crate) const NONE: HostCallbacks =
         HostCallbacks { increment: Increment::NONE, on_warning: WarningCallback::NONE };
 
-    /// Begins a call and waits for its answer. Warnings are passed on after each step, because a wait can be long.
+    /// Starts a call and blocks for its result. Warnings are delivered after each step, because a wait can be long.
     #[inline(never)]
     pub(crate) fn block<T: 'static>(&self, begin: impl FnOnce() -> Call<Result<T, CallError>>) -> Result<T, Failure> {
         let (mut step, mut call) = reported(self.on_warning, || {
@@ -79,7 +79,7 @@ impl From<Limiter> for Store {
     }
 }
 
-/// Wakes one call. Each has its own, because the caller's functions can make other calls on the same thread.
+/// Wakes one call. It is per call, not per thread, because a callback can make nested calls on the same thread.
 struct Signal(SyncSender<()>);
 
 impl Wake for Signal {

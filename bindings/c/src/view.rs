@@ -1,4 +1,4 @@
-//! The same counts under other limits.
+//! Views: other limits on the same counters.
 
 use crate::failure::{Failure, guarded};
 use crate::limiter::{live, make, ratelimit_limiter};
@@ -9,14 +9,15 @@ use crate::store::Store;
 use core::ffi::c_char;
 use ratelimit_core::Policy;
 
-/// Makes a view: a limiter with the counts, options, waiting calls and statistics of another one, but other limits, such
-/// as those of a customer's plan. It asks no store, so a program can make one for each request.
+/// Creates a view: a limiter that applies other limits, such as those of a customer's plan, to the same counters. It
+/// shares the original's options, waiting calls and statistics. Creating a view does not query the store, so you can
+/// create one per request.
 ///
-/// Free it with ratelimit_free, before or after the original. The functions of the original's config must stay valid until
-/// both are freed. ratelimit_close closes both.
+/// Free it with ratelimit_free, before or after the original. The callbacks of the original's config must stay valid
+/// until both are freed. ratelimit_close closes both.
 ///
-/// - `text`: `length` bytes, such as "50/second; 80000/day". It has the algorithms and windows of the original in the same
-///   order. The limit of a window can be any, also 0. A bucket must be the same.
+/// - `text`: a policy string of `length` bytes, such as "50/second; 80000/day", with the original's algorithms and
+///   windows in the same order. The limit of a window can be higher, lower or 0. A token bucket cannot change.
 /// - `view`: receives the view.
 ///
 /// Fails as ratelimit_policies_from_text does, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
@@ -33,7 +34,9 @@ pub unsafe extern "C" fn ratelimit_with_limits(
     guarded(|| unsafe { put_view(live(limiter)?, &policy::stack(text, length)?, OutPtr::new(view, "view")?) })
 }
 
-/// Does the same as ratelimit_with_limits with `count` policies.
+/// Creates a view from `count` policies: a limiter that applies them to the original's counters. They must have the
+/// same algorithms and windows in the same order, and a token bucket cannot change. Free the view with ratelimit_free;
+/// ratelimit_with_limits has the details.
 ///
 /// Fails as ratelimit_new does for its policies, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
 /// RATELIMIT_NOT_A_LIMITER.

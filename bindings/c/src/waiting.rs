@@ -15,25 +15,26 @@ use ratelimit_core::driver::Call;
 use ratelimit_core::{Decision, Field, KeyRef};
 use std::time::Duration;
 
-/// As timeout_ms: wait for ever.
+/// Pass as timeout_ms to wait without a timeout.
 pub const RATELIMIT_FOREVER: u64 = u64::MAX;
 
-/// Receives the answer of ratelimit_consume_start: a ratelimit_status, and the decision if that is RATELIMIT_OK, else NULL.
-/// The decision is valid until the function returns. `context` is the one that was passed to ratelimit_consume_start.
+/// The completion callback of an asynchronous call such as ratelimit_consume_start. It receives a ratelimit_status, and
+/// the decision if that is RATELIMIT_OK, or else NULL. The decision is valid until the callback returns. `context` is
+/// the one that was passed with the call.
 ///
-/// It is called once, on a thread of the library that only passes on answers, in their order. There
-/// ratelimit_last_error_message explains an error. It may call any function, also one that blocks, but not free its own
-/// limiter. Other answers wait until it returns, so it must not wait for one of them. It must return normally: no
-/// exception, no longjmp, no exit of the thread.
+/// It runs once, on a library thread that runs only these callbacks, in order of completion. After an error,
+/// ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, but must not free
+/// its own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
+/// normally: no exception, longjmp or thread exit.
 pub type ratelimit_consume_fn =
     Option<unsafe extern "C" fn(context: *mut c_void, status: i32, decision: *const ratelimit_decision)>;
 
-/// Waits until the permits are taken, and blocks the thread. Calls for the same key get their permits in the order in
-/// which they came. While they wait they take nothing.
+/// Blocks until `cost` permits are available, and takes them. Calls for the same key are served FIFO, and hold no
+/// permits while they wait.
 ///
-/// If the permits cannot be had within the timeout, the status is RATELIMIT_OK and the decision is the last refusal:
-/// ratelimit_is_timed_out returns true for it. A wait that would take longer than the timeout ends at once. A cost above
-/// the limit is refused at once too (RATELIMIT_EXCEEDS_LIMIT).
+/// After a timeout, the status is RATELIMIT_OK and the decision is the last denial, for which ratelimit_is_timed_out is
+/// true. The call returns immediately if the wait would exceed the timeout, or if the cost is above the limit
+/// (RATELIMIT_EXCEEDS_LIMIT).
 ///
 /// - `cost`: permits, 1 to 2^32 - 1.
 /// - `timeout_ms`: how long to wait at most. 0 does not wait; RATELIMIT_FOREVER waits for ever.
@@ -57,8 +58,9 @@ pub unsafe extern "C" fn ratelimit_consume(
     })
 }
 
-/// Starts to wait like ratelimit_consume, and returns when the call has its place in the queue. `done` receives the
-/// answer. A wait never begins a lockout, not even with a timeout of 0: see ratelimit_check_or_start.
+/// Waits for `cost` permits asynchronously, for at most `timeout_ms`. It returns once the call has joined the key's
+/// FIFO queue, and `done` receives the result. A wait never starts a lockout, even with a timeout of 0;
+/// ratelimit_check_or_start does.
 ///
 /// - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
 /// - `context`: is passed to `done`.
@@ -92,10 +94,11 @@ pub unsafe extern "C" fn ratelimit_consume_start(
     })
 }
 
-/// Does the same as ratelimit_consume_start, but an answer that is known at once is returned, and `done` is not called. So
-/// a free permit in memory or in a folder needs no other thread.
+/// Waits for `cost` permits without blocking the thread. If the result is known immediately, it is returned and `done`
+/// is not called, so an available permit in memory or in a file store needs no other thread. Otherwise `done` is called
+/// later with `context`.
 ///
-/// - `decision`: receives the decision if it is known at once.
+/// - `decision`: receives the decision if it is known immediately.
 /// - `ticket`: receives 0 in that case, and else a number for ratelimit_consume_cancel.
 ///
 /// Fails as ratelimit_consume and ratelimit_consume_start do. Then `done` is not called.
@@ -118,8 +121,9 @@ pub unsafe extern "C" fn ratelimit_consume_or_start(
     }
 }
 
-/// Does the same as ratelimit_check with RATELIMIT_NOW, but blocks no thread for a server or a cluster. The other arguments
-/// are those of ratelimit_consume_or_start.
+/// Checks a request at the current time, without blocking the thread on a server or a cluster. If the decision is known
+/// immediately, `decision` receives it, `ticket` receives 0, and `done` is not called. Otherwise `ticket` receives a
+/// number for ratelimit_consume_cancel, and `done` is called later with `context`.
 ///
 /// Fails as ratelimit_check and ratelimit_consume_start do. Then `done` is not called.
 #[must_use]
@@ -166,12 +170,11 @@ unsafe fn decide_or_start(
     })
 }
 
-/// Ends the started call that has this ticket. It then takes nothing.
+/// Cancels the asynchronous call with this ticket, which then takes no permits.
 ///
-/// - `cancelled`: receives true if `done` will not be called, and false if it has been called or its answer is on the way;
-///   may be NULL.
+/// - `cancelled`: receives true if `done` will not be called, and false if it has been or is about to be; may be NULL.
 ///
-/// Always returns RATELIMIT_OK, also for a number that no wait has.
+/// Always returns RATELIMIT_OK, even for an unknown ticket.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_consume_cancel(ticket: u64, cancelled: *mut bool) -> ratelimit_status {
     guarded(|| {
@@ -182,8 +185,8 @@ pub unsafe extern "C" fn ratelimit_consume_cancel(ticket: u64, cancelled: *mut b
     })
 }
 
-/// Ends all calls that wait for permits of a limiter, with RATELIMIT_CLOSED, and lets later ones fail at once. All other
-/// functions still work. Call it before ratelimit_free if a thread can be in ratelimit_consume.
+/// Cancels all waiting calls of a limiter with RATELIMIT_CLOSED, and makes later ones fail immediately. Functions that
+/// do not wait still work. Call it before ratelimit_free if a thread can be blocked in ratelimit_consume.
 ///
 /// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
 #[unsafe(no_mangle)]
@@ -195,7 +198,7 @@ pub unsafe extern "C" fn ratelimit_close(limiter: *mut ratelimit_limiter) -> rat
     })
 }
 
-/// The caller's function and its argument.
+/// The caller's completion callback and its context.
 struct DoneCallback {
     done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision),
     context: *mut c_void,

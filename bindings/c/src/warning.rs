@@ -13,28 +13,28 @@ use std::sync::{PoisonError, RwLock};
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ratelimit_warning {
-    /// The process has forked since the limiter was made. Parent and child count separately, so a key can use its whole
-    /// limit in each. Each child gets the warning once, in its first call with the limiter.
+    /// The process has forked since the limiter was created. Parent and child have separate counters, so a key can use
+    /// its whole limit in each. Each child gets the warning once, on its first call with the limiter.
     RATELIMIT_WARNING_FORKED = 1,
-    /// A store is busy or cannot be used (at most once a second), or works again. Or a cluster has a problem.
-    /// Or the limiter does not share the counts that it seems to share; the message says why.
+    /// A store is busy or has failed (at most once a second), or has recovered. Also reports problems in a cluster, and
+    /// limiters that look shared but have separate counters. The message has the cause.
     RATELIMIT_WARNING_STORE = 2,
 }
 
-/// Receives a warning: a ratelimit_warning and its text in English. `message` ends in a NUL and is valid until the
-/// function returns. `context` is config.warning_context.
+/// A warning callback: receives a ratelimit_warning and its English message. `message` is NUL-terminated and valid
+/// until the callback returns. `context` is config.warning_context.
 ///
-/// It is called on the thread of the call that causes the warning. For a started wait, and for a warning that belongs to no
-/// call, that is a thread of the library. No lock is held. It may use the limiter, but not wait for its permits or free it.
-/// It must return normally: no exception, no longjmp, no exit of the thread.
+/// It runs on the thread of the call that causes the warning, or on a library thread for an asynchronous call or a
+/// background warning. No lock is held. It may use the limiter, but must not wait for its permits or free it. It must
+/// return normally: no exception, longjmp or thread exit.
 pub type ratelimit_warning_fn =
     Option<unsafe extern "C" fn(context: *mut c_void, warning: i32, message: *const c_char)>;
 
-/// Sets the function that receives the warnings of clusters and connections, which belong to no limiter, and
-/// RATELIMIT_WARNING_STORE of limiters without config.warning. Until it is set, they are written to stderr.
+/// Sets the process-wide warning callback. It receives the warnings of clusters and connections, which belong to no
+/// limiter, and RATELIMIT_WARNING_STORE from limiters without config.warning. By default they go to stderr.
 ///
-/// - `warning`: the function, or NULL to ignore these warnings. It must stay valid until the process ends.
-/// - `context`: is passed to the function, and must stay valid as long.
+/// - `warning`: the callback, or NULL to silence these warnings. It must stay valid until the process exits.
+/// - `context`: is passed to the callback, and must stay valid for as long.
 ///
 /// Always returns RATELIMIT_OK.
 #[unsafe(no_mangle)]
@@ -70,7 +70,7 @@ impl WarningCallback {
         WarningCallback { warn, context }
     }
 
-    /// Passes on the warning of a store.
+    /// Delivers a store warning to this callback, or else to the process-wide one, or else to stderr.
     pub(crate) fn report(self, text: &str) {
         let callback = self.warn.map(|_| self).or(*PROCESS_CALLBACK.read().unwrap_or_else(PoisonError::into_inner));
         let message = CString::new(text.replace('\0', " ")).unwrap_or_default();
@@ -133,7 +133,7 @@ thread_local! {
     static DEFERRED: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
 }
 
-/// Takes the warning of a store. It runs none of the caller's code, because this thread can hold a lock or do I/O.
+/// Queues a store warning. It must not run the caller's code, because this thread may hold a lock or be an I/O thread.
 pub(crate) fn defer_warning(text: &str) {
     let deferred =
         DEFERRED.try_with(|deferred| deferred.borrow_mut().as_mut().map(|deferred| deferred.push(text.to_owned())));
@@ -151,7 +151,7 @@ pub(crate) fn collected<T>(step: impl FnOnce() -> T) -> (T, Vec<String>) {
     (step(), replace(outer).unwrap_or_default())
 }
 
-/// Runs a step of a call, and then passes on its warnings.
+/// Runs a step of a call, and then delivers its warnings.
 #[inline]
 pub(crate) fn reported<T>(callback: WarningCallback, step: impl FnOnce() -> T) -> T {
     let (result, warnings) = collected(step);
@@ -159,7 +159,7 @@ pub(crate) fn reported<T>(callback: WarningCallback, step: impl FnOnce() -> T) -
     result
 }
 
-/// Begins to take the warnings that stores write to the crate `log`.
+/// Installs a `log` logger that captures the stores' warnings.
 pub(crate) fn receive_log() {
     if log::set_logger(&Logger).is_ok() {
         log::set_max_level(log::LevelFilter::Warn);
