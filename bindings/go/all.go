@@ -11,46 +11,48 @@ import (
 	"unsafe"
 )
 
-// Request is the permits that [CheckAll] or [ConsumeAll] asks of one limiter. Make it with [Limiter.Request].
+// Request is one part of a [CheckAll] or [ConsumeAll]: a limiter, a key and a cost. Create it with [Limiter.Request].
 type Request struct {
 	key  Key
 	cost uint64
 }
 
-// Request returns a request for permits of a key. It takes nothing yet.
+// Request describes cost permits of a key, for [CheckAll] or [ConsumeAll]. It takes no permits itself.
 func (l *Limiter) Request(key string, cost uint64) Request { return l.Key(key).Request(cost) }
 
-// Request does the same as [Limiter.Request].
+// Request describes cost permits of this key, for [CheckAll] or [ConsumeAll]. It takes no permits itself.
 func (k Key) Request(cost uint64) Request { return Request{k, cost} }
 
-// Decisions is the answer to several requests: all are allowed, or none has taken permits.
+// Decisions is the result of [CheckAll] or [ConsumeAll]. Either every request was allowed, or none took permits.
 type Decisions struct {
-	// Decisions has the decision of each request. It is empty after a refusal.
+	// Decisions holds one decision per request. It is empty after a denial.
 	Decisions []Decision
-	// Refusal is the refusal with the longest wait. It means nothing if all are allowed.
+	// Refusal is the denial with the longest wait. Ignore it if all requests were allowed.
 	Refusal Decision
-	// Index is the index of the request with that refusal, or -1 if all are allowed.
+	// Index is the position of the request that Refusal belongs to, or -1 if all were allowed.
 	Index int
 }
 
-// allUndecided is returned beside an error.
+// errorDecisions accompanies an error, so that a caller who ignores the error still sees a denial.
 var errorDecisions = Decisions{Refusal: errorDecision}
 
 // Allowed returns whether the permits of all requests were taken.
 func (d Decisions) Allowed() bool { return d.Index < 0 }
 
-// CheckAll takes the permits of all requests, or of none. Two requests must not have the same counts and key.
+// CheckAll takes the permits of all requests, or of none. Naming the same counters and key twice is an error.
 //
 //	got, err := ratelimit.CheckAll(calls.Request("ada", 1), tokens.Request("ada", 4000))
 //
-// It checks them in order, and gives back the earlier ones after a refusal. Until then other calls can be refused for
-// those, so put the narrowest limit first. Warnings go to the first limiter that has a store.
+// The requests are checked in order, and the earlier ones are rolled back after a denial. That is not atomic: a
+// concurrent call can be denied because of permits that are about to be rolled back, so put the tightest limit first.
+// Warnings go to the first limiter that has a store.
 func CheckAll(requests ...Request) (Decisions, error) {
 	return decideAll(context.Background(), requests, 0)
 }
 
-// ConsumeAll waits until [CheckAll] allows the requests. It holds no permits while it waits, and promises no order among
-// such calls. The context ends it as it ends [Limiter.Consume].
+// ConsumeAll waits until all requests can be allowed together, and takes their permits. It holds no permits while it
+// waits, and such calls are not FIFO. If the wait would outlast the context's deadline, it returns a denial. It returns
+// an error if the context is cancelled or a limiter is closed.
 func ConsumeAll(ctx context.Context, requests ...Request) (Decisions, error) {
 	return decideAll(ctx, requests, timeoutOf(ctx))
 }
@@ -88,7 +90,7 @@ func decideAll(ctx context.Context, requests []Request, timeout C.uint64_t) (Dec
 	return await(ctx, started.ticket, results, errorDecisions)
 }
 
-// timeOf returns the time on which all limiters agree. Otherwise the library reads the clock of each.
+// timeOf returns the current time if all limiters' clocks agree, or else RATELIMIT_NOW, so that each reads its own.
 func timeOf(requests []Request) C.uint64_t {
 	common := C.uint64_t(C.RATELIMIT_NOW)
 	for i, request := range requests {

@@ -1,5 +1,5 @@
-/* The functions that the Go code calls. They return their results by value, so that Go allocates no memory for them.
- * They also return the error itself: Go can continue on another thread, which has another last error. */
+/* Shims for cgo. They return results by value, so that Go does not allocate for out parameters. They also return the
+ * error itself: a goroutine can move to another thread, and the last error is thread-local. */
 #ifndef RATELIMIT_GO_CALLS_H
 #define RATELIMIT_GO_CALLS_H
 
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* An error with its texts, in one block of memory. */
+/* An error and its strings, in one allocation. */
 typedef struct {
   int32_t status;
   size_t offset;
@@ -25,7 +25,7 @@ typedef struct {
   uint64_t number;
 } go_counted;
 
-/* Returns memory. As in the library, the process ends if there is none. */
+/* Allocates memory. As in the library, running out of it terminates the process. */
 static inline void *go_allocate(size_t size) {
   void *memory = malloc(size == 0 ? 1 : size);
   if (memory == NULL) {
@@ -57,7 +57,7 @@ static inline void go_warn(void *context, int32_t warning, const char *message) 
   ratelimitGoWarning((uintptr_t)context, (char *)(uintptr_t)message);
 }
 
-/* A limiter as a number. For a pointer Go would allocate memory in each call, to check what it points to. */
+/* A limiter as an integer. For a pointer, cgo's pointer check would allocate on every call. */
 typedef uintptr_t go_limiter;
 #define POINTER(limiter) ((ratelimit_limiter *)(limiter))
 
@@ -77,8 +77,8 @@ static inline ratelimit_config go_config(void) { return (ratelimit_config)RATELI
 /* Lets the Go function of a handle receive the warnings that belong to no limiter. */
 static inline void go_on_warning(uintptr_t warning) { (void)ratelimit_on_warning(go_warn, (void *)warning); }
 
-/* Makes a limiter. The names and values of its options follow each other in `bytes`. The last two arguments are handles
- * of Go functions; there may be no clock. */
+/* Creates a limiter. The names and values of its options are concatenated in `bytes`. The last two arguments are
+ * handles of Go functions; the clock is optional. */
 static inline go_made go_new(ratelimit_config config, const char *bytes, const size_t *lengths, uintptr_t warning,
                              uintptr_t clock) {
   ratelimit_option *options = go_allocate(config.option_count * sizeof *options);
@@ -149,7 +149,7 @@ static inline go_decided go_peek(go_limiter limiter, const char *bytes, size_t l
   return result;
 }
 
-/* Passes the answer of a wait to the Go channel whose handle is the context. The decision is NULL after an error. */
+/* Sends the result of a wait to the Go channel whose handle is the context. The decision is NULL after an error. */
 void ratelimitGoDone(uintptr_t handle, go_error *error, ratelimit_decision *decision);
 
 static inline void go_done(void *context, int32_t status, const ratelimit_decision *decision) {
@@ -162,7 +162,7 @@ typedef struct {
   uint64_t ticket;
 } go_started;
 
-/* Returns the answer if it is known at once, or else the ticket of a wait. With a timeout of 0 it is a check. */
+/* Returns the decision if it is known immediately, or else the ticket of a wait. A timeout of 0 makes it a check. */
 static inline go_started go_consume(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t cost,
                                     uint64_t timeout_ms, uintptr_t handle) {
   ratelimit_key key = {bytes, length, kind};
@@ -185,7 +185,7 @@ static inline bool go_consume_cancel(uint64_t ticket) {
 
 static inline void go_close(go_limiter limiter) { (void)ratelimit_close(POINTER(limiter)); }
 
-/* Reads texts whose bytes follow each other. Returns where the next ones begin. */
+/* Splits concatenated strings into parts. Returns the position after the last one. */
 static inline const char *go_parts(ratelimit_part *parts, const char *bytes, const size_t *lengths, size_t count) {
   for (size_t i = 0; i < count; i++) {
     parts[i] = (ratelimit_part){bytes, lengths[i]};
@@ -204,7 +204,7 @@ static inline go_counted go_key_join(const char *bytes, const size_t *lengths, s
   return (go_counted){error, length};
 }
 
-/* Checks keys whose bytes follow each other. */
+/* Checks keys that are concatenated in `bytes`. */
 static inline go_error *go_check_many(go_limiter limiter, const char *bytes, const size_t *lengths,
                                       size_t count, uint64_t cost, uint64_t now_ms, ratelimit_decision *decisions) {
   ratelimit_key *keys = go_allocate(count * sizeof *keys);

@@ -11,30 +11,33 @@ import (
 	"time"
 )
 
-// Consume waits until the permits are taken. Calls for the same key get their permits in the order in which they came.
+// Consume waits until cost permits are available, and takes them. Calls for the same key are served FIFO.
 //
-// If they cannot be had before the context's deadline, it returns at once, with a decision that is not allowed:
-// [Decision.TimedOut] is true. It returns an error if the context is cancelled or the limiter is closed.
+// If the wait would outlast the context's deadline, it returns immediately with a denial for which [Decision.TimedOut]
+// is true. It returns an error if the context is cancelled or the limiter is closed.
 func (l *Limiter) Consume(ctx context.Context, key string, cost uint64) (Decision, error) {
 	return l.Key(key).Consume(ctx, cost)
 }
 
-// Wait waits for one permit like [Limiter.Consume], and returns nil only if it was taken. If the permit cannot be had
-// before the context's deadline, it returns at once, with an error that wraps [context.DeadlineExceeded].
+// Wait blocks until it can take one permit, and returns nil only if it took it. If the wait would outlast the context's
+// deadline, it returns immediately with an error that wraps [context.DeadlineExceeded].
 func (l *Limiter) Wait(ctx context.Context, key string) error { return l.Key(key).Wait(ctx) }
 
-// CheckContext does the same as [Limiter.CheckCost], but holds no thread while it waits for a server or a cluster. If
-// the context ends first, it returns the context's error and takes nothing.
+// CheckContext takes cost permits if they are available, without waiting for more. During a round trip to a server or a
+// cluster it blocks only the goroutine, not an OS thread. If the context is done first, it returns the context's error
+// and takes no permits.
 func (l *Limiter) CheckContext(ctx context.Context, key string, cost uint64) (Decision, error) {
 	return l.Key(key).CheckContext(ctx, cost)
 }
 
-// Consume does the same as [Limiter.Consume].
+// Consume waits until cost permits of this key are available, and takes them. If the wait would outlast the context's
+// deadline, it returns a denial immediately. It returns an error if the context is cancelled or the limiter is closed.
 func (k Key) Consume(ctx context.Context, cost uint64) (Decision, error) {
 	return k.consume(ctx, cost, timeoutOf(ctx))
 }
 
-// Wait does the same as [Limiter.Wait].
+// Wait blocks until it can take one permit of this key, and returns nil only if it took it. If the wait would outlast
+// the context's deadline, it returns immediately with an error that wraps [context.DeadlineExceeded].
 func (k Key) Wait(ctx context.Context) error {
 	decision, err := k.Consume(ctx, 1)
 	switch {
@@ -46,7 +49,8 @@ func (k Key) Wait(ctx context.Context) error {
 	return &Error{ErrOutOfRange, "limit", -1, "limit is 0, must be at least 1 to wait for a permit"}
 }
 
-// CheckContext does the same as [Limiter.CheckContext].
+// CheckContext takes cost permits of this key if they are available. A round trip to the store blocks no OS thread. If
+// the context is done first, it returns the context's error and takes no permits.
 func (k Key) CheckContext(ctx context.Context, cost uint64) (Decision, error) {
 	if !k.limiter.mayBeRemote && ctx.Err() == nil {
 		return k.CheckCost(cost)
@@ -55,7 +59,7 @@ func (k Key) CheckContext(ctx context.Context, cost uint64) (Decision, error) {
 	return k.consume(ctx, cost, 0)
 }
 
-// timeoutOf returns the milliseconds until the context's deadline. It is never 0, which would pass the queue.
+// timeoutOf returns the milliseconds until the context's deadline. It never returns 0, which would bypass the queue.
 func timeoutOf(ctx context.Context) C.uint64_t {
 	deadline, hasDeadline := ctx.Deadline()
 	if !hasDeadline {
@@ -67,7 +71,7 @@ func timeoutOf(ctx context.Context) C.uint64_t {
 	return 1
 }
 
-// answer is how a wait has ended.
+// waitResult is what the library's callback sends to the waiting goroutine.
 type waitResult[T any] struct {
 	result T
 	err    error
@@ -100,7 +104,7 @@ func (k Key) consume(ctx context.Context, cost uint64, timeout C.uint64_t) (Deci
 	return await(ctx, started.ticket, results, errorDecision)
 }
 
-// await returns the answer of a started call. If the context ends first, it cancels the call.
+// await returns the result of an asynchronous call, or cancels the call if the context is done first.
 func await[T any](ctx context.Context, ticket C.uint64_t, results <-chan waitResult[T], ifCancelled T) (T, error) {
 	select {
 	case got := <-results:
@@ -109,7 +113,7 @@ func await[T any](ctx context.Context, ticket C.uint64_t, results <-chan waitRes
 		if C.go_consume_cancel(ticket) {
 			return ifCancelled, ctx.Err()
 		}
-		// The answer came first.
+		// Too late to cancel: the result is already on its way.
 		got := <-results
 		return got.result, got.err
 	}

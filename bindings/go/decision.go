@@ -19,7 +19,7 @@ const (
 	Allowed Kind = C.RATELIMIT_ALLOWED
 	// Denied means that there are not enough permits now.
 	Denied Kind = C.RATELIMIT_DENIED
-	// Saturated means that the limiter stores as many keys as it may, and this key is new.
+	// Saturated means that the key is new and the limiter has reached its cap on keys, [MaxIdentities].
 	Saturated Kind = C.RATELIMIT_SATURATED
 	// ExceedsLimit means that the cost is above the limit, so waiting never helps.
 	ExceedsLimit Kind = C.RATELIMIT_EXCEEDS_LIMIT
@@ -43,7 +43,7 @@ func (k Kind) String() string {
 // Never is what [Decision.RetryAfter] returns if waiting never helps.
 const Never time.Duration = math.MaxInt64
 
-// Decision is whether a request may pass, how many permits are left, and how long to wait.
+// Decision is the result of a check: whether the request is allowed, how many permits remain, and when to retry.
 type Decision struct {
 	// Kind is the kind of the decision.
 	Kind Kind
@@ -51,7 +51,7 @@ type Decision struct {
 	Policy uint32
 	// Limit is the limit of that policy.
 	Limit uint32
-	// Remaining is how many permits can still be taken now, the smallest number of all policies.
+	// Remaining is the number of permits still available: the minimum over all policies.
 	Remaining uint32
 	// Cost is how many permits the request asked for.
 	Cost uint32
@@ -62,23 +62,23 @@ type Decision struct {
 	atMS         uint64
 }
 
-// undecided is returned beside an error. The zero value would allow the request.
+// errorDecision accompanies an error. The zero Decision would read as allowed.
 var errorDecision = Decision{Kind: Denied}
 
-// Decider is who made a decision.
+// Decider identifies what made a decision: the store, the local fallback, or neither.
 type Decider int32
 
-// Who can make a decision.
+// The values of Decider.
 const (
-	// DecidedByStore is the place that keeps the counts: memory, a folder, a server or a cluster.
+	// DecidedByStore means that the limiter's own counters decided: in memory, in a file, on a server or in a cluster.
 	DecidedByStore Decider = C.RATELIMIT_DECIDED_BY_STORE
-	// DecidedByLocal is a limiter in this process, because the store was busy or had failed.
+	// DecidedByLocal means that the local fallback decided, because the store was busy or had failed.
 	DecidedByLocal Decider = C.RATELIMIT_DECIDED_BY_LOCAL
-	// DecidedByNobody means that nothing counted the request: [OnStoreError] allowed or denied it.
+	// DecidedByNobody means that the limiter failed open or closed, as set by [OnStoreError]. Nothing was counted.
 	DecidedByNobody Decider = C.RATELIMIT_DECIDED_BY_NOBODY
 )
 
-// DecidedBy returns who made the decision. A refund goes there.
+// DecidedBy returns what made the decision. A refund is sent to the same place.
 func (d Decision) DecidedBy() Decider { return Decider(C.go_decided_by(*d.c())) }
 
 // Allowed returns whether the request may pass.
@@ -103,7 +103,7 @@ func (d Decision) Degraded() bool {
 	return bool(C.go_is_degraded(*d.c()))
 }
 
-// TimedOut returns whether the decision ended a [Limiter.Consume] without permits.
+// TimedOut returns whether a wait such as [Limiter.Consume] gave up because of its deadline.
 func (d Decision) TimedOut() bool {
 	return bool(C.go_is_timed_out(*d.c()))
 }
@@ -116,8 +116,8 @@ func duration(ms uint64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// decisionOf and c convert between the two types, which have the same layout. The vectors compare each field, and this
-// does not compile if the sizes differ.
+// decisionOf and c cast between the two types, which have the same layout. The test vectors compare every field, and
+// the declaration below fails to compile if the sizes differ.
 func decisionOf(c *C.ratelimit_decision) *Decision { return (*Decision)(pointer(c)) }
 
 func (d *Decision) c() *C.ratelimit_decision { return (*C.ratelimit_decision)(pointer(d)) }

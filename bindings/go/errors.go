@@ -38,13 +38,13 @@ const (
 	errBufferTooSmall Code = C.RATELIMIT_BUFFER_TOO_SMALL
 )
 
-// Error returns a short text for this kind of error.
+// Error returns a short description of this kind of error.
 func (c Code) Error() string {
 	return C.GoString(C.ratelimit_status_text(C.int32_t(c)))
 }
 
-// Error is what every function of this package returns for a wrong argument or a failure. A refused request is not an
-// error: see [Decision]. Get the details with errors.As:
+// Error reports an invalid argument or a failed call. A denied request is not an error: see [Decision]. Get the details
+// with errors.As:
 //
 //	var wrong *ratelimit.Error
 //	if errors.As(err, &wrong) {
@@ -52,9 +52,9 @@ func (c Code) Error() string {
 type Error struct {
 	// Code is the kind of the error.
 	Code Code
-	// Field is the name of the wrong argument or option, the same in every language. It can be empty.
+	// Field is the name of the invalid argument or option, the same in every language. It can be empty.
 	Field string
-	// Offset is the place of the error in the text of a limit, in bytes. It is -1 if the error is not about a text.
+	// Offset is the byte offset of the error in a policy string, or -1 if the error is not about one.
 	Offset int
 	// Message names the field, its value and what is allowed.
 	Message string
@@ -66,7 +66,7 @@ func (e *Error) Error() string { return e.Message }
 // Unwrap returns the code, for errors.Is.
 func (e *Error) Unwrap() error { return e.Code }
 
-// take converts an error and frees the C memory.
+// takeError converts a C error to a Go error, and frees it.
 func takeError(failed *C.go_error) error {
 	if failed == nil {
 		return nil
@@ -79,12 +79,12 @@ func takeError(failed *C.go_error) error {
 	return &Error{Code(failed.status), C.GoString(failed.field), offset, C.GoString(failed.message)}
 }
 
-// newError makes an error that the library did not find itself.
+// newError creates an error for a condition that the Go code detects itself.
 func newError(code Code) error {
 	return &Error{Code: code, Offset: -1, Message: code.Error()}
 }
 
-// milliseconds converts a duration. The library has only positive numbers.
+// milliseconds converts a duration. It rejects negative ones here, because the C API takes unsigned numbers.
 func milliseconds(field string, duration time.Duration) (uint64, error) {
 	if duration < 0 {
 		return 0, &Error{ErrOutOfRange, field, -1, fmt.Sprintf("%s is %s, must not be negative", field, duration)}

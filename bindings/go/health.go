@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// readySliceMS bounds how long the library goes on trying after Ready was cancelled.
+// readySliceMS bounds how long the library keeps retrying after Ready was cancelled.
 const readySliceMS = 10_000
 
-// Ready waits until a write to the store has worked. Use it at start and in health checks. At the context's deadline it
+// Ready waits until a write to the store succeeds. Use it at startup and in health checks. At the context's deadline it
 // returns [ErrNotReady], with the store and the cause in the message.
 func (l *Limiter) Ready(ctx context.Context) error {
 	result := make(chan error, 1)
@@ -45,11 +45,11 @@ func (l *Limiter) ready(ctx context.Context) error {
 	}
 }
 
-// DegradedStats is how many decisions a limiter has made without its store. [Stats] counts them too.
+// DegradedStats counts the decisions that a limiter made without its store. [Stats] includes them too.
 type DegradedStats struct {
-	// Busy counts those for which the store or this process had no time.
+	// Busy counts the decisions made while the store or this process was overloaded.
 	Busy uint64
-	// Failed counts those for which the store could not be used.
+	// Failed counts the decisions made while the store had failed.
 	Failed uint64
 }
 
@@ -62,8 +62,8 @@ func (l *Limiter) DegradedStats() DegradedStats {
 	return DegradedStats{uint64(busy), uint64(failed)}
 }
 
-// LeaveClusters gives the counts of this process to the others, in every cluster that [Store] has joined. Call it before
-// the program ends. It returns whether that worked within the timeout.
+// LeaveClusters hands this process's counters over to its peers, in every cluster that [Store] has joined. Call it
+// before the program exits. It returns whether the handover finished within the timeout.
 func LeaveClusters(timeout time.Duration) bool {
 	if timeout < 0 {
 		timeout = 0

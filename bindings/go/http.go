@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// ClientOptions are how to find the client of a request behind proxies. Start from [DefaultClientOptions].
+// ClientOptions control how a client's IP address is found behind proxies. Start from [DefaultClientOptions].
 type ClientOptions struct {
 	// TrustedHops is how many proxies are in front of the server.
 	TrustedHops uint64
-	// TrustedNetworks are, instead of TrustedHops, the proxies' networks and addresses, such as "10.0.0.0/8".
+	// TrustedNetworks lists the proxies' networks and addresses, such as "10.0.0.0/8". Set this or TrustedHops.
 	TrustedNetworks []string
 	// ForwardingField is the header in which the proxies write the client's address.
 	ForwardingField string
@@ -27,8 +27,8 @@ func DefaultClientOptions() ClientOptions {
 }
 
 // Client returns the key of a request's client: an IPv4 address, or the network of an IPv6 address. The peer is the
-// address of the other end of the connection, with or without a port; lines are the values of the forwarding field. The
-// second result is true if the lines were ignored because the peer is not trusted.
+// remote address of the connection, with or without a port, and lines are the values of the forwarding header. The
+// second result is true if the header was ignored because the peer is not trusted.
 func (o ClientOptions) Client(peer string, lines []string) (key string, isUntrusted bool, err error) {
 	var all packedStrings
 	all.add(o.ForwardingField, peer)
@@ -42,8 +42,8 @@ func (o ClientOptions) Client(peer string, lines []string) (key string, isUntrus
 	return C.GoStringN(&client.key[0], C.int(client.length)), bool(client.untrusted_field), nil
 }
 
-// HeaderKey returns the key from a header with these values: the first one that is not empty, without spaces and tabs
-// at both ends. It is empty if the request has no key.
+// HeaderKey returns the key for a header with these values: the first non-empty one, trimmed of spaces and tabs. The
+// result is empty if the request has no key.
 func HeaderKey(lines []string) string {
 	all := flatten(lines)
 	buffer := make([]byte, len(all.bytes)+1)
@@ -53,48 +53,48 @@ func HeaderKey(lines []string) string {
 	return string(buffer[:key.number])
 }
 
-// FieldStyle is which fields are sent with a response.
+// FieldStyle selects the rate limit headers of a response.
 type FieldStyle int32
 
-// The fields that are sent with a response.
+// The values of FieldStyle.
 const (
-	// StandardFields are RateLimit-Policy and RateLimit.
+	// StandardFields sends RateLimit-Policy and RateLimit.
 	StandardFields FieldStyle = C.RATELIMIT_HTTP_STANDARD
-	// LegacyFields are these, and X-RateLimit-Limit, -Remaining and -Reset.
+	// LegacyFields sends the standard headers, plus X-RateLimit-Limit, -Remaining and -Reset.
 	LegacyFields FieldStyle = C.RATELIMIT_HTTP_LEGACY
-	// NoFields are none. A refusal still has Retry-After.
+	// NoFields sends no rate limit headers. A denial still has Retry-After.
 	NoFields FieldStyle = C.RATELIMIT_HTTP_OFF
 )
 
-// AttachedLimit is a limit of a request's route, and how responses report it.
+// AttachedLimit describes one limit on a request's route, and how responses report it. It is the input of [Respond].
 type AttachedLimit struct {
 	Policies []Policy
-	// Names are the policies' names, one for each; none for "default".
+	// Names holds one name per policy. Leave it empty for "default".
 	Names  []string
 	Fields FieldStyle
 	// SaturatedStatus is the status for a saturated request: 429 or 503.
 	SaturatedStatus uint32
-	// Decision is nil if the limiter was not asked.
+	// Decision is nil if this limit did not check the request.
 	Decision *Decision
 }
 
-// Field is a header field. Its name is in lower case.
+// Field is an HTTP header. Its name is in lower case.
 type Field struct{ Name, Value string }
 
-// Response is what a response contains because of its limits.
+// Response holds what the limits contribute to an HTTP response: headers, and for a denial the status and body.
 type Response struct {
-	// Fields are the fields to set, also on a refusal.
+	// Fields are the headers to set, whether the request is allowed or denied.
 	Fields []Field
-	// Status is the status of a refusal, or 0 if the request is allowed.
+	// Status is the HTTP status of a denial, or 0 if the request is allowed.
 	Status int
-	// ContentType and Body are those of a refusal.
+	// ContentType and Body are set for a denial.
 	ContentType, Body string
-	// Warning is a text to write to the log once, if it is not empty.
+	// Warning is a message to log once. It is usually empty.
 	Warning string
 }
 
-// Respond returns what a response contains for all limits of its route, outermost first. Accept are the values of the
-// request's Accept header. It is for middlewares of other frameworks; the package web is one for net/http.
+// Respond builds the response for all limits on a route, outermost first. The accept argument holds the values of the
+// request's Accept header. Use it to write middleware for another framework; package web provides one for net/http.
 func Respond(limits []AttachedLimit, accept []string) (Response, error) {
 	var all packedStrings
 	var policies []C.ratelimit_policy
@@ -123,7 +123,7 @@ func Respond(limits []AttachedLimit, accept []string) (Response, error) {
 	}, true)
 }
 
-// RespondMissingKey returns the refusal of a request that has no key.
+// RespondMissingKey builds the response that denies a request without a key.
 func RespondMissingKey(accept []string) Response {
 	all := flatten(accept)
 	return must(respond(func(buffer []byte) C.go_response {
@@ -132,7 +132,7 @@ func RespondMissingKey(accept []string) Response {
 	}, false))
 }
 
-// respond calls a function with a buffer that is large enough, and reads the texts that it writes there.
+// respond retries the call with a growing buffer until the result fits, then reads the strings in it.
 func respond(call func(buffer []byte) C.go_response, hasFields bool) (Response, error) {
 	for size := 1024; ; size *= 4 {
 		buffer := make([]byte, size)
@@ -155,7 +155,7 @@ func respond(call func(buffer []byte) C.go_response, hasFields bool) (Response, 
 	}
 }
 
-// textAt returns the text that begins here and ends before a NUL.
+// textAt returns the NUL-terminated string at this offset.
 func textAt(buffer []byte, start C.size_t) string {
 	text, _, _ := bytes.Cut(buffer[start:], []byte{0})
 	return string(text)
@@ -172,14 +172,14 @@ func fieldsOf(lines string) []Field {
 	return fields
 }
 
-// RefusedWithin is, instead of a status, that an inner limit refused the request.
+// RefusedWithin is passed to [Refunds] in place of a status when an inner limit denied the request.
 const RefusedWithin uint32 = C.RATELIMIT_HTTP_REFUSED_WITHIN
 
-// StatusRange is a range of statuses. Both ends belong to it.
+// StatusRange is an inclusive range of HTTP statuses.
 type StatusRange struct{ First, Last uint32 }
 
-// Refunds returns whether to refund a request after its response: if the status is in one of the ranges, and always if
-// an inner limit refused. The status is 0 if there was no response.
+// Refunds returns whether to refund a request after its response: if the status is in one of the ranges, and always for
+// [RefusedWithin]. Pass a status of 0 if there was no response.
 func Refunds(ranges []StatusRange, status uint32) (bool, error) {
 	converted := make([]C.ratelimit_http_statuses, len(ranges))
 	for i, r := range ranges {

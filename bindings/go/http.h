@@ -1,4 +1,4 @@
-/* The functions of calls.h for limits over HTTP. Texts from Go follow each other in one piece of memory. */
+/* The cgo shims for HTTP; see calls.h. Strings from Go are concatenated in one buffer. */
 #ifndef RATELIMIT_GO_HTTP_H
 #define RATELIMIT_GO_HTTP_H
 
@@ -11,7 +11,7 @@ typedef struct {
   char key[48];
 } go_client;
 
-/* The texts are the name of the forwarding field, the peer, the networks and the lines of the field. */
+/* The strings are the name of the forwarding header, the peer, the networks and the header's values. */
 static inline go_client go_http_client(uint64_t hops, uint64_t ipv6_prefix, size_t network_count, size_t line_count,
                                        const char *bytes, const size_t *lengths) {
   size_t count = 2 + network_count + line_count;
@@ -53,7 +53,7 @@ typedef struct {
   ratelimit_decision decision;
 } go_limit;
 
-/* A response without pointers to Go memory: the texts are at these places of the buffer. */
+/* A response without pointers to Go memory: its strings are offsets into the buffer. */
 typedef struct {
   go_error *error;
   uint32_t status;
@@ -62,7 +62,7 @@ typedef struct {
   size_t warning;
 } go_response;
 
-/* The texts are the names of all limits and the lines of Accept. */
+/* The strings are the policy names of all limits, then the values of Accept. */
 static inline go_response go_http_respond(const go_limit *given, size_t count, const ratelimit_policy *policies,
                                           const char *bytes, const size_t *lengths, size_t text_count,
                                           size_t accept_count, char *buffer, size_t capacity) {
@@ -96,7 +96,7 @@ static inline go_response go_http_respond(const go_limit *given, size_t count, c
   return response;
 }
 
-/* The refusal of a request without a key. */
+/* Builds the denial response for a request without a key. */
 static inline go_response go_http_missing_key(const char *bytes, const size_t *lengths, size_t accept_count,
                                               char *buffer, size_t capacity) {
   ratelimit_part *accept = go_allocate(accept_count * sizeof *accept);

@@ -1,4 +1,5 @@
-// Package ratelimit limits how often something may happen: requests of an address, logins of a user, calls of an API.
+// Package ratelimit is a rate limiter for any number of keys, such as IP addresses, users or API tokens. It counts in
+// memory, or in a [Store] such as Redis for distributed rate limiting.
 //
 //	limiter, err := ratelimit.New("5/second; 1000/day")
 //	if err != nil {
@@ -8,8 +9,8 @@
 //		fmt.Println("try again in", decision.RetryAfter())
 //	}
 //
-// Make one limiter at start and share it. Any goroutine may call any function at any time. The package web limits the
-// requests to an http.Handler.
+// Create a limiter once, at startup, and share it: everything in this package is safe for concurrent use. Package web
+// provides middleware for net/http.
 package ratelimit
 
 // #cgo pkg-config: ratelimit
@@ -22,13 +23,13 @@ import (
 	"sync/atomic"
 )
 
-// Limiter allows each key a limited number of permits.
+// Limiter grants each key a limited number of permits. It is safe for concurrent use.
 type Limiter struct {
 	// open is nil after Close.
 	open     atomic.Pointer[handle]
 	clock    func() uint64
 	policies []Policy
-	// mayBeRemote is false if the counts are known to be on this machine.
+	// mayBeRemote is false if the counters are known to be on this machine.
 	mayBeRemote bool
 	// original is nil unless this is a view.
 	original *Limiter
@@ -42,12 +43,12 @@ func (l *Limiter) handle() *handle {
 	return l.open.Load()
 }
 
-// handle owns a limiter of the library. It is freed by the garbage collector, so never during a call.
+// handle owns a C limiter. A finalizer frees it, so that it cannot be freed during a call.
 type handle struct {
 	limiter C.go_limiter
-	// functions are what the library can call until then.
+	// functions are the Go callbacks, which the library can call until the limiter is freed.
 	functions []cgo.Handle
-	// original has the functions of a view.
+	// original keeps the callbacks of a view alive.
 	original *handle
 }
 
@@ -58,7 +59,7 @@ func (h *handle) free() {
 	}
 }
 
-// New makes a limiter from text, such as "100/minute", "sliding 30/10s" or "5/second; 1000/day".
+// New creates a limiter from a policy string, such as "100/minute", "sliding 30/10s" or "5/second; 1000/day".
 func New(limits string, options ...Option) (*Limiter, error) {
 	policies, err := ParsePolicies(limits)
 	if err != nil {
@@ -67,7 +68,8 @@ func New(limits string, options ...Option) (*Limiter, error) {
 	return NewFromPolicies(policies, options...)
 }
 
-// MustNew does the same as [New], but panics if an argument is wrong. It is for package variables.
+// MustNew creates a limiter from a policy string such as "100/minute", and panics on an error. Use it to initialize
+// package variables.
 func MustNew(limits string, options ...Option) *Limiter {
 	limiter, err := New(limits, options...)
 	if err != nil {
@@ -76,7 +78,7 @@ func MustNew(limits string, options ...Option) *Limiter {
 	return limiter
 }
 
-// NewFromPolicies makes a limiter from one to four policies. A request passes only if all of them allow it.
+// NewFromPolicies creates a limiter from one to four policies. A request is allowed only if all of them allow it.
 func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	set := settings{config: C.go_config(), onWarning: warn}
 	for _, option := range options {
@@ -99,7 +101,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	made := C.go_new(set.config, set.named.start(), first(set.named.lengths), C.uintptr_t(warning), C.uintptr_t(clock))
 	owner := &handle{limiter: made.limiter, functions: functions}
 	if made.error != nil {
-		// To free NULL does nothing.
+		// This releases the callbacks. Freeing the NULL limiter is a no-op.
 		owner.free()
 		return nil, takeError(made.error)
 	}
@@ -118,10 +120,10 @@ func ratelimitGoClock(clock C.uintptr_t) C.uint64_t {
 // Policies returns the limiter's policies.
 func (l *Limiter) Policies() []Policy { return append([]Policy(nil), l.policies...) }
 
-// Close ends the use of the limiter. Calls of [Limiter.Consume] that wait return [ErrClosed], and all others are
-// finished. The memory is freed at a later garbage collection. A limiter that nothing refers to needs no Close.
+// Close shuts the limiter down. Waiting calls such as [Limiter.Consume] return [ErrClosed], and other calls in flight
+// complete. The garbage collector frees the memory later, so an unreferenced limiter needs no Close.
 //
-// A view ends with its original. Its own Close does nothing.
+// Closing a limiter closes its views. Close on a view does nothing.
 func (l *Limiter) Close() error {
 	if l.original != nil {
 		return nil
@@ -133,25 +135,25 @@ func (l *Limiter) Close() error {
 	return nil
 }
 
-// Check takes one permit of the key if it may. It panics if the limiter was closed.
+// Check takes one permit of the key if one is available. It panics if the limiter is closed.
 func (l *Limiter) Check(key string) Decision { return l.Key(key).Check() }
 
-// CheckCost takes several permits of the key, or none if there are not enough.
+// CheckCost takes cost permits of the key, or none if there are not enough.
 func (l *Limiter) CheckCost(key string, cost uint64) (Decision, error) {
 	return l.Key(key).CheckCost(cost)
 }
 
-// Allow returns whether [Limiter.Check] allows the request.
+// Allow takes one permit of the key if one is available, and returns whether it did. It panics if the limiter is
+// closed.
 func (l *Limiter) Allow(key string) bool { return l.Key(key).Allow() }
 
-// Peek returns the decision that [Limiter.CheckCost] would return, and takes no permits.
+// Peek returns the decision that a check would make for cost permits, without taking any.
 func (l *Limiter) Peek(key string, cost uint64) (Decision, error) { return l.Key(key).Peek(cost) }
 
-// Remaining returns the largest cost that the key could take now.
+// Remaining returns the largest cost that a check of the key would allow now.
 func (l *Limiter) Remaining(key string) uint32 { return l.Key(key).Remaining() }
 
-// Refund returns the permits of an allowed decision to the key, as long as its window has not ended. It returns how
-// many.
+// Refund releases the permits of an allowed decision, unless its window has ended. It returns the number released.
 func (l *Limiter) Refund(key string, decision Decision) uint32 { return l.Key(key).Refund(decision) }
 
 // Reset forgets a key: its next request starts with the full limit. It returns whether the key was stored.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 )
 
-// Stats is how many decisions of each kind a limiter has made in this process. Peeks are not counted.
+// Stats counts a limiter's decisions in this process, by kind. Peeks are not counted.
 type Stats struct {
 	Allowed, Denied, Saturated, ExceedsLimit uint64
 }
@@ -26,13 +26,13 @@ func (l *Limiter) Stats() Stats {
 	return Stats{uint64(s.allowed), uint64(s.denied), uint64(s.saturated), uint64(s.exceeds_limit)}
 }
 
-// Len returns how many keys the limiter stores. With a server or a cluster that is not known, and Len panics.
+// Len returns the number of stored keys. It panics if the store is a server or a cluster, which cannot report it.
 func (l *Limiter) Len() int {
 	return int(must(l.count(func(limiter C.go_limiter) C.go_counted { return C.go_len(limiter) })))
 }
 
-// Sweep removes all keys whose limits are full again, and returns how many. You need not call it: each check does a
-// small part of the work.
+// Sweep removes all idle keys, whose limits are full again, and returns how many. Calling it is optional: checks sweep
+// incrementally.
 func (l *Limiter) Sweep() int { return int(must(l.sweep())) }
 
 func (l *Limiter) sweep() (uint64, error) {
@@ -46,8 +46,8 @@ func (l *Limiter) Clear() {
 	}))
 }
 
-// CheckMany checks several keys in order, like one CheckCost for each, with one call of the library. That takes less
-// time for each key.
+// CheckMany checks each key in order, at the same cost. It calls into C only once, so it is faster than a loop of
+// [Limiter.CheckCost].
 func (l *Limiter) CheckMany(keys []string, cost uint64) ([]Decision, error) {
 	h := l.handle()
 	if h == nil {
@@ -64,12 +64,13 @@ func (l *Limiter) CheckMany(keys []string, cost uint64) ([]Decision, error) {
 	return decisions, nil
 }
 
-// Save returns the state of all keys as bytes, for Restore after a restart. Every later version can restore them, in
-// any language. They contain keys, so protect them. A shared limiter needs no Save: its file or server has the state.
+// Save serializes the state of all keys, for [Limiter.Restore] after a restart. Every later version can restore it, in
+// any language. The bytes contain the keys, so protect them. A limiter with a store needs no Save: the store keeps its
+// state.
 func (l *Limiter) Save() ([]byte, error) {
 	var saved []byte
 	for {
-		// With too little memory the library writes nothing, and the state can grow between two calls.
+		// The state can grow between the two calls, and the library writes nothing into a buffer that is too small.
 		length, err := l.saveTo(nil)
 		if err != nil {
 			return nil, err
@@ -92,12 +93,12 @@ func (l *Limiter) saveTo(buffer []byte) (uint64, error) {
 type Restored struct {
 	// Keys is how many keys the limiter stores now. Keys that have their full limit again are left out.
 	Keys int
-	// ChangedPolicies is how many policies start afresh, because no saved policy is equal to them.
+	// ChangedPolicies is the number of policies that match no saved policy. Their counters start from zero.
 	ChangedPolicies int
 }
 
-// Restore forgets all keys and loads those that Save has written, here or in another language. If it fails, the limiter
-// is unchanged.
+// Restore replaces all keys with those that [Limiter.Save] wrote, in Go or in another language. If it fails, the
+// limiter is unchanged.
 func (l *Limiter) Restore(saved []byte) (Restored, error) {
 	h := l.handle()
 	if h == nil {

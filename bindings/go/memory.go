@@ -18,7 +18,7 @@ func first[T any](items []T) *T {
 
 func pointer[T any](to *T) unsafe.Pointer { return unsafe.Pointer(to) }
 
-// texts are several texts in one piece of memory: C must not get Go memory that has pointers to other Go memory.
+// packedStrings holds several strings in one buffer, because cgo forbids passing Go memory that contains Go pointers.
 type packedStrings struct {
 	bytes   []byte
 	lengths []C.size_t

@@ -20,8 +20,8 @@ type settings struct {
 	hasNamedStore bool
 }
 
-// Set sets any option by the name that it has in every language, such as Set("deadline_ms", "200"). It is for options
-// from a configuration file.
+// Set sets an option by its language-independent name, such as Set("deadline_ms", "200"). Use it for options from a
+// configuration file.
 func Set(name, value string) Option {
 	return func(s *settings) error {
 		s.named.add(name, value)
@@ -31,11 +31,12 @@ func Set(name, value string) Option {
 	}
 }
 
-// MaxWaiters sets how many calls may wait for permits. More get [ErrTooManyWaiters]. The default is 10,000.
+// MaxWaiters sets how many calls can wait for permits. Further calls get [ErrTooManyWaiters]. The default is 10,000.
 func MaxWaiters(count uint64) Option { return Set("max_waiters", strconv.FormatUint(count, 10)) }
 
-// Lockout blocks a key for so long when a check of it is denied, as [Limiter.Block] does. Checks during the block do not
-// extend it. If the key is an account, strangers can lock its owner out.
+// Lockout makes a denied check block its key for this duration. Checks during the lockout do not extend it.
+//
+// If the key is an account name, anyone can lock its owner out.
 func Lockout(duration time.Duration) Option {
 	return func(s *settings) error {
 		ms, err := milliseconds("lockout_ms", duration)
@@ -46,8 +47,8 @@ func Lockout(duration time.Duration) Option {
 	}
 }
 
-// MaxIdentities sets how many keys the limiter may store. When it is full, new keys are refused ([Saturated]), and
-// existing keys keep their state. The default is 100,000.
+// MaxIdentities caps the number of stored keys. At the cap, new keys are denied as [Saturated], and existing keys keep
+// their state. The default is 100,000.
 func MaxIdentities(count uint64) Option {
 	return func(s *settings) error {
 		s.config.max_identities = C.uint64_t(count)
@@ -55,7 +56,7 @@ func MaxIdentities(count uint64) Option {
 	}
 }
 
-// Clock sets the function that returns the time, for tests. Several goroutines can call it at the same time.
+// Clock replaces the limiter's clock, for tests. The function must be safe for concurrent use.
 func Clock(now func() time.Time) Option {
 	return func(s *settings) error {
 		s.clock = func() uint64 {
@@ -69,8 +70,9 @@ func Clock(now func() time.Time) Option {
 	}
 }
 
-// Shared makes one exact limit for all processes of this machine that use the same folder, name and policies. The last
-// part of the folder's path is created if it is missing. Only Linux has such limits.
+// Shared keeps the counters in the file store, in the given directory. All processes on this machine with the same
+// directory, name and policies share one exact limit. The last component of the path is created if it is missing. It
+// requires Linux. In new code, use [Store] with a file:// URL.
 func Shared(folder, name string) Option {
 	return func(s *settings) error {
 		s.config.path, s.config.path_length = nonNullString(folder)
@@ -79,10 +81,11 @@ func Shared(folder, name string) Option {
 	}
 }
 
-// SharedByServer is another name of [Store].
+// SharedByServer keeps the counters in the store with this URL. It is an alias of [Store], which new code should use.
 func SharedByServer(address, name string) Option { return Store(address, name) }
 
-// Store makes one limit for all limiters that use the same store, name and policies. The address chooses the store:
+// Store keeps the counters in a store. Limiters with the same store, name and policies share their counters. The
+// limiter fails open unless you set [OnStoreError]. The URL selects the store:
 //
 //	memory://                 this process
 //	file:///run/app/limits    the processes of this machine
@@ -96,24 +99,25 @@ func Store(address, name string) Option {
 	}
 }
 
-// given returns a text that is not NULL, even if it is empty. NULL would mean that the option is not set.
+// nonNullString returns a pointer that is not NULL even for an empty string, because NULL means that the option is
+// unset.
 func nonNullString(s string) (*C.char, C.size_t) { return text(s + "\x00"), C.size_t(len(s)) }
 
-// StoreErrorAnswer is what a shared limiter answers if it cannot use its file or server.
+// StoreErrorAnswer selects how checks are decided while the store has failed. Pass it to [OnStoreError].
 type StoreErrorAnswer int32
 
-// What a shared limiter answers if it cannot use its file or server.
+// The values of StoreErrorAnswer.
 const (
-	// AllowOnError allows the request.
+	// AllowOnError fails open: requests are allowed and not counted.
 	AllowOnError StoreErrorAnswer = C.RATELIMIT_ON_STORE_ERROR_ALLOW
-	// DenyOnError denies the request for a second.
+	// DenyOnError fails closed: requests are denied, with a retry time of one second.
 	DenyOnError StoreErrorAnswer = C.RATELIMIT_ON_STORE_ERROR_DENY
-	// LocalOnError decides with the same policies in memory. This process then counts alone.
+	// LocalOnError falls back to an in-memory limiter with the same policies, so each process counts separately.
 	LocalOnError StoreErrorAnswer = C.RATELIMIT_ON_STORE_ERROR_LOCAL
 )
 
-// OnStoreError sets what a shared limiter answers if it cannot use its file or server, for example because there is no
-// answer before the deadline. The default is AllowOnError.
+// OnStoreError sets how checks are decided while the store has failed, for example after an error or a timeout. The
+// default, [AllowOnError], fails open. Use [LocalOnError] to keep limiting during an outage.
 func OnStoreError(answer StoreErrorAnswer) Option {
 	return func(s *settings) error {
 		s.config.on_store_error = C.int32_t(answer)
@@ -121,8 +125,8 @@ func OnStoreError(answer StoreErrorAnswer) Option {
 	}
 }
 
-// Deadline sets how long a call of a shared limiter may wait for the server or for another process. The default is
-// one second.
+// Deadline sets how long a call waits for the store: for a server's reply, or for another process's lock. The default
+// is one second.
 func Deadline(wait time.Duration) Option {
 	return func(s *settings) error {
 		ms, err := milliseconds("deadline_ms", wait)
@@ -131,8 +135,8 @@ func Deadline(wait time.Duration) Option {
 	}
 }
 
-// RefusalMemory sets how long a key that a server or a cluster has denied is denied without asking again. The default
-// is one second.
+// RefusalMemory sets how long the deny cache keeps a denial from a server or a cluster. Until then the key is denied
+// without a round trip. The default is one second.
 func RefusalMemory(duration time.Duration) Option {
 	return func(s *settings) error {
 		ms, err := milliseconds("refusal_memory_ms", duration)
@@ -141,8 +145,8 @@ func RefusalMemory(duration time.Duration) Option {
 	}
 }
 
-// OnWarning sets the function that receives the limiter's warnings, such as a store that cannot be used. The default is
-// the function of [SetWarningHandler]. It can be called on any goroutine, and must not panic.
+// OnWarning sets the callback for this limiter's warnings, such as a store failure. By default they go to the handler
+// of [SetWarningHandler]. The callback can run on any goroutine, and must not panic.
 func OnWarning(function func(message string)) Option {
 	return func(s *settings) error {
 		s.onWarning = function

@@ -5,14 +5,14 @@ import "C"
 
 import "time"
 
-// Policy is how many permits a key may take, and when it gets new ones. Make it with [FixedWindow], [TokenBucket] or
-// [SlidingWindow], or get it from text with [ParsePolicies].
+// Policy is one rate limit: an algorithm with its parameters. Create it with [FixedWindow], [TokenBucket] or
+// [SlidingWindow], or parse it with [ParsePolicies].
 type Policy struct {
 	algorithm int32
 	limit     uint64
 	windowMS  uint64
 	refill    uint64
-	// err is what is wrong with a duration. NewFromPolicies returns it.
+	// err reports an invalid duration. It is deferred to NewFromPolicies, so that the constructors have one result.
 	err error
 }
 
@@ -36,7 +36,7 @@ func SlidingWindow(limit uint64, window time.Duration) Policy {
 	return Policy{C.RATELIMIT_SLIDING_WINDOW, limit, ms, 0, err}
 }
 
-// ParsePolicies reads limits from text, such as "5/second; 1000/day" or "sliding 30/10s".
+// ParsePolicies parses a policy string, such as "5/second; 1000/day" or "sliding 30/10s".
 func ParsePolicies(limits string) ([]Policy, error) {
 	made := C.go_policies_from_text(text(limits), C.size_t(len(limits)))
 	if made.error != nil {
@@ -50,7 +50,7 @@ func ParsePolicies(limits string) ([]Policy, error) {
 	return policies, nil
 }
 
-// String returns the policy as text that [ParsePolicies] reads.
+// String formats the policy as a string that [ParsePolicies] accepts.
 func (p Policy) String() string {
 	if p.err != nil {
 		return "invalid policy: " + p.err.Error()
@@ -71,7 +71,7 @@ func (p Policy) c() C.ratelimit_policy {
 	}
 }
 
-// convert returns the policies as C has them, or what is wrong with a duration.
+// convert returns the policies as C structs, or the first deferred error.
 func convert(policies []Policy) ([]C.ratelimit_policy, error) {
 	converted := make([]C.ratelimit_policy, len(policies))
 	for i, policy := range policies {

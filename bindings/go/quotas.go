@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// WithLimits returns a view: a limiter with the counts, options, waiting calls and statistics of this one, but other
-// limits, such as those of a customer's plan. It asks no store, so a program can make one for each request.
+// WithLimits returns a view: a limiter that applies other limits, such as those of a customer's plan, to the same
+// counters. It shares this limiter's options, waiting calls and statistics. Creating a view does not query the store,
+// so you can create one per request.
 //
-// The text has the same algorithms and windows in the same order. The limit of a window can be any, also 0. A bucket
-// must be the same.
+// The policy string must have the same algorithms and windows, in the same order. The limit of a window can be higher,
+// lower or 0. A token bucket cannot change.
 func (l *Limiter) WithLimits(limits string) (*Limiter, error) {
 	policies, err := ParsePolicies(limits)
 	if err != nil {
@@ -22,7 +23,8 @@ func (l *Limiter) WithLimits(limits string) (*Limiter, error) {
 	return l.WithPolicies(policies)
 }
 
-// WithPolicies does the same as [Limiter.WithLimits].
+// WithPolicies returns a view: a limiter that applies these policies to the same counters. They must have the same
+// algorithms and windows, in the same order, and a token bucket cannot change. See [Limiter.WithLimits].
 func (l *Limiter) WithPolicies(policies []Policy) (*Limiter, error) {
 	if l.original != nil {
 		return l.original.WithPolicies(policies)
@@ -46,30 +48,33 @@ func (l *Limiter) WithPolicies(policies []Policy) (*Limiter, error) {
 	return view, nil
 }
 
-// Charge takes permits even if the key then has used more than its limit. It is for a cost that is known only
-// afterwards. The decision is allowed unless there is no room for the key or the limit is 0.
+// Charge records a cost that is known only afterwards, even if it takes the key over its limit. The decision is allowed
+// unless the limiter has no room for the key or the limit is 0.
 func (l *Limiter) Charge(key string, cost uint64) (Decision, error) { return l.Key(key).Charge(cost) }
 
-// Settle corrects the estimate that a decision took to the true cost, which can be 0. Call it once for a decision. It
-// returns how many permits were taken, or below 0 given back. A window that has ended gets nothing back.
+// Settle corrects the estimated cost of a decision to the true cost, which can be 0. Call it once per decision. It
+// returns the adjustment, which is negative if permits were released. Nothing is released into a window that has ended.
 func (l *Limiter) Settle(key string, decision Decision, cost uint64) (int64, error) {
 	return l.Key(key).Settle(decision, cost)
 }
 
-// Block denies all requests of a key for 1 ms to 366 days, rounded up to milliseconds. Its counts stay. Of several
-// blocks the latest end holds, and [Limiter.Reset] ends them. It returns the decision of a [Limiter.Peek] afterwards.
+// Block denies every check of a key for a duration of 1 ms to 366 days, rounded up to milliseconds. The key's counters
+// are kept. If blocks overlap, the latest end applies, and [Limiter.Reset] lifts them. It returns what [Limiter.Peek]
+// would return afterwards.
 func (l *Limiter) Block(key string, duration time.Duration) (Decision, error) {
 	return l.Key(key).Block(duration)
 }
 
-// Charge does the same as [Limiter.Charge].
+// Charge records a cost that is known only afterwards, even if it takes this key over its limit. The decision is
+// allowed unless the limiter has no room for the key or the limit is 0.
 func (k Key) Charge(cost uint64) (Decision, error) {
 	return k.limiter.decide(func(limiter C.go_limiter) C.go_decided {
 		return C.go_charge(limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
 	})
 }
 
-// Settle does the same as [Limiter.Settle].
+// Settle corrects the estimated cost of a decision for this key to the true cost, which can be 0. Call it once per
+// decision. It returns the adjustment, which is negative if permits were released.
 func (k Key) Settle(decision Decision, cost uint64) (int64, error) {
 	change, err := k.limiter.count(func(limiter C.go_limiter) C.go_counted {
 		return C.go_settle(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), C.uint64_t(cost),
@@ -78,15 +83,16 @@ func (k Key) Settle(decision Decision, cost uint64) (int64, error) {
 	return int64(change), err
 }
 
-// Undo gives back the permits of a request that a later limit has refused, and returns how many. It settles to 0, or
-// refunds if the store cannot settle. It is for middlewares of other frameworks.
+// Undo rolls back an allowed decision after a later limit denied the request, and returns the number of permits
+// released. It settles to 0, or refunds if the store cannot settle. Use it to write middleware for another framework.
 func (k Key) Undo(decision Decision) uint32 {
 	return uint32(must(k.limiter.count(func(limiter C.go_limiter) C.go_counted {
 		return C.go_undo(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
 	})))
 }
 
-// Block does the same as [Limiter.Block].
+// Block denies every check of this key for a duration of 1 ms to 366 days, rounded up to milliseconds. [Key.Reset]
+// lifts the block. It returns what [Key.Peek] would return afterwards.
 func (k Key) Block(duration time.Duration) (Decision, error) {
 	if duration < 0 {
 		return errorDecision, &Error{ErrMalformed, "ms", -1, fmt.Sprintf("ms is %s, must be from 1 ms to 366 days", duration)}

@@ -1,4 +1,4 @@
-/* The functions of calls.h for views, true costs, blocks, and several limits at once. */
+/* The cgo shims for views, true costs, blocks and several limiters; see calls.h. */
 #ifndef RATELIMIT_GO_QUOTAS_H
 #define RATELIMIT_GO_QUOTAS_H
 
@@ -26,7 +26,7 @@ static inline go_decided go_block(go_limiter limiter, const char *bytes, size_t 
   return result;
 }
 
-/* The number has the bits of the change. */
+/* The signed change is returned in the unsigned number, bit for bit. */
 static inline go_counted go_settle(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
                                    ratelimit_decision decision, uint64_t cost, uint64_t now_ms) {
   ratelimit_key key = {bytes, length, kind};
@@ -57,7 +57,7 @@ typedef struct {
   uint64_t ticket;
 } go_all_started;
 
-/* Passes the answer of a wait to the Go channel whose handle is the context. */
+/* Sends the result of a wait to the Go channel whose handle is the context. */
 void ratelimitGoAllDone(uintptr_t handle, go_error *error, ratelimit_decision *decisions, size_t count, size_t index);
 
 static inline void go_all_done(void *context, int32_t status, const ratelimit_decision *decisions, size_t count,
@@ -66,7 +66,7 @@ static inline void go_all_done(void *context, int32_t status, const ratelimit_de
   ratelimitGoAllDone((uintptr_t)context, error, (ratelimit_decision *)(uintptr_t)decisions, count, index);
 }
 
-/* Begins to wait for requests whose keys follow each other in `bytes`. With a timeout of 0 it checks them at now_ms. */
+/* Starts a wait for requests whose keys are concatenated in `bytes`. A timeout of 0 checks them at now_ms. */
 static inline go_all_started go_all(const go_request *given, size_t count, const char *bytes, uint64_t timeout_ms,
                                     uint64_t now_ms, uintptr_t handle, ratelimit_decision *decisions) {
   ratelimit_request *requests = go_allocate(count * sizeof *requests);

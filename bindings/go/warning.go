@@ -13,9 +13,8 @@ var warningHandler atomic.Pointer[func(string)]
 
 func init() { C.go_on_warning(C.uintptr_t(cgo.NewHandle(warn))) }
 
-// SetWarningHandler sets the function that receives the warnings of clusters and connections, and of limiters without
-// [OnWarning]. By default, and with nil, they go to the standard logger. The function can be called on any goroutine,
-// and must not panic.
+// SetWarningHandler sets the callback for warnings from clusters, connections, and limiters without [OnWarning]. By
+// default, and with nil, they go to the standard logger. The callback can run on any goroutine, and must not panic.
 func SetWarningHandler(function func(message string)) { warningHandler.Store(&function) }
 
 func warn(message string) {

@@ -9,12 +9,12 @@ import (
 	"sync"
 )
 
-// exchange collects what the limits of one request decided. The outermost limit makes it, and the inner ones find it in
+// exchange collects the decisions for one request. The outermost middleware creates it, and the inner ones find it in
 // the request's context.
 type exchange struct {
-	// request is the context that ends when the client leaves.
+	// request is the context that is cancelled when the client disconnects.
 	request context.Context
-	// A handler can go on after its response was sent, as in http.TimeoutHandler.
+	// A handler can keep running after its response was sent, as under http.TimeoutHandler.
 	mutex      sync.Mutex
 	limits     []ratelimit.AttachedLimit
 	charges    []*charge
@@ -23,7 +23,7 @@ type exchange struct {
 	isFinished bool
 }
 
-// charge is what a limit decided about the request.
+// charge is one limit's decision, with what is needed to refund it.
 type charge struct {
 	limit      *Limit
 	limiter    *ratelimit.Limiter
@@ -32,8 +32,8 @@ type charge struct {
 	isRefunded bool
 }
 
-// refundIf gives back what the request took if a test passes. Neither a panic of the test nor a limiter that was closed
-// meanwhile harms the response.
+// refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
+// that has since been closed, so that neither breaks the response.
 func (c *charge) refundIf(test func(status int) bool, status int, release func(ratelimit.Decision) uint32) {
 	if c.isRefunded || !c.decision.Allowed() {
 		return
@@ -56,8 +56,8 @@ func withExchange(outer context.Context, e *exchange) context.Context {
 	return context.WithValue(outer, exchangeKey{}, e)
 }
 
-// Decisions returns what the limits around a handler decided about its request, outermost first, also in a dry run. A
-// limit that was not asked has no decision: the request was skipped, was free, or had no key.
+// Decisions returns the decisions of the middleware around a handler, outermost first, also in a dry run. A limit that
+// did not check the request has no entry: the request was skipped, cost 0, or had no key.
 func Decisions(r *http.Request) []ratelimit.Decision {
 	e, isLimited := r.Context().Value(exchangeKey{}).(*exchange)
 	if !isLimited {
@@ -72,7 +72,7 @@ func Decisions(r *http.Request) []ratelimit.Decision {
 	return decisions
 }
 
-// add adds a limit. Its charge is nil if it was not asked.
+// add records a limit. The charge is nil if the limit did not check the request.
 func (e *exchange) add(l *Limit, decided *charge) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
@@ -90,7 +90,7 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	e.innermost = l
 }
 
-// refuse refunds what the outer limits took, and returns the response.
+// deny rolls back the permits of the outer limits, and returns the denial response.
 func (e *exchange) deny(accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
@@ -102,7 +102,8 @@ func (e *exchange) deny(accept []string) ratelimit.Response {
 	return response
 }
 
-// answer adds the fields to a response with this status, and refunds what the request does not cost.
+// finish adds the rate limit headers to a response with this status, and applies RefundIf. Only the first call has an
+// effect.
 func (e *exchange) finish(header http.Header, status int) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
@@ -115,7 +116,7 @@ func (e *exchange) finish(header http.Header, status int) {
 		return
 	}
 	for _, charge := range e.charges {
-		// A handler that gives up because the client left writes nothing, which would look like a success.
+		// A handler that aborts because the client disconnected writes nothing, which would look like a success.
 		if test := charge.limit.options.RefundIf; test != nil && e.request.Err() == nil {
 			charge.refundIf(test, status, charge.key.Refund)
 		}
@@ -134,7 +135,7 @@ func (e *exchange) respond(accept []string) ratelimit.Response {
 	if len(e.limits) == 0 {
 		return ratelimit.Response{}
 	}
-	// New has checked each limit, so this fails only after a bug in the library. A refusal is one all the same.
+	// New has validated each limit, so only a bug in the library can fail here. A denial must still be a denial.
 	response, err := ratelimit.Respond(e.limits, accept)
 	if err != nil {
 		response = ratelimit.Response{Status: http.StatusTooManyRequests, Warning: "failed: " + err.Error()}
@@ -143,11 +144,11 @@ func (e *exchange) respond(accept []string) ratelimit.Response {
 	return response
 }
 
-// older are fields that belong together.
+// legacyHeaders describe one limit together, so ours and an upstream server's must not be mixed.
 var legacyHeaders = []string{"X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset"}
 
-// merge adds the fields to those of the application, which can have passed on the response of another server. Items of
-// that server stay, after ours. Its older fields replace ours, except in a refusal.
+// merge adds our headers to the application's, which may have been proxied from an upstream server. Upstream RateLimit
+// items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial.
 func merge(header http.Header, fields []ratelimit.Field, isDenial bool) {
 	hasLegacy := false
 	for _, name := range legacyHeaders {

@@ -6,17 +6,17 @@ import (
 	"ratelimit"
 )
 
-// Key finds the key of a request.
+// Key extracts the rate limit key from a request. Create it with [ByIP], [ByHeader], [By] or [All].
 type Key struct {
 	// find returns the parts of the key: one, unless the key comes from All. It returns false if there is no key.
 	find func(*Limit, *http.Request) ([]string, bool)
 	// isList is whether the key is a list of parts.
 	isList bool
-	// err is what is wrong with the options. New returns it.
+	// err reports invalid options. New returns it.
 	err error
 }
 
-// of makes the key from the parts that were found.
+// of builds the limiter's key from the extracted parts.
 func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
 	if k.isList {
 		return limiter.Parts(parts...)
@@ -24,8 +24,8 @@ func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
 	return limiter.Key(parts[0])
 }
 
-// ByIP uses the client's address: IPv4 as it is, IPv6 by its network. Without trusted proxies that is the address of
-// the other end of the connection.
+// ByIP keys requests by the client's IP address: the whole of an IPv4 address, or the network of an IPv6 address.
+// Without trusted proxies, that is the remote address of the connection.
 //
 //	options := ratelimit.DefaultClientOptions()
 //	options.TrustedHops = 1 // There is one proxy in front of the server.
@@ -50,14 +50,16 @@ func ByIP(options ratelimit.ClientOptions) Key {
 	}}
 }
 
-// ByHeader uses the first line of a header that is not empty, without spaces at both ends. If there is none, the
-// request has no key. Use only verified values: a client that can choose its key has no limit.
+// ByHeader keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has
+// no key.
+//
+// Use only values that you have verified: a client that can choose its key can bypass the limit.
 func ByHeader(name string) Key {
 	canonical := http.CanonicalHeaderKey(name)
 	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
 		lines := r.Header[canonical]
 		if canonical == "Host" && lines == nil {
-			// net/http moves this header to a field.
+			// net/http moves this header to Request.Host.
 			lines = []string{r.Host}
 		}
 		key := ratelimit.HeaderKey(lines)
@@ -68,7 +70,7 @@ func ByHeader(name string) Key {
 	}}
 }
 
-// By uses the result of a function. If it is empty, the request has no key.
+// By keys requests by the result of a function. If that is empty, the request has no key.
 func By(function func(*http.Request) string) Key {
 	if function == nil {
 		return Key{err: errors.New("the function of By is nil, must return the key of a request")}
@@ -82,7 +84,8 @@ func By(function func(*http.Request) string) Key {
 	}}
 }
 
-// All joins several keys to one. Different lists are always different keys. If one is missing, the request has no key.
+// All combines several keys into a composite key. Different lists never collide. If any part is missing, the request
+// has no key.
 func All(keys ...Key) Key {
 	all := Key{isList: true}
 	for _, key := range keys {

@@ -1,4 +1,4 @@
-// Package web limits the requests to an http.Handler.
+// Package web provides rate limiting middleware for net/http.
 //
 //	limiter := ratelimit.MustNew("100/minute")
 //	limit, err := web.New(limiter, web.Options{Names: []string{"site"}})
@@ -7,8 +7,8 @@
 //	}
 //	http.ListenAndServe(":8080", limit.Handler(mux))
 //
-// Attach a limit to a whole server or to one route. Nested limits all apply, outermost first. If one refuses, the inner
-// ones are not asked, and the permits of the outer ones are refunded.
+// Wrap a whole server or a single route. Nested limits all apply, outermost first. If one denies a request, the inner
+// ones are not checked, and the permits of the outer ones are rolled back.
 package web
 
 import (
@@ -24,44 +24,45 @@ import (
 
 const closed = "closed: the limiter is closed, so requests get status 503; close it after the server has shut down"
 
-// Options are the settings of a limit. Those that are left out have defaults.
+// Options configure the middleware. The zero value of each field selects its default.
 type Options struct {
-	// Key is what is limited: [ByIP] (the default), [ByHeader], [By] or [All].
+	// Key selects which requests share a counter: [ByIP] (the default), [ByHeader], [By] or [All].
 	Key Key
-	// Names are what clients see as the names of the limiter's policies, one for each. The default is "default".
+	// Names are the policy names that clients see in headers, one per policy. The default is "default".
 	Names []string
-	// Fields are which fields responses have.
+	// Fields selects the rate limit headers of responses.
 	Fields ratelimit.FieldStyle
 	// SaturatedStatus is the status for new clients while the limiter is full: 429 (the default) or 503.
 	SaturatedStatus int
 	// Cost returns how many permits a request takes. The default is 1. A request that costs 0 is not limited.
 	Cost func(*http.Request) uint64
-	// Skip returns whether a request is not limited.
+	// Skip returns true for requests that are exempt from the limit.
 	Skip func(*http.Request) bool
-	// RefundIf returns whether a request is refunded after a response with this status. To count only failed logins,
-	// refund the status that only a successful one has. After a panic there is a warning, and no refund.
+	// RefundIf returns true for the response statuses whose requests are refunded. To count only failed logins, refund
+	// a status that only a successful login has. If it panics, there is a warning and no refund.
 	RefundIf func(status int) bool
-	// OnDenied sends the response to a refused request. The limits' fields are added to it. If it sets no status, the
-	// response has that of the refusal.
+	// OnDenied writes a custom response to a denied request. The rate limit headers are added to it. If it sets no
+	// status, the denial's status is used.
 	OnDenied func(http.ResponseWriter, *http.Request, ratelimit.Decision)
-	// DenyMissingKey refuses requests without a key with 403. By default they are not limited, with one warning.
+	// DenyMissingKey rejects requests without a key with 403. By default they pass unlimited, with one warning.
 	DenyMissingKey bool
-	// AllowMissingKey says that requests without a key are meant to pass, so there is no warning.
+	// AllowMissingKey lets requests without a key pass without the warning.
 	AllowMissingKey bool
 	// CountPreflight limits CORS preflight requests too. By default they always pass and cost nothing.
 	CountPreflight bool
-	// DryRun decides and counts, but refuses no request and sends no fields. Requests that would be refused are logged.
+	// DryRun checks and counts requests, but denies none and sends no headers. Would-be denials are logged.
 	DryRun bool
-	// OnWarning receives a text about a probable mistake, each once. The default writes it to the standard logger.
+	// OnWarning receives warnings about probable misconfiguration, once each. The default is the standard logger.
 	OnWarning func(message string)
-	// Disabled lets every request pass without calling a function, for example in tests. The options are still checked.
+	// Disabled passes every request through and calls no callback, for example in tests. Options are still validated.
 	Disabled bool
-	// View returns the view of the limiter that decides about a request, from [ratelimit.Limiter.WithLimits]. With nil
-	// the limiter itself decides. After an error the request gets status 500, and there is a warning.
+	// View selects the limits for a request, such as its customer's plan, by returning a view from
+	// [ratelimit.Limiter.WithLimits]. If it returns nil, the limiter's own limits apply. An error causes a 500 response
+	// and a warning.
 	View func(*http.Request) (*ratelimit.Limiter, error)
 }
 
-// Limit limits requests. Make it once, at start. Wherever the same limit is attached, it counts together.
+// Limit is rate limiting middleware. Create it once, at startup. All handlers that it wraps share its counters.
 type Limit struct {
 	limiter  *ratelimit.Limiter
 	options  Options
@@ -69,7 +70,7 @@ type Limit struct {
 	warned   sync.Map
 }
 
-// New makes a limit from a limiter.
+// New creates middleware that checks requests against the limiter. It returns an error if an option is invalid.
 func New(limiter *ratelimit.Limiter, options Options) (*Limit, error) {
 	if err := options.check(limiter); err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (o *Options) check(limiter *ratelimit.Limiter) error {
 	return o.Key.err
 }
 
-// Handler returns a handler that limits the requests to next.
+// Handler wraps next, so that it receives only the requests that the limit allows.
 func (l *Limit) Handler(next http.Handler) http.Handler {
 	if l.options.Disabled {
 		return next
@@ -156,7 +157,8 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		return l.fail(w, e, http.StatusInternalServerError, "view_failed: a request gets status 500: "+err.Error())
 	}
 	key := l.options.Key.of(limiter, parts)
-	// This holds no thread while a store answers. With the request's context, a client that leaves would not count.
+	// CheckContext blocks no OS thread on the store. It must not get the request's context, or a client could avoid
+	// being counted by disconnecting.
 	decision, err := key.CheckContext(context.Background(), cost)
 	if errors.Is(err, ratelimit.ErrClosed) {
 		return l.fail(w, e, http.StatusServiceUnavailable, closed)
@@ -174,7 +176,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		return true
 	}
 	if l.options.DryRun {
-		// Without the key, which can be a secret.
+		// The key is not logged, because it can be a secret.
 		log.Printf("ratelimit: dry_run: a request would have been refused: %s, policy %d", decision.Kind, decision.Policy)
 		return true
 	}
@@ -189,7 +191,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	return false
 }
 
-// view returns the limiter that decides about a request.
+// view returns the limiter or view that checks this request.
 func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 	if l.options.View != nil {
 		if view, err := l.options.View(r); view != nil || err != nil {
@@ -199,7 +201,7 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 	return l.limiter, nil
 }
 
-// fail answers a request about which nothing can be decided, and returns false.
+// fail sends an error response for a request that cannot be checked, and returns false.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
 	e.deny(nil)
@@ -207,7 +209,7 @@ func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning str
 	return false
 }
 
-// isExempt returns whether a request is not limited, whatever its key is.
+// isExempt returns whether a request bypasses the limit, whatever its key.
 func (l *Limit) isExempt(r *http.Request) bool {
 	isPreflight := r.Method == http.MethodOptions && r.Header.Get("Origin") != "" &&
 		r.Header.Get("Access-Control-Request-Method") != ""
@@ -228,7 +230,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 	return false
 }
 
-// warnOfMissingKey warns of a request without a key, unless the options say what happens to it.
+// warnOfMissingKey warns about a request without a key, unless an option says how to handle it.
 func (l *Limit) warnOfMissingKey(which string) {
 	if !l.options.DenyMissingKey && !l.options.AllowMissingKey {
 		l.warn("missing_key: a request " + which + " is not limited; set DenyMissingKey to refuse such requests, or " +
@@ -236,18 +238,18 @@ func (l *Limit) warnOfMissingKey(which string) {
 	}
 }
 
-// send sends the response to a refused request.
+// send writes a denial response.
 func send(w http.ResponseWriter, r *http.Request, response ratelimit.Response) {
 	w.Header().Set("Content-Type", response.ContentType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(response.Body)))
 	w.WriteHeader(response.Status)
 	if r.Method != http.MethodHead {
-		// If the client is gone, nobody needs the body.
+		// A write error means that the client has disconnected.
 		_, _ = w.Write([]byte(response.Body))
 	}
 }
 
-// warn passes on the first warning of each code.
+// warn reports each warning code once.
 func (l *Limit) warn(message string) {
 	if message == "" {
 		return

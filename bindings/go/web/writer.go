@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// writer adds the fields to a response before its first byte.
+// writer adds the rate limit headers to a response before its first byte.
 type writer struct {
 	http.ResponseWriter
 	exchange *exchange
@@ -15,7 +15,7 @@ type writer struct {
 	pending int
 }
 
-// begin comes before a part of the body.
+// begin must be called before any of the body is written.
 func (w *writer) begin() {
 	if w.pending != 0 {
 		w.WriteHeader(w.pending)
@@ -25,7 +25,7 @@ func (w *writer) begin() {
 }
 
 func (w *writer) WriteHeader(status int) {
-	// After a response such as 103 Early Hints the real one follows.
+	// An informational response such as 103 Early Hints is followed by the final one.
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
 		w.pending = 0
 		w.exchange.finish(w.Header(), status)
@@ -41,7 +41,7 @@ func (w *writer) Write(data []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// flusher is a writer for connections that can send a part of the response at once.
+// flusher is a writer that also implements http.Flusher.
 type flusher struct{ *writer }
 
 func (w flusher) Flush() {
@@ -73,7 +73,8 @@ func (w http2) Push(target string, options *http.PushOptions) error {
 	return w.ResponseWriter.(http.Pusher).Push(target, options)
 }
 
-// wrap returns a writer with the functions that the wrapped one has. Handlers ask for them.
+// wrap returns a writer with the optional interfaces of the wrapped one, because handlers detect them by type
+// assertion.
 func wrap(wrapped *writer) http.ResponseWriter {
 	w := wrapped.ResponseWriter
 	_, canFlush := w.(http.Flusher)
