@@ -50,7 +50,7 @@
       <artifactId>jna</artifactId>
       <version>5.13.0</version>
     </dependency>
-    <!-- Only for ratelimit.web. The server brings it. -->
+    <!-- Only for ratelimit.web. The servlet container provides it. -->
     <dependency>
       <groupId>jakarta.servlet</groupId>
       <artifactId>jakarta.servlet-api</artifactId>

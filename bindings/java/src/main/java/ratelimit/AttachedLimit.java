@@ -3,13 +3,13 @@ package ratelimit;
 import java.util.List;
 
 /**
- * A limit of a request's route, and how responses report it.
+ * One limit on a request's route, and how responses report it. It is the input of {@link LimitedResponse#of}.
  *
  * @param policies the limiter's policies
- * @param names the policies' names, one for each; none for {@code "default"}
- * @param fields which fields responses have
+ * @param names one name per policy; empty for {@code "default"}
+ * @param fields which rate limit headers to send
  * @param saturatedStatus the status for a saturated request: 429 or 503
- * @param decision the limiter's decision; null if it was not asked
+ * @param decision the limiter's decision; null if this limit did not check the request
  */
 public record AttachedLimit(
         List<Policy> policies, List<String> names, FieldStyle fields, int saturatedStatus, Decision decision) {

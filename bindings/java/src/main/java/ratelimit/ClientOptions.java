@@ -5,7 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How to find the client of a request behind proxies. Start from {@link #DEFAULT}, which trusts no proxy.
+ * Controls how a client's IP address is found behind proxies. Start from {@link #DEFAULT}, which trusts no proxy.
  *
  * @param trustedHops how many proxies are in front of the server
  * @param trustedNetworks instead of trustedHops: the proxies' networks and addresses, such as {@code "10.0.0.0/8"}
@@ -33,16 +33,16 @@ public record ClientOptions(long trustedHops, List<String> trustedNetworks, Stri
      * The client of a request.
      *
      * @param key its key: an IPv4 address, the network of an IPv6 address, or {@code "unknown"}
-     * @param isUntrustedField whether the lines were ignored because the peer is not trusted
+     * @param isUntrustedField whether the forwarding header was ignored because the peer is not trusted
      */
     public record Client(String key, boolean isUntrustedField) {}
 
     /**
-     * Finds the client.
+     * Finds the client of a request and its key.
      *
-     * @param peer the address of the other end of the connection, with or without a port
-     * @param lines the values of the forwarding field, in order
-     * @throws RateLimitException if an option is wrong
+     * @param peer the remote address of the connection, with or without a port
+     * @param lines the values of the forwarding header, in order
+     * @throws RateLimitException if an option is invalid
      */
     public Client client(byte[] peer, List<byte[]> lines) {
         Scratch scratch = Scratch.begin();

@@ -6,12 +6,12 @@ import java.time.Instant;
 import java.util.Optional;
 
 /**
- * Whether a request may pass, how many permits are left, and how long to wait.
+ * The result of a check: whether the request is allowed, how many permits remain, and when to retry.
  *
  * @param kind the kind of the decision
  * @param policy the index of the policy that this decision refers to
  * @param limit the limit of that policy
- * @param remaining permits that can still be taken now, the smallest number of all policies
+ * @param remaining the permits still available: the minimum over all policies
  * @param cost the cost of the request
  * @param reserved for the library; read it with {@link #isDegraded}
  * @param resetAfterMs milliseconds until {@code remaining} increases
@@ -28,7 +28,7 @@ public record Decision(
         long resetAfterMs,
         long retryAfterMs,
         long atMs) {
-    /** As {@code retryAfterMs}: waiting never helps. */
+    /** The value of {@code retryAfterMs} when the request can never be allowed. */
     public static final long NEVER = -1;
 
     static final int SIZE = 48;
@@ -40,23 +40,23 @@ public record Decision(
         ALLOWED,
         /** There are not enough permits now. */
         DENIED,
-        /** The limiter stores as many keys as it may, and this key is new. */
+        /** The key is new, and the limiter has reached its cap on keys. */
         SATURATED,
         /** The cost is above the limit. Waiting never helps. */
         EXCEEDS_LIMIT
     }
 
-    /** Who can make a decision. */
+    /** What made a decision: the store, the local fallback, or neither. */
     public enum Decider {
-        /** The place that keeps the counts: memory, a folder, a server or a cluster. */
+        /** The limiter's own counters: in memory, in a file, on a server or in a cluster. */
         STORE,
-        /** A limiter in this process, because the store was busy or had failed. */
+        /** The local fallback, because the store was busy or had failed. */
         LOCAL,
-        /** Nothing counted the request: {@link OnStoreError} allowed or denied it. */
+        /** The limiter failed open or closed, as set by {@link OnStoreError}. Nothing was counted. */
         NOBODY
     }
 
-    /** Returns who made the decision. A refund goes there. */
+    /** Returns what made the decision. A refund is sent to the same place. */
     public Decider decidedBy() {
         return Decider.values()[Library.ratelimit_decided_by(write(Scratch.begin()))];
     }
@@ -91,7 +91,7 @@ public record Decision(
         return Library.ratelimit_is_degraded(write(Scratch.begin())) != 0;
     }
 
-    /** Returns whether the decision ended a {@link Limiter#consume} without permits. */
+    /** Returns whether a wait such as {@link Limiter#consume} gave up because of its timeout. */
     public boolean isTimedOut() {
         return Library.ratelimit_is_timed_out(write(Scratch.begin())) != 0;
     }

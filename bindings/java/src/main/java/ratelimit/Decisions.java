@@ -4,11 +4,11 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The answer to several requests: all are allowed, or none has taken permits.
+ * The result of checking several limiters. Either every request was allowed, or none took permits.
  *
- * @param decisions the decision of each request; empty after a refusal
- * @param refusal the refusal with the longest wait
- * @param index the index of the request with that refusal; -1 if all are allowed
+ * @param decisions one decision per request; empty after a denial
+ * @param refusal the denial with the longest wait; empty if all were allowed
+ * @param index the position of the request that this denial belongs to; -1 if all were allowed
  */
 public record Decisions(List<Decision> decisions, Optional<Decision> refusal, int index) {
     /** Returns whether the permits of all requests were taken. */

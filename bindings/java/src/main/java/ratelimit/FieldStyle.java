@@ -1,11 +1,11 @@
 package ratelimit;
 
-/** The fields that are sent with a response. */
+/** Selects the rate limit headers of a response. */
 public enum FieldStyle {
     /** RateLimit-Policy and RateLimit. */
     STANDARD,
-    /** These, and X-RateLimit-Limit, -Remaining and -Reset. */
+    /** The standard headers, plus X-RateLimit-Limit, -Remaining and -Reset. */
     LEGACY,
-    /** None. A refusal still has Retry-After. */
+    /** No rate limit headers. A denial still has Retry-After. */
     OFF
 }

@@ -3,7 +3,7 @@ package ratelimit;
 import java.util.Arrays;
 import java.util.List;
 
-/** A key: text, any bytes, or several parts. For text the limiter's functions also take a {@code String}. */
+/** A rate limit key: a string, any bytes, or several parts. Most methods also accept a plain {@code String}. */
 public final class Key {
     private static final int PLAIN = 0;
     private static final int PARTS = 1;
@@ -19,27 +19,27 @@ public final class Key {
         this.kind = kind;
     }
 
-    /** Returns the key with this text. */
+    /** Returns the key for a string. */
     public static Key of(String text) {
         return new Key(text, null, PLAIN);
     }
 
-    /** Returns the key with these bytes. Text in UTF-8 is the same key as the {@code String}. */
+    /** Returns the key for these bytes. A string and its UTF-8 encoding are the same key. */
     public static Key of(byte[] bytes) {
         return new Key(null, bytes.clone(), PLAIN);
     }
 
     /**
-     * Joins several parts to one key, such as a user and a route. Different lists are always different keys:
-     * {@code ("a", "bc")} is not {@code ("ab", "c")}, and none is the same as a single text.
+     * Builds a composite key, such as a user and a route. Different lists never collide: {@code ("a", "bc")} differs
+     * from {@code ("ab", "c")}, and from every plain key.
      */
     public static Key parts(String... parts) {
         return parts(Arrays.stream(parts).map(Scratch::utf8).toList());
     }
 
-    /** Joins several parts of any bytes to one key. */
+    /** Builds a composite key from binary parts. Different lists never collide. */
     public static Key parts(List<byte[]> parts) {
-        // As much as the header recommends.
+        // The capacity that ratelimit.h guarantees to be enough.
         long room = parts.stream().mapToLong(part -> part.length + 21L).sum();
         Scratch scratch = Scratch.begin();
         long list = scratch.putParts(parts);
@@ -48,7 +48,7 @@ public final class Key {
         return new Key(null, scratch.getBytes(8, (int) scratch.getLong(0)), PARTS);
     }
 
-    /** Returns the bytes that the library gets. */
+    /** Returns the key's encoded bytes, as they are passed to the native library. */
     public byte[] bytes() {
         return text == null ? bytes.clone() : Scratch.utf8(text);
     }

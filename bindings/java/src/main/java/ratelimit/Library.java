@@ -47,7 +47,9 @@ final class Library {
         }
     }
 
-    /** Returns a function for threads of the library. Without this, each call of it would make a Java thread. */
+    /**
+     * Keeps the native threads that run this callback attached to the JVM. Otherwise each call creates a Java thread.
+     */
     static <T extends Callback> T attached(T function, String threadName) {
         Native.setCallbackThreadInitializer(function, new CallbackThreadInitializer(true, false, threadName));
         return function;
@@ -63,12 +65,12 @@ final class Library {
         long call(Pointer context);
     }
 
-    /** Receives the answer of a wait. The decision is null after an error. */
+    /** Receives the result of a wait. The decision is null after an error. */
     interface Done extends Callback {
         void call(Pointer context, int status, Pointer decision);
     }
 
-    /** Receives the answer of a wait for several limiters. */
+    /** Receives the result of a wait for several limiters. */
     interface AllDone extends Callback {
         void call(Pointer context, int status, Pointer decisions, long count, long index);
     }

@@ -6,28 +6,28 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What a response contains because of its limits. The result is the same in every language. This is for middlewares of
- * your own; {@code ratelimit.web} has a filter for servlets.
+ * What the limits contribute to an HTTP response: headers, and for a denial the status and body. Use it to write your
+ * own middleware; {@code ratelimit.web} has a servlet filter. The result is the same in every language.
  *
- * @param fields the fields to set, also on a refusal. Names are in lower case
- * @param status the status of a refusal, or 0 if the request is allowed
- * @param contentType the content type of a refusal
- * @param body the body of a refusal
- * @param warning a text to write to the log once, if it is not empty
+ * @param fields the headers to set, whether the request is allowed or denied. Names are in lower case
+ * @param status the HTTP status of a denial, or 0 if the request is allowed
+ * @param contentType the content type of a denial
+ * @param body the body of a denial
+ * @param warning a message to log once; usually empty
  */
 public record LimitedResponse(
         Map<String, String> fields, int status, String contentType, String body, String warning) {
     private static final int SIZE = 40;
 
-    /** Instead of a status in {@link #refunds}: an inner limit refused the request. */
+    /** Passed to {@link #refunds} in place of a status when an inner limit denied the request. */
     public static final int REFUSED_WITHIN = -1;
 
     /**
-     * Returns the response for all limits of a request's route.
+     * Builds the response for all limits on a request's route.
      *
-     * @param limits outermost first; only the last one that was asked can have refused
+     * @param limits outermost first; only the last one with a decision can be a denial
      * @param accept the values of the request's Accept header
-     * @throws RateLimitException if a name, a status or a policy is wrong
+     * @throws RateLimitException if a name, a status or a policy is invalid
      */
     public static LimitedResponse of(List<AttachedLimit> limits, List<byte[]> accept) {
         Scratch scratch = Scratch.begin();
@@ -58,7 +58,7 @@ public record LimitedResponse(
                 scratch.getText((int) (scratch.getLong(32) - response)));
     }
 
-    /** Returns the refusal of a request that has no key. */
+    /** Builds the response that denies a request without a key. */
     public static LimitedResponse missingKey(List<byte[]> accept) {
         Scratch scratch = Scratch.begin();
         long lines = scratch.putParts(accept);
@@ -73,11 +73,11 @@ public record LimitedResponse(
         return new LimitedResponse(Map.of(), scratch.getInt(0), contentType, scratch.getText(16), "");
     }
 
-    /** Returns the key from a header with these values: the first one that is not empty, trimmed. It can be empty. */
+    /** Returns the key for a header with these values: the first non-empty one, trimmed. Empty if there is none. */
     public static byte[] headerKey(List<byte[]> lines) {
         Scratch scratch = Scratch.begin();
         long parts = scratch.putParts(lines);
-        // As much as the header recommends.
+        // The capacity that ratelimit.h guarantees to be enough.
         long room = lines.stream().mapToLong(line -> line.length + 2L).sum();
         long length = scratch.result(8 + room);
         RateLimitException.check(
@@ -87,7 +87,7 @@ public record LimitedResponse(
 
     /**
      * Returns whether to refund a request after its response: if the status is in one of the ranges, and always if an
-     * inner limit refused.
+     * inner limit denied it.
      *
      * @param ranges pairs of the first and the last status
      * @param status the status of the response, 0 if there was none, or {@link #REFUSED_WITHIN}

@@ -8,8 +8,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 
 /**
- * Allows each key a limited number of permits. Make one limiter at start and share it: all threads may use it at the
- * same time.
+ * A rate limiter that grants each key a limited number of permits. It is thread-safe: create it once, at startup, and
+ * share it.
  *
  * <pre>{@code
  * Limiter limiter = new Limiter("5/second; 1000/day");
@@ -19,8 +19,8 @@ import java.util.stream.IntStream;
  * }
  * }</pre>
  *
- * Functions throw a {@link RateLimitException} for a wrong argument, and an {@link IllegalStateException} after
- * {@link #close}. A refused request is a decision.
+ * Methods throw a {@link RateLimitException} for an invalid argument, and an {@link IllegalStateException} after
+ * {@link #close}. A denied request is a {@link Decision}, not an exception.
  */
 public final class Limiter implements AutoCloseable {
     private final List<Policy> policies;
@@ -31,9 +31,9 @@ public final class Limiter implements AutoCloseable {
     private volatile NativeLimiter open;
 
     /**
-     * Makes a limiter from text, such as {@code "100/minute"} or {@code "sliding 30/10s"}.
+     * Creates an in-memory limiter from a policy string, such as {@code "100/minute"} or {@code "sliding 30/10s"}.
      *
-     * @throws RateLimitException if the text does not follow the grammar
+     * @throws RateLimitException if the policy string is invalid
      */
     public Limiter(String limits) {
         this(builder(limits));
@@ -53,12 +53,12 @@ public final class Limiter implements AutoCloseable {
         open = original.open().view(policies);
     }
 
-    /** Starts a limiter with options, from text. */
+    /** Returns a builder for a limiter with options or a store, from a policy string such as {@code "100/minute"}. */
     public static LimiterBuilder builder(String limits) {
         return new LimiterBuilder(Policy.parse(limits));
     }
 
-    /** Starts a limiter with options, from one to four policies. A request passes only if all of them allow it. */
+    /** Returns a builder for a limiter with one to four policies. A request is allowed only if all of them allow it. */
     public static LimiterBuilder builder(List<Policy> policies) {
         return new LimiterBuilder(List.copyOf(policies));
     }
@@ -69,42 +69,46 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Returns a view: a limiter with the counts, options, waiting calls and statistics of this one, but other limits,
-     * such as those of a customer's plan. It asks no store, so a program can make one for each request.
+     * Returns a view: a limiter that applies other limits, such as those of a customer's plan, to the same counters. It
+     * shares this limiter's options, waiting calls and statistics. Creating a view does not query the store, so you can
+     * create one per request.
      *
-     * @param limits the same algorithms and windows in the same order. The limit of a window can be any, also 0. A
-     *     bucket must be the same
+     * @param limits a policy string with the same algorithms and windows, in the same order. The limit of a window can
+     *     be higher, lower or 0. A token bucket cannot change
      */
     public Limiter withLimits(String limits) {
         return withLimits(Policy.parse(limits));
     }
 
-    /** Does the same as {@link #withLimits(String)}. */
+    /**
+     * Returns a view: a limiter that applies these policies to the same counters. They must have the same algorithms
+     * and windows, in the same order, and a token bucket cannot change.
+     */
     public Limiter withLimits(List<Policy> policies) {
         return new Limiter(original, List.copyOf(policies));
     }
 
-    /** Takes one permit of the key if it may. */
+    /** Takes one permit of the key if one is available. */
     public Decision check(String key) {
         return check(Key.of(key), 1);
     }
 
-    /** Takes several permits of the key, or none if there are not enough. */
+    /** Takes {@code cost} permits of the key, or none if there are not enough. */
     public Decision check(String key, long cost) {
         return check(Key.of(key), cost);
     }
 
-    /** Takes several permits of the key, or none if there are not enough. */
+    /** Takes {@code cost} permits of the key, or none if there are not enough. */
     public Decision check(Key key, long cost) {
         return open().decide(Library::ratelimit_check, key, cost, now());
     }
 
-    /** Returns whether {@link #check(String)} allows the request. */
+    /** Takes one permit of the key if one is available, and returns whether it did. */
     public boolean allow(String key) {
         return check(key).isAllowed();
     }
 
-    /** Checks several keys in order, like one {@code check} for each. That takes less time for each key. */
+    /** Checks each key in order, at the same cost. One native call serves all keys, so it is faster than a loop. */
     public List<Decision> checkMany(List<Key> keys, long cost) {
         NativeLimiter used = open();
         long nowMs = now();
@@ -119,22 +123,22 @@ public final class Limiter implements AutoCloseable {
                 .toList();
     }
 
-    /** Returns the decision that {@link #check(String, long)} would return, and takes no permits. */
+    /** Returns the decision that a check would make for {@code cost} permits, without taking any. */
     public Decision peek(String key, long cost) {
         return peek(Key.of(key), cost);
     }
 
-    /** Returns the decision that {@link #check(Key, long)} would return, and takes no permits. */
+    /** Returns the decision that a check would make for {@code cost} permits, without taking any. */
     public Decision peek(Key key, long cost) {
         return open().decide(Library::ratelimit_peek, key, cost, now());
     }
 
-    /** Returns the largest cost that the key could take now. */
+    /** Returns the largest cost that a check of the key would allow now. */
     public long remaining(String key) {
         return remaining(Key.of(key));
     }
 
-    /** Returns the largest cost that the key could take now. */
+    /** Returns the largest cost that a check of the key would allow now. */
     public long remaining(Key key) {
         NativeLimiter used = open();
         long nowMs = now();
@@ -146,85 +150,106 @@ public final class Limiter implements AutoCloseable {
         return Integer.toUnsignedLong(scratch.getInt(0));
     }
 
-    /** Returns the permits of an allowed decision to the key, as long as its window has not ended. Returns how many. */
+    /** Releases the permits of an allowed decision, unless its window has ended. Returns the number released. */
     public long refund(String key, Decision decision) {
         return refund(Key.of(key), decision);
     }
 
-    /** Returns the permits of an allowed decision to the key, as long as its window has not ended. Returns how many. */
+    /** Releases the permits of an allowed decision, unless its window has ended. Returns the number released. */
     public long refund(Key key, Decision decision) {
         return open().release(Library::ratelimit_refund, key, decision, now());
     }
 
     /**
-     * Gives back the permits of a request that a later limit has refused, and returns how many. It settles to 0, or
-     * refunds if the store cannot settle. It is for middlewares of your own.
+     * Rolls back an allowed decision after a later limit denied the request, and returns the number of permits
+     * released. It settles to 0, or refunds if the store cannot settle. Use it to write your own middleware.
      */
     public long undo(Key key, Decision decision) {
         return open().release(Library::ratelimit_undo, key, decision, now());
     }
 
     /**
-     * Takes permits even if the key then has used more than its limit, for a cost that is known only afterwards. The
-     * decision is allowed unless there is no room for the key or the limit is 0.
+     * Records a cost that is known only afterwards, even if it takes the key over its limit. The decision is allowed
+     * unless the limiter has no room for the key or the limit is 0.
      */
     public Decision charge(String key, long cost) {
         return charge(Key.of(key), cost);
     }
 
-    /** Does the same as {@link #charge(String, long)}. */
+    /**
+     * Records a cost that is known only afterwards, even if it takes the key over its limit. The decision is allowed
+     * unless the limiter has no room for the key or the limit is 0.
+     */
     public Decision charge(Key key, long cost) {
         return open().decide(Library::ratelimit_charge, key, cost, now());
     }
 
     /**
-     * Corrects the estimate that a decision took to the true cost, which can be 0. Call it once for a decision. Returns
-     * how many permits were taken, or below 0 given back. A window that has ended gets nothing back.
+     * Corrects the estimated cost of a decision to the true cost, which can be 0. Call it once per decision. Returns
+     * the adjustment, which is negative if permits were released. Nothing is released into a window that has ended.
      */
     public long settle(String key, Decision decision, long cost) {
         return settle(Key.of(key), decision, cost);
     }
 
-    /** Does the same as {@link #settle(String, Decision, long)}. */
+    /**
+     * Corrects the estimated cost of a decision to the true cost, which can be 0. Call it once per decision. Returns
+     * the adjustment, which is negative if permits were released. Nothing is released into a window that has ended.
+     */
     public long settle(Key key, Decision decision, long cost) {
         return open().settle(key, decision, cost, now());
     }
 
     /**
-     * Denies all requests of a key for 1 ms to 366 days, rounded up to milliseconds. Its counts stay. Of several blocks
-     * the latest end holds, and {@link #reset} ends them. Returns the decision of a {@link #peek} afterwards.
+     * Denies every check of a key for 1 ms to 366 days, rounded up to milliseconds. The key's counters are kept. If
+     * blocks overlap, the latest end applies, and {@link #reset} lifts them. Returns what {@link #peek} would return
+     * afterwards.
      */
     public Decision block(String key, Duration duration) {
         return block(Key.of(key), duration);
     }
 
-    /** Does the same as {@link #block(String, Duration)}. */
+    /**
+     * Denies every check of a key for 1 ms to 366 days, rounded up to milliseconds. The key's counters are kept. If
+     * blocks overlap, the latest end applies, and {@link #reset} lifts them. Returns what {@link #peek} would return
+     * afterwards.
+     */
     public Decision block(Key key, Duration duration) {
         long ms = duration.isNegative() ? -Wait.milliseconds(duration.negated()) : Wait.milliseconds(duration);
         return open().decide(Library::ratelimit_block, key, ms, now());
     }
 
     /**
-     * Waits until the permits are taken. Calls for the same key get their permits in the order in which they came.
+     * Blocks until {@code cost} permits are available, and takes them. Calls for the same key are served FIFO.
      *
-     * <p>If they cannot be had within the timeout, it returns at once, with a decision that is not allowed:
-     * {@link Decision#isTimedOut} returns true. The timeout is rounded up to milliseconds.
+     * <p>If the wait would exceed the timeout, it returns immediately with a denial for which
+     * {@link Decision#isTimedOut} is true. The timeout is rounded up to milliseconds.
      *
-     * @throws InterruptedException if the thread is interrupted; then nothing is taken
+     * @throws InterruptedException if the thread is interrupted; no permits are taken
      */
     public Decision consume(String key, long cost, Duration timeout) throws InterruptedException {
         return consume(Key.of(key), cost, timeout);
     }
 
-    /** Does the same as {@link #consume(String, long, Duration)}. */
+    /**
+     * Blocks until {@code cost} permits are available, and takes them. Calls for the same key are served FIFO.
+     *
+     * <p>If the wait would exceed the timeout, it returns immediately with a denial for which
+     * {@link Decision#isTimedOut} is true. The timeout is rounded up to milliseconds.
+     *
+     * @throws InterruptedException if the thread is interrupted; no permits are taken
+     */
     public Decision consume(Key key, long cost, Duration timeout) throws InterruptedException {
         return Wait.block(Wait.forKey(open(), key, cost, timeout));
     }
 
     /**
-     * Waits like {@link #consume(String, long, Duration)}, but blocks no thread. To end the wait, cancel the result
-     * or complete it, as {@code orTimeout} does; then nothing is taken. What follows the result may use the limiter. It
-     * runs on one thread for all waits, so use functions such as {@code thenApplyAsync} for long work.
+     * Waits for {@code cost} permits without blocking a thread. The future completes with an allowed decision, or with
+     * a denial if the wait would exceed the timeout. Cancelling or completing it, as {@code orTimeout} does, cancels
+     * the wait without taking permits.
+     *
+     * <p>Dependent stages may use the limiter. They run on one thread that all waits share, so use methods such as
+     * {@code thenApplyAsync} for slow work.
      */
     public CompletableFuture<Decision> consumeAsync(Key key, long cost, Duration timeout) {
         return Wait.start(Wait.forKey(open(), key, cost, timeout));
@@ -246,7 +271,7 @@ public final class Limiter implements AutoCloseable {
         return scratch.getByte(0) != 0;
     }
 
-    /** Removes all keys whose limits are full again, and returns how many. You need not call it. */
+    /** Removes all idle keys and returns how many. Calling it is optional: checks sweep incrementally. */
     public long sweep() {
         NativeLimiter used = open();
         long nowMs = now();
@@ -257,7 +282,7 @@ public final class Limiter implements AutoCloseable {
         return scratch.getLong(0);
     }
 
-    /** Returns how many keys the limiter stores. This is not known with a server or a cluster. */
+    /** Returns the number of stored keys. A server or a cluster cannot report it, so the call then throws. */
     public long size() {
         NativeLimiter used = open();
         Scratch scratch = Scratch.begin();
@@ -289,7 +314,7 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Waits until a write to the store has worked. Use it at start and in health checks.
+     * Blocks until a write to the store succeeds. Use it at startup and in health checks.
      *
      * @throws RateLimitException after the timeout, with the store and the cause in its message
      */
@@ -301,8 +326,8 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Gives the counts of this process to the others, in every cluster that {@link LimiterBuilder#store} has joined.
-     * Call it before the program ends. Returns whether that worked within the timeout.
+     * Hands this process's counters over to its peers, in every cluster that {@link LimiterBuilder#store} has joined.
+     * Call it before the program exits. Returns whether the handover finished within the timeout.
      */
     public static boolean leaveClusters(Duration timeout) {
         Scratch scratch = Scratch.begin();
@@ -319,16 +344,16 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Returns the state of all keys as bytes, for {@link #restore} after a restart. Every later version can restore
-     * them, in any language. They contain keys, so protect them. A shared limiter needs no {@code save}, because its
-     * file or server has the state.
+     * Serializes the state of all keys, for {@link #restore} after a restart. Every later version can restore it, in
+     * any language. The bytes contain the keys, so protect them. A limiter with a store needs no {@code save}: the
+     * store keeps its state.
      */
     public byte[] save() {
         return open().save();
     }
 
     /**
-     * Forgets all keys and loads those that {@link #save} has written, here or in another language.
+     * Replaces all keys with those that {@link #save} wrote, in Java or in another language.
      *
      * @throws RateLimitException if the bytes are damaged; then the limiter is unchanged
      */
@@ -344,9 +369,9 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Ends the use of the limiter. Calls of {@link #consume} that wait throw an {@link IllegalStateException}, and all
-     * others are finished. The memory is freed at a later garbage collection. A limiter that nothing refers to needs no
-     * {@code close}. A view ends with its original; its own {@code close} does nothing.
+     * Shuts the limiter down. Waiting calls such as {@link #consume} throw an {@link IllegalStateException}, and other
+     * calls in flight complete. The garbage collector frees the memory later, so an unreferenced limiter needs no
+     * {@code close}. Closing a limiter closes its views; {@code close} on a view does nothing.
      */
     @Override
     public void close() {

@@ -34,30 +34,33 @@ public final class LimiterBuilder {
     }
 
     /**
-     * Sets how many keys the limiter may store. When it is full, new keys are refused, and existing keys keep their
-     * state. The default is 100,000.
+     * Caps the number of stored keys. At the cap, new keys are denied as saturated, and existing keys keep their state.
+     * The default is 100,000.
      */
     public LimiterBuilder maxIdentities(long count) {
         maxIdentities = count;
         return this;
     }
 
-    /** Sets how many calls may wait for permits. More get a {@link RateLimitException}. The default is 10,000. */
+    /**
+     * Sets how many calls can wait for permits. Further calls get a {@link RateLimitException}. The default is 10,000.
+     */
     public LimiterBuilder maxWaiters(long count) {
         return option("max_waiters", Long.toString(count));
     }
 
     /**
-     * Blocks a key for so long when a check of it is denied, as {@link Limiter#block} does. Checks during the block do
-     * not extend it. If the key is an account, strangers can lock its owner out.
+     * Makes a denied check block its key for this duration. Checks during the lockout do not extend it.
+     *
+     * <p>If the key is an account name, anyone can lock its owner out.
      */
     public LimiterBuilder lockout(Duration duration) {
         return option("lockout_ms", Long.toString(Policy.milliseconds("lockout_ms", duration)));
     }
 
     /**
-     * Sets any option by the name that it has in every language, such as {@code option("deadline_ms", "200")}. It is
-     * for options from a configuration file.
+     * Sets an option by its language-independent name, such as {@code option("deadline_ms", "200")}. Use it for options
+     * from a configuration file.
      */
     public LimiterBuilder option(String name, String value) {
         options.addAll(List.of(Scratch.utf8(name), Scratch.utf8(value)));
@@ -71,8 +74,9 @@ public final class LimiterBuilder {
     }
 
     /**
-     * Makes one exact limit for all processes of this machine that use the same folder, name and policies. The last
-     * part of the folder's path is created if it is missing. Only Linux has such limits.
+     * Keeps the counters in the file store, in the given directory. All processes on this machine with the same
+     * directory, name and policies share one exact limit. The last component of the path is created if it is missing.
+     * It requires Linux. In new code, use {@link #store} with a {@code file://} URL.
      */
     public LimiterBuilder shared(Path folder, String name) {
         this.folder = folder.toString();
@@ -80,17 +84,19 @@ public final class LimiterBuilder {
         return this;
     }
 
-    /** Is another name of {@link #store}. */
+    /** Keeps the counters in the store with this URL. It is an alias of {@link #store}, which new code should use. */
     public LimiterBuilder sharedByServer(String address, String name) {
         return store(address, name);
     }
 
     /**
-     * Makes one limit for all limiters that use the same store, name and policies. Calls block until the store answers.
+     * Keeps the counters in a store. Limiters with the same store, name and policies share their counters. Calls block
+     * until the store replies. The limiter fails open unless you set {@link #onStoreError}.
      *
-     * @param address {@code memory://} for this process, {@code file:///run/app/limits} for this machine,
-     *     {@code redis://host:6379/0} for a Redis or Valkey server, or {@code cluster://a:7946,b:7946} for processes
-     *     that connect to each other; the options of a cluster follow after {@code ?}
+     * @param address the store's URL: {@code memory://} for this process, {@code file:///run/app/limits} for this
+     *     machine, {@code redis://host:6379/0} for a Redis or Valkey server, or {@code cluster://a:7946,b:7946} for
+     *     processes that connect to each other, with the cluster's options after a {@code ?}
+     * @param name identifies the limit in the store
      */
     public LimiterBuilder store(String address, String name) {
         storeUrl = address;
@@ -98,40 +104,49 @@ public final class LimiterBuilder {
         return this;
     }
 
-    /** Sets what a shared limiter answers if it cannot use its file or server. The default is to allow the request. */
+    /**
+     * Sets how checks are decided while the store has failed. The default fails open. Use {@link OnStoreError#LOCAL} to
+     * keep limiting during an outage.
+     */
     public LimiterBuilder onStoreError(OnStoreError answer) {
         onStoreError = answer;
         return this;
     }
 
-    /** Sets how long a call of a shared limiter may wait for the server or another process: one second. */
+    /**
+     * Sets how long a call waits for the store: for a server's reply, or for another process's lock. The default is one
+     * second.
+     */
     public LimiterBuilder deadline(Duration wait) {
         deadlineMs = Policy.milliseconds("deadline_ms", wait);
-        // The field of the config has no sign. As text, a negative number gets its error.
+        // The config's field is unsigned. Passing a negative value as a string lets the library report it.
         return deadlineMs < 0 ? option("deadline_ms", Long.toString(deadlineMs)) : this;
     }
 
-    /** Sets how long a key that a server or a cluster has denied is denied without asking again: one second. */
+    /**
+     * Sets how long the deny cache keeps a denial from a server or a cluster. Until then the key is denied without a
+     * round trip. The default is one second.
+     */
     public LimiterBuilder refusalMemory(Duration duration) {
         return option("refusal_memory_ms", Long.toString(Policy.milliseconds("refusal_memory_ms", duration)));
     }
 
-    /** Sets the function that receives warnings. The default writes them to the system logger "ratelimit". */
+    /** Sets the callback for warnings, such as a store failure. The default is the system logger "ratelimit". */
     public LimiterBuilder onWarning(Consumer<String> function) {
         onWarning = function;
         return this;
     }
 
     /**
-     * Makes the limiter.
+     * Creates the limiter.
      *
-     * @throws RateLimitException if an option is wrong, or the folder cannot be used
+     * @throws RateLimitException if an option is invalid, or the file store's directory cannot be used
      */
     public Limiter build() {
         return new Limiter(this);
     }
 
-    /** Returns what the library can call: the function for warnings, and the clock if there is one. */
+    /** Returns the native callbacks: the one for warnings, and the clock if there is one. */
     List<Callback> functions() {
         Library.Warning warning = Warnings.to(onWarning);
         if (clock == null) {
@@ -170,7 +185,7 @@ public final class LimiterBuilder {
         return scratch.getLong(0);
     }
 
-    /** Writes a text. Returns its address and its length, which are 0 if it is not set. */
+    /** Writes a string. Returns its address and length, which are both 0 for null. */
     private static long[] put(Scratch scratch, String text) {
         return text == null ? new long[2] : new long[] {scratch.put(text), scratch.length()};
     }

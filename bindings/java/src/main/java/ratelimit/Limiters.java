@@ -9,13 +9,13 @@ import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 
 /**
- * Takes permits of several limiters: all or none.
+ * Takes permits from several limiters, or from none.
  *
  * <pre>{@code
  * Decisions got = Limiters.checkAll(List.of(new PermitRequest(calls, "ada"), new PermitRequest(tokens, "ada", 4000)));
  * }</pre>
  *
- * Two requests must not have the same counts and key. Warnings go to the first limiter that has a store.
+ * Naming the same counters and key twice is an error. Warnings go to the first limiter that has a store.
  */
 public final class Limiters {
     private static final long REQUEST_SIZE = 40;
@@ -31,24 +31,28 @@ public final class Limiters {
     }
 
     /**
-     * Checks the requests in order, and gives back the permits of the earlier ones after a refusal. Until then other
-     * calls can be refused for those, so put the narrowest limit first.
+     * Takes the permits of all requests, or of none. They are checked in order, and the earlier ones are rolled back
+     * after a denial. That is not atomic: a concurrent call can be denied because of permits that are about to be
+     * rolled back, so put the tightest limit first.
      */
     public static Decisions checkAll(List<PermitRequest> requests) {
         return new Limiters(requests).check();
     }
 
     /**
-     * Waits until {@link #checkAll} allows the requests. It holds no permits while it waits, and promises no order
-     * among such calls. The timeout is that of {@link Limiter#consume(String, long, Duration)}.
+     * Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits,
+     * and such calls are not FIFO. If the wait would exceed the timeout, it returns a denial.
      *
-     * @throws InterruptedException if the thread is interrupted; then nothing is taken
+     * @throws InterruptedException if the thread is interrupted; no permits are taken
      */
     public static Decisions consumeAll(List<PermitRequest> requests, Duration timeout) throws InterruptedException {
         return Wait.block(new Limiters(requests).waiting(timeout));
     }
 
-    /** Waits like {@link #consumeAll}, but blocks no thread. The result is as for {@link Limiter#consumeAsync}. */
+    /**
+     * Waits until all requests can be allowed together, without blocking a thread. Cancelling or completing the future
+     * cancels the wait without taking permits. Dependent stages run on one thread that all waits share.
+     */
     public static CompletableFuture<Decisions> consumeAllAsync(List<PermitRequest> requests, Duration timeout) {
         return Wait.start(new Limiters(requests).waiting(timeout));
     }

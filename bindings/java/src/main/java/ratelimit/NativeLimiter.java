@@ -6,14 +6,14 @@ import java.lang.ref.Reference;
 import java.util.List;
 import java.util.stream.LongStream;
 
-/** A limiter of the library. It is freed when nothing refers to this object, so never during a call. */
+/** Owns a C limiter. It is freed once this object is unreachable, so never during a call. */
 final class NativeLimiter {
     private static final Cleaner CLEANER = Cleaner.create();
 
     final long address;
     private final List<Callback> functions;
 
-    /** Frees a limiter. Until then the library can call its functions. */
+    /** Frees a limiter, and keeps its callbacks reachable until then. */
     private record Free(long address, List<Callback> functions) implements Runnable {
         @Override
         public void run() {
@@ -22,7 +22,7 @@ final class NativeLimiter {
         }
     }
 
-    /** A function of the library about one key. */
+    /** A C function that operates on one key. */
     interface OnKey {
         int call(long limiter, long key, long argument, long nowMs, long result);
     }

@@ -1,11 +1,11 @@
 package ratelimit;
 
-/** What a shared limiter answers if it cannot use its file or server, for example before the deadline. */
+/** How checks are decided while the store has failed, for example after an error or a timeout. */
 public enum OnStoreError {
-    /** Allows the request. */
+    /** Fails open: requests are allowed and not counted. This is the default. */
     ALLOW,
-    /** Denies the request for a second. */
+    /** Fails closed: requests are denied, with a retry time of one second. */
     DENY,
-    /** Decides with the same policies in memory. This process then counts alone. */
+    /** Falls back to an in-memory limiter with the same policies, so each process counts separately. */
     LOCAL
 }

@@ -1,19 +1,19 @@
 package ratelimit;
 
 /**
- * The permits that {@link Limiters} asks of one limiter.
+ * One part of {@link Limiters#checkAll} or {@link Limiters#consumeAll}: a limiter, a key and a cost.
  *
  * @param limiter a limiter in any store
  * @param key the key
  * @param cost how many permits
  */
 public record PermitRequest(Limiter limiter, Key key, long cost) {
-    /** Asks for one permit. */
+    /** Describes one permit of a key. */
     public PermitRequest(Limiter limiter, String key) {
         this(limiter, key, 1);
     }
 
-    /** Asks for several permits. */
+    /** Describes {@code cost} permits of a key. */
     public PermitRequest(Limiter limiter, String key, long cost) {
         this(limiter, Key.of(key), cost);
     }

@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How many permits a key may take, and when it gets new ones.
+ * One rate limit: an algorithm with its parameters.
  *
  * @param algorithm how permits are counted
  * @param limit permits in a window, or the capacity of a bucket
@@ -50,9 +50,9 @@ public record Policy(Algorithm algorithm, long limit, long windowMs, long refill
     }
 
     /**
-     * Reads limits from text, such as {@code "5/second; 1000/day"}.
+     * Parses a policy string, such as {@code "5/second; 1000/day"}.
      *
-     * @throws RateLimitException if the text does not follow the grammar
+     * @throws RateLimitException if the policy string is invalid
      */
     public static List<Policy> parse(String limits) {
         byte[] bytes = limits.getBytes(StandardCharsets.UTF_8);
@@ -72,7 +72,7 @@ public record Policy(Algorithm algorithm, long limit, long windowMs, long refill
     }
 
     /**
-     * Returns the policy as text that {@link #parse} reads.
+     * Formats the policy as a string that {@link #parse} accepts.
      *
      * @throws RateLimitException if a number is out of range
      */
@@ -105,7 +105,7 @@ public record Policy(Algorithm algorithm, long limit, long windowMs, long refill
         if (nanoseconds.mod(NS_IN_MS).signum() != 0) {
             throw RateLimitException.notWholeMilliseconds(field, nanoseconds.toString());
         }
-        // A number that is too large for the library stays too large.
+        // Saturate instead of overflowing, so that the library still rejects the value.
         return nanoseconds.divide(NS_IN_MS).min(BigInteger.valueOf(Long.MAX_VALUE)).longValue();
     }
 }

@@ -1,7 +1,7 @@
 package ratelimit;
 
 /**
- * A wrong argument, or a store that cannot be used. A refused request is not an exception: see {@link Decision}.
+ * Reports an invalid argument or an unusable store. A denied request is not an exception: see {@link Decision}.
  *
  * <p>The message names the field, its value and what is allowed.
  */
@@ -19,17 +19,17 @@ public final class RateLimitException extends IllegalArgumentException {
         this.offset = offset;
     }
 
-    /** Returns the number of the error. The numbers below 100 are the same in every language, the others those of C. */
+    /** Returns the error code. Codes below 100 are the same in every language; the others come from the C API. */
     public int code() {
         return code;
     }
 
-    /** Returns the name of the wrong argument, the same in every language. It can be empty. */
+    /** Returns the name of the invalid argument, the same in every language. It can be empty. */
     public String field() {
         return field;
     }
 
-    /** Returns the place of the error in the text of a limit, in bytes; -1 if the error is not about a text. */
+    /** Returns the byte offset of the error in a policy string, or -1 if the error is not about one. */
     public long offset() {
         return offset;
     }
@@ -45,7 +45,7 @@ public final class RateLimitException extends IllegalArgumentException {
     static RateLimitException last(int status, long... numbers) {
         String message = Library.ratelimit_last_error_message();
         for (long number : numbers) {
-            // C has no negative numbers, and names the unsigned one with the same bits.
+            // The C API takes unsigned numbers, so its message shows a negative argument as a huge one.
             if (number < 0) {
                 message = message.replace(Long.toUnsignedString(number), Long.toString(number));
             }

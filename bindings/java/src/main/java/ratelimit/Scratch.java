@@ -13,7 +13,7 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Memory for the arguments and results of one call of the C library. Each thread uses its own again and again.
+ * Native memory for the arguments and results of one C call. Each thread reuses its own, to avoid allocating.
  *
  * <p>Structs are written field by field: {@link #putInt} and {@link #putLong} align them as C does. An address stays
  * valid until the next call.
@@ -43,7 +43,7 @@ final class Scratch {
         return scratch;
     }
 
-    /** Runs a function that may call the library although a call of this thread has not ended. */
+    /** Runs a callback with fresh memory, so that it can call the library while a call on this thread is in flight. */
     static void nested(Runnable function) {
         Scratch outer = OF_THREAD.get();
         OF_THREAD.remove();
@@ -58,7 +58,7 @@ final class Scratch {
         return memory.getByteBuffer(0, memory.size()).order(ByteOrder.nativeOrder());
     }
 
-    /** Returns the address of the next bytes, which are aligned and can hold a struct or a text of this size. */
+    /** Reserves aligned memory for a struct or string of this size, and returns its address. */
     long reserve(long size) {
         align(8);
         if (buffer.remaining() < size) {
@@ -99,7 +99,7 @@ final class Scratch {
         return bytes;
     }
 
-    /** Returns the text that begins here and ends before a NUL. */
+    /** Returns the NUL-terminated string at this offset. */
     String getText(int offset) {
         int end = result + offset;
         while (buffer.get(end) != 0) {
@@ -133,7 +133,7 @@ final class Scratch {
         return address;
     }
 
-    /** Writes a text in UTF-8 and returns its address. */
+    /** Writes a string as UTF-8 and returns its address. */
     long put(String text) {
         int characters = text.length();
         long address = reserve(3L * characters);
@@ -156,20 +156,20 @@ final class Scratch {
         return length;
     }
 
-    /** Returns the bytes of a text. */
+    /** Encodes a string as UTF-8. */
     static byte[] utf8(String text) {
         ByteBuffer encoded = ByteBuffer.allocate(3 * text.length());
         encoder().encode(CharBuffer.wrap(text), encoded, true);
         return Arrays.copyOf(encoded.array(), encoded.position());
     }
 
-    /** Replaces half a character as all languages do. Java itself would write a question mark. */
+    /** Encodes a lone surrogate as U+FFFD, as the other bindings do. Java's default is a question mark. */
     private static CharsetEncoder encoder() {
         CharsetEncoder encoder = StandardCharsets.UTF_8.newEncoder();
         return encoder.onMalformedInput(CodingErrorAction.REPLACE).replaceWith(REPLACEMENT);
     }
 
-    /** Writes texts, and then an array of ratelimit_part with them. Returns its address. */
+    /** Writes the strings, then an array of ratelimit_part that points to them. Returns the array's address. */
     long putParts(List<byte[]> texts) {
         long[] addresses = new long[texts.size()];
         for (int i = 0; i < addresses.length; i++) {

@@ -18,7 +18,7 @@ import java.util.function.IntFunction;
 /** A wait for permits. */
 final class Wait<T> extends CompletableFuture<T> {
     private static final AtomicLong NEXT = new AtomicLong();
-    /** The waits that have not ended, by the number that the library passes to {@link #DONE}. */
+    /** The pending waits, by the number that the library passes to {@link #DONE}. */
     private static final Map<Long, Wait<?>> ALL = new ConcurrentHashMap<>();
 
     private static final Library.Done DONE = Library.attached(
@@ -31,8 +31,8 @@ final class Wait<T> extends CompletableFuture<T> {
             "ratelimit-answers");
 
     /**
-     * Completes the futures that programs have, in order. What follows a future can wait for another answer, so it must
-     * not run on the thread that brings the answers. The pool adds a thread while its own waits for a future.
+     * Completes the callers' futures, in order. A dependent stage can block on another wait, so it must not run on the
+     * library's callback thread. The pool adds a thread while its own is blocked on a future.
      */
     private static final Executor CONTINUATIONS =
             new ForkJoinPool(1, ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, true);
@@ -49,7 +49,7 @@ final class Wait<T> extends CompletableFuture<T> {
         int call(Scratch scratch, long context);
     }
 
-    /** Makes the answer from the decisions and the index that the library has written. */
+    /** Builds the result from the decisions and the index that the library wrote. */
     interface Read<T> {
         T from(IntFunction<Decision> decisions, int index);
     }
@@ -152,14 +152,14 @@ final class Wait<T> extends CompletableFuture<T> {
         return leave() && super.completeExceptionally(error);
     }
 
-    /** Ends the wait, so that it takes nothing. Returns false if its answer has come or is on its way. */
+    /** Cancels the wait without taking permits. Returns false if its result has arrived or is on its way. */
     private boolean leave() {
         Scratch scratch = Scratch.begin();
         RateLimitException.check(Library.ratelimit_consume_cancel(ticket, scratch.result(1)));
         return scratch.getByte(0) != 0 && ALL.remove(number, this);
     }
 
-    /** Returns the answer. If the thread is interrupted, this ends the wait. */
+    /** Blocks for the result. An interrupt cancels the wait. */
     private T await() throws InterruptedException {
         try {
             return get();
@@ -167,7 +167,7 @@ final class Wait<T> extends CompletableFuture<T> {
             if (cancel(true)) {
                 throw interrupted;
             }
-            // The permits were taken just now.
+            // Too late to cancel, so return the result and keep the interrupt flag.
             Thread.currentThread().interrupt();
             return join();
         } catch (ExecutionException failed) {

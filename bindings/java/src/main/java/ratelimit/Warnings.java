@@ -13,14 +13,14 @@ final class Warnings {
         System.getLogger("ratelimit").log(System.Logger.Level.WARNING, message);
     }
 
-    /** Returns what the library calls to pass a warning to a function. */
+    /** Wraps a consumer as a native warning callback. */
     static Library.Warning to(Consumer<String> function) {
         Library.Warning warning =
                 (context, kind, message) -> Scratch.nested(() -> function.accept(message.getString(0, "UTF-8")));
         return Library.attached(warning, "ratelimit-warnings");
     }
 
-    /** Begins to log the warnings of clusters and connections, which belong to no limiter. */
+    /** Starts logging the warnings of clusters and connections, which belong to no limiter. */
     static synchronized void logBackground() {
         if (background != null) {
             return;

@@ -13,9 +13,9 @@ import ratelimit.Key;
 import ratelimit.LimitedResponse;
 import ratelimit.Limiter;
 
-/** Collects what the limits of one request decided. The outermost filter makes it, and the inner ones add to it. */
+/** Collects the decisions for one request. The outermost filter creates it, and the inner ones add to it. */
 final class Exchange {
-    /** The attribute of the request that has its exchange. */
+    /** The request attribute that holds the exchange. */
     static final String NAME = "ratelimit.exchange";
 
     private static final List<String> LEGACY_HEADERS =
@@ -28,10 +28,10 @@ final class Exchange {
     private LimitedResponse denial;
     private boolean hasWrittenHeaders;
 
-    /** A limit of the request. View, key and decision are null if it was not asked. */
+    /** One limit on the request. View, key and decision are null if it did not check the request. */
     private record Entry(RateLimitFilter filter, Limiter view, Key key, Decision decision) {}
 
-    /** Adds a limit that was not asked. */
+    /** Records a limit that did not check the request. */
     void add(RateLimitFilter filter) {
         add(filter, null, null, null);
     }
@@ -45,8 +45,8 @@ final class Exchange {
     }
 
     /**
-     * Returns whether a filter has to look at the request in a further dispatch: not if it has decided, and not for the
-     * error page of a refusal. A filter that let the request pass unasked looks again, because the path is another.
+     * Returns whether a filter must run again in a further dispatch. It must not if it has already decided, or for the
+     * error page of a denial. A filter that skipped the request does run again, because the path has changed.
      */
     synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
         boolean hasDecided = entries.stream().anyMatch(entry -> entry.filter == filter && entry.decision != null);
@@ -61,19 +61,19 @@ final class Exchange {
         return entries.stream().map(Entry::decision).filter(Objects::nonNull).toList();
     }
 
-    /** Refunds what the outer limits took, and returns the refusal. */
+    /** Rolls back the permits of the outer limits, and returns the denial response. */
     synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
         charges.forEach(charge -> charge.filter.refund(charge.view, charge.key, charge.decision, null));
         charges.clear();
         denial = respond(accept);
         if (hasWrittenHeaders) {
-            // An earlier dispatch has set the fields of an allowed request.
+            // An earlier dispatch has set the headers of an allowed request.
             denial.fields().forEach(response::setHeader);
         }
         return denial;
     }
 
-    /** Refunds what the handler's response does not cost. */
+    /** Applies each filter's refundIf to the handler's response. */
     synchronized void settle(HttpServletResponse response) {
         for (Entry charge : charges) {
             charge.filter.refund(charge.view, charge.key, charge.decision, response);
@@ -87,8 +87,8 @@ final class Exchange {
     }
 
     /**
-     * Adds the fields to those of the application, which can have passed on the response of another server. Items of
-     * that server stay, after ours. Its older fields replace ours, except in a refusal.
+     * Adds our headers to the application's, which may have been proxied from an upstream server. Upstream RateLimit
+     * items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial.
      */
     synchronized void writeHeaders(HttpServletResponse response) {
         if (hasWrittenHeaders || entries.isEmpty()) {

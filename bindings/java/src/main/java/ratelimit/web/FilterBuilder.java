@@ -40,10 +40,10 @@ public final class FilterBuilder implements Cloneable {
         DENY
     }
 
-    /** Sends the response to a refused request. */
+    /** Writes a custom response to a denied request. */
     @FunctionalInterface
     public interface OnDenied {
-        /** Sends the response. It has the refusal's status already, and the limits' fields are added to it. */
+        /** Writes the response. The denial's status is already set, and the rate limit headers are added. */
         void respond(HttpServletRequest request, HttpServletResponse response, Decision decision) throws IOException;
     }
 
@@ -51,19 +51,19 @@ public final class FilterBuilder implements Cloneable {
         this.limiter = limiter;
     }
 
-    /** Sets what is limited. The default is the client's address, without proxies. */
+    /** Selects which requests share a counter. The default is the client's IP address, with no trusted proxies. */
     public FilterBuilder key(RequestKey key) {
         this.key = key;
         return this;
     }
 
-    /** Sets what clients see as the names of the limiter's policies, one for each. The default is "default". */
+    /** Sets the policy names that clients see in headers, one per policy. The default is "default". */
     public FilterBuilder names(String... names) {
         this.names = List.of(names);
         return this;
     }
 
-    /** Sets which fields responses have. */
+    /** Selects the rate limit headers of responses. */
     public FilterBuilder fields(FieldStyle fields) {
         this.fields = fields;
         return this;
@@ -82,15 +82,15 @@ public final class FilterBuilder implements Cloneable {
     }
 
     /**
-     * Chooses the view of the limiter that decides about a request, from {@link Limiter#withLimits(String)}. If the
-     * function returns null, the limiter itself decides.
+     * Selects the limits for a request, such as its customer's plan. The function returns a view from
+     * {@link Limiter#withLimits(String)}, or null for the limiter's own limits.
      */
     public FilterBuilder view(Function<HttpServletRequest, Limiter> function) {
         view = Objects.requireNonNull(function, "view is null; leave it out to let the limiter itself decide");
         return this;
     }
 
-    /** Does not limit the requests for which a function returns true. */
+    /** Exempts the requests for which the predicate is true. */
     public FilterBuilder skip(Predicate<HttpServletRequest> function) {
         skip = function;
         return this;
@@ -104,31 +104,34 @@ public final class FilterBuilder implements Cloneable {
         return refundIfResponse(test == null ? null : response -> test.test(response.getStatus()));
     }
 
-    /** Like {@link #refundIf}, where the status does not tell: as for a login that redirects after a failure too. */
+    /**
+     * Refunds a request if its response passes the test. Use it when the status is not enough, as for a login that
+     * redirects after both success and failure. If the test throws, there is a warning, and no refund.
+     */
     public FilterBuilder refundIfResponse(Predicate<HttpServletResponse> test) {
         refundIf = test;
         return this;
     }
 
-    /** Answers refused requests with your own response. */
+    /** Replaces the default response to denied requests. */
     public FilterBuilder onDenied(OnDenied function) {
         onDenied = function;
         return this;
     }
 
-    /** Refuses requests without a key with 403. By default they are not limited, with one warning. */
+    /** Rejects requests without a key with 403. By default they pass unlimited, with one warning. */
     public FilterBuilder denyMissingKey() {
         onMissingKey = OnMissingKey.DENY;
         return this;
     }
 
-    /** Says that requests without a key are meant to pass, so there is no warning. */
+    /** Lets requests without a key pass without the warning. */
     public FilterBuilder allowMissingKey() {
         onMissingKey = OnMissingKey.ALLOW;
         return this;
     }
 
-    /** With false every request passes and no function is called, as in tests. The options are still checked. */
+    /** With false, passes every request through and calls no callback, as in tests. Options are still validated. */
     public FilterBuilder enabled(boolean isEnabled) {
         this.isEnabled = isEnabled;
         return this;
@@ -140,23 +143,23 @@ public final class FilterBuilder implements Cloneable {
         return this;
     }
 
-    /** Decides and counts, but refuses no request and sends no fields. Requests that would be refused are logged. */
+    /** Checks and counts requests, but denies none and sends no headers. Would-be denials are logged. */
     public FilterBuilder dryRun() {
         isDryRun = true;
         return this;
     }
 
-    /** Sets the function that receives texts about probable mistakes, each once. The default writes them to the log. */
+    /** Sets the callback for warnings about probable misconfiguration, once each. By default they are logged. */
     public FilterBuilder onWarning(Consumer<String> function) {
         onWarning = function;
         return this;
     }
 
     /**
-     * Makes the filter.
+     * Creates the filter.
      *
-     * @throws ratelimit.RateLimitException if a name or the status is wrong
-     * @throws NullPointerException if the limiter, the key, the cost or the test of skip is null
+     * @throws ratelimit.RateLimitException if a name or the status is invalid
+     * @throws NullPointerException if the limiter, the key, the cost function or the skip predicate is null
      */
     public RateLimitFilter build() {
         Objects.requireNonNull(limiter, "limiter is null; write new Limiter(\"100/minute\")");

@@ -6,7 +6,7 @@ import jakarta.servlet.http.HttpServletResponseWrapper;
 import java.io.IOException;
 import java.io.PrintWriter;
 
-/** Adds the fields to a response before its first byte. */
+/** Adds the rate limit headers to a response before its first byte. */
 final class HeadersResponse extends HttpServletResponseWrapper {
     private final Exchange exchange;
     /** During an include, the server replaces the wrapped response by one that ignores headers. */
@@ -18,7 +18,7 @@ final class HeadersResponse extends HttpServletResponseWrapper {
         original = response;
     }
 
-    /** Adds the fields, the first time only. */
+    /** Adds the headers. Only the first call has an effect. */
     void writeHeaders() {
         exchange.writeHeaders(original);
     }

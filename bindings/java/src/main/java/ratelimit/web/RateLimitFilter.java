@@ -25,14 +25,14 @@ import ratelimit.RateLimitException;
 import ratelimit.web.FilterBuilder.OnMissingKey;
 
 /**
- * Limits the requests to servlets. Make it once, at start, and map it to all or some of them.
+ * A rate limiting servlet filter. Create it once, at startup, and map it to all servlets or to some.
  *
  * <pre>{@code
  * Filter filter = RateLimitFilter.builder(new Limiter("100/minute")).names("site").build();
  * }</pre>
  *
- * Nested limits all apply, outermost first. If one refuses, the inner ones are not asked, and the permits of the outer
- * ones are refunded. A filter counts a request once, however often it is dispatched.
+ * Nested limits all apply, outermost first. If one denies a request, the inner ones are not checked, and the permits of
+ * the outer ones are rolled back. A filter counts a request once, however often it is dispatched.
  */
 public final class RateLimitFilter implements Filter {
     private static final int PANICKED = 107;
@@ -51,14 +51,14 @@ public final class RateLimitFilter implements Filter {
         warn(LimitedResponse.of(List.of(attached), List.of()).warning());
     }
 
-    /** Starts a filter with options. */
+    /** Returns a builder for a filter that checks requests against this limiter. */
     public static FilterBuilder builder(Limiter limiter) {
         return new FilterBuilder(limiter);
     }
 
     /**
-     * Returns what the filters before a servlet decided about its request, outermost first, also in a dry run. A limit
-     * that was not asked has no decision: the request was skipped, was free, or had no key.
+     * Returns the decisions of the filters in front of a servlet, outermost first, also in a dry run. A limit that did
+     * not check the request has no entry: the request was skipped, cost 0, or had no key.
      */
     public static List<Decision> decisions(ServletRequest request) {
         return request.getAttribute(Exchange.NAME) instanceof Exchange exchange ? exchange.decisions() : List.of();
@@ -130,7 +130,7 @@ public final class RateLimitFilter implements Filter {
             return true;
         }
         if (options.isDryRun) {
-            // Without the key, which can be a secret.
+            // The key is not logged, because it can be a secret.
             LOGGER.log(
                     System.Logger.Level.INFO,
                     "dry_run: a request would have been refused: " + decision.kind() + ", policy " + decision.policy());
@@ -146,7 +146,7 @@ public final class RateLimitFilter implements Filter {
         return false;
     }
 
-    /** Returns whether a request is not limited, whatever its key is. */
+    /** Returns whether a request bypasses the limit, whatever its key. */
     private boolean isExempt(HttpServletRequest request) {
         boolean isPreflight = request.getMethod().equals("OPTIONS")
                 && request.getHeader("Origin") != null
@@ -177,14 +177,14 @@ public final class RateLimitFilter implements Filter {
         response.getOutputStream().write(body);
     }
 
-    /** Returns this limit as a response shows it. View and decision are null if it was not asked. */
+    /** Returns this limit as a response reports it. View and decision are null if it did not check the request. */
     AttachedLimit shown(Limiter view, Decision decision) {
         return decision == null || options.isDryRun
                 ? attached
                 : new AttachedLimit(view.policies(), options.names, options.fields, options.saturatedStatus, decision);
     }
 
-    /** Gives permits back if the handler's response passes the test. It is null if an inner limit refused. */
+    /** Refunds if the response passes refundIf. A null response means that an inner limit denied: always roll back. */
     void refund(Limiter view, Key key, Decision decision, HttpServletResponse response) {
         try {
             if (response == null) {
@@ -198,7 +198,7 @@ public final class RateLimitFilter implements Filter {
         }
     }
 
-    /** Warns of a request without a key, unless the options say what happens to it. */
+    /** Warns about a request without a key, unless an option says how to handle it. */
     void warnOfMissingKey(String which) {
         if (options.onMissingKey == OnMissingKey.WARN) {
             warn("missing_key: a request " + which + " is not limited; call denyMissingKey() to refuse such requests,"
@@ -206,7 +206,7 @@ public final class RateLimitFilter implements Filter {
         }
     }
 
-    /** Passes on the first warning of each code. */
+    /** Reports each warning code once. */
     void warn(String message) {
         if (message.isEmpty() || !warned.add(message.split(":", 2)[0])) {
             return;

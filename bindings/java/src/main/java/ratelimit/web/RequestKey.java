@@ -11,7 +11,7 @@ import ratelimit.ClientOptions;
 import ratelimit.Key;
 import ratelimit.LimitedResponse;
 
-/** Finds the key of a request: the client's address, a header, the result of a function, or several of these. */
+/** Extracts a request's rate limit key: the client's IP address, a header, a function's result, or a combination. */
 public abstract class RequestKey {
     private static final String UNKNOWN = "unknown";
 
@@ -27,10 +27,10 @@ public abstract class RequestKey {
     }
 
     /**
-     * Uses the client's address: IPv4 as it is, IPv6 by its network. Without trusted proxies that is the address of the
-     * other end of the connection.
+     * Keys requests by the client's IP address: the whole of an IPv4 address, or the network of an IPv6 address.
+     * Without trusted proxies, that is the remote address of the connection.
      *
-     * @throws ratelimit.RateLimitException if an option is wrong
+     * @throws ratelimit.RateLimitException if an option is invalid
      */
     public static RequestKey byIp(ClientOptions options) {
         options.client(new byte[0], List.of());
@@ -55,8 +55,10 @@ public abstract class RequestKey {
     }
 
     /**
-     * Uses the first line of a header that is not empty, without spaces at both ends. If there is none, the request has
-     * no key. Use only verified values: a client that can choose its key has no limit.
+     * Keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has no
+     * key.
+     *
+     * <p>Use only values that you have verified: a client that can choose its key can bypass the limit.
      */
     public static RequestKey byHeader(String name) {
         Objects.requireNonNull(name, "name is null, must be the name of a header");
@@ -78,7 +80,7 @@ public abstract class RequestKey {
         };
     }
 
-    /** Uses the result of a function. If it is null, the request has no key. */
+    /** Keys requests by the result of a function. If that is null, the request has no key. */
     public static RequestKey by(Function<HttpServletRequest, String> function) {
         Objects.requireNonNull(function, "function is null, must return the key of a request");
         return new RequestKey() {
@@ -94,7 +96,7 @@ public abstract class RequestKey {
         };
     }
 
-    /** Joins several keys to one. Different lists are always different keys. If one is missing, there is no key. */
+    /** Combines several keys into one. Different lists never collide. If any part is missing, there is no key. */
     public static RequestKey all(RequestKey... keys) {
         List<RequestKey> list = List.of(keys);
         return new RequestKey() {
