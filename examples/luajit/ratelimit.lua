@@ -1,4 +1,4 @@
--- Rate limits from the C library of ratelimit, for LuaJIT and OpenResty. Copy this file into your project.
+-- A LuaJIT and OpenResty wrapper around the ratelimit C library. Copy this file into your project.
 --
 --     local limiter = require("ratelimit").new("5/minute")
 --     limiter:check("ada").allowed
@@ -9,7 +9,7 @@ local M = { DEFAULT_MAX_IDENTITIES = 100000 }
 local Limiter = {}
 Limiter.__index = Limiter
 
--- The folder in which `make install` has put the library.
+-- The prefix under which `make install` put the library.
 local prefix = os.getenv("RATELIMIT_PREFIX") or "/usr/local"
 local file = assert(io.open(prefix .. "/include/ratelimit.ffi.h"))
 local header = file:read("*a")
@@ -47,7 +47,7 @@ local styles = enum("ratelimit_http_style")
 local kinds, kind_names = enum("ratelimit_kind")
 local _, status_names = enum("ratelimit_status")
 
--- Raises an error. The caller of the function in this file is its place. `last_error` has the details.
+-- Raises an error that is attributed to this module's caller. `last_error` has the details.
 local function fail(message, code, field, offset)
   M.last_error = { message = message, code = code, name = status_names[code], field = field, offset = offset }
   error(message, 4)
@@ -79,7 +79,7 @@ local function word(numbers, field, value)
   return numbers[value]
 end
 
--- Returns a number for C. What is no uint64_t is replaced by a number that the library refuses.
+-- Converts a number to uint64_t. One that does not fit becomes a value that the library rejects.
 local function number(value)
   if type(value) == "number" and value >= 0 and value < 2 ^ 64 and value % 1 == 0 then
     return value
@@ -92,7 +92,7 @@ local function time(now_ms)
   return now_ms == nil and GREATEST or number(now_ms)
 end
 
--- Returns what a function writes. It gets a buffer, its capacity, and where to write the length.
+-- Calls a function with a buffer, its capacity and an out parameter for the length. Returns what it wrote.
 local function bytes(call)
   local length, capacity = ffi.new("size_t[1]"), 1024
   while true do
@@ -113,7 +113,7 @@ local function expect_text(value)
   return value
 end
 
--- Makes an array of ratelimit_part. It points to the strings of the list.
+-- Creates an array of ratelimit_part that points to the strings of the list.
 local function parts(list)
   local array = ffi.new("ratelimit_part[?]", #list)
   for index = 1, #list do
@@ -127,7 +127,7 @@ local function join(list)
   return bytes(function(...) return C.ratelimit_key_join(array, count, ...) end)
 end
 
--- Returns the key of a text, or of a list of them. It is valid until the next call.
+-- Builds the key for a string, or for a list of strings. It is valid until the next call.
 local c_key, key_text = ffi.new("ratelimit_key"), nil
 
 local function key_of(value)
@@ -138,7 +138,7 @@ local function key_of(value)
   return c_key
 end
 
--- What the functions of a limiter write to.
+-- Out parameters, reused by all calls.
 local decision = ffi.new("ratelimit_decision")
 local permits, flag = ffi.new("uint32_t[1]"), ffi.new("bool[1]")
 
@@ -166,11 +166,11 @@ local function write_decision(from, to)
   return to
 end
 
--- Makes a limiter from text such as "5/second; 1000/day", or from a list of policies such as
--- {algorithm = "token_bucket", limit = 10, window_ms = 1000, refill = 1}. The options are fields of ratelimit_config.
--- With `path`, a folder, and `name` all processes of this machine share the limit. `store`, an address such as
--- "redis://host:6379", can replace `path`. Functions of the header that have no method are called as
--- ratelimit.C.ratelimit_clear(limiter.c).
+-- Creates a limiter from a policy string such as "5/second; 1000/day", or from a list of policies such as {algorithm =
+-- "token_bucket", limit = 10, window_ms = 1000, refill = 1}. The options are fields of ratelimit_config. With `name`
+-- and `path`, the directory of a file store, all processes on this machine share the limit. For another store, pass
+-- `store` with a URL such as "redis://host:6379" instead of `path`. Call C functions that have no method directly, as
+-- in ratelimit.C.ratelimit_clear(limiter.c).
 function M.new(policies, options)
   options = options or {}
   local limiter = setmetatable({}, Limiter)
@@ -207,14 +207,14 @@ function M.new(policies, options)
   return limiter
 end
 
--- Decides whether a request may pass, and takes its cost (1) if it may. A key is a text, or a list of texts. Without
--- `now_ms` it uses the clock.
+-- Takes `cost` permits (default 1) if they are available, and returns the decision. A key is a string or a list of
+-- strings. `now_ms` defaults to the limiter's clock.
 function Limiter:check(key, cost, now_ms)
   expect(C.ratelimit_check(self.c, key_of(key), number(cost or 1), time(now_ms), decision))
   return read_decision()
 end
 
--- Returns the decision that `check` would return, and takes nothing.
+-- Returns the decision that `check` would make, without taking permits.
 function Limiter:peek(key, cost, now_ms)
   expect(C.ratelimit_peek(self.c, key_of(key), number(cost or 1), time(now_ms), decision))
   return read_decision()
@@ -226,7 +226,7 @@ function Limiter:remaining(key, now_ms)
   return permits[0]
 end
 
--- Gives the permits of a decision back to its key. Returns how many.
+-- Releases the permits of an allowed decision. Returns the number released.
 function Limiter:refund(key, from, now_ms)
   expect(C.ratelimit_refund(self.c, key_of(key), write_decision(from, decision), time(now_ms), permits))
   return permits[0]
@@ -238,7 +238,7 @@ function Limiter:reset(key)
   return flag[0]
 end
 
--- Frees the memory now, and not when the limiter is collected. Later calls raise an error.
+-- Frees the limiter without waiting for the garbage collector. Later calls raise an error.
 function Limiter:close()
   if self.c then
     C.ratelimit_free(ffi.gc(self.c, nil))
@@ -246,14 +246,14 @@ function Limiter:close()
   end
 end
 
--- Returns the policies as text, such as "fixed 5/minute".
+-- Returns the policy string, such as "fixed 5/minute".
 function Limiter:__tostring()
   return bytes(function(...) return C.ratelimit_policies_to_text(self.policies, self.policy_count, ...) end)
 end
 
--- Returns the key of a client: its address, or the network of an IPv6 address. `lines` are those of X-Forwarded-For.
--- Options: `trusted_proxies` (how many there are in front of the server, or a list of their networks),
--- `forwarding_field`, `ipv6_prefix`. Returns also whether the lines were ignored because the peer is not trusted.
+-- Returns a client's key (its IPv4 address or IPv6 network), and whether `lines`, the values of X-Forwarded-For, were
+-- ignored because the peer is not trusted. Options: `trusted_proxies` (the number of proxies in front of the server, or
+-- a list of their networks), `forwarding_field` and `ipv6_prefix`.
 function M.client(peer, lines, options)
   options = options or {}
   local proxies, field = options.trusted_proxies or 0, options.forwarding_field
@@ -274,9 +274,9 @@ function M.client(peer, lines, options)
   return text, flag[0]
 end
 
--- Returns what a response contains because of its limits: `status` (0 if the request is allowed), `fields` by name,
--- `content_type`, `body` and `warning`. `limits` are those of the request, outermost first, each as a table with
--- `limiter` and `decision`, and perhaps `names`, `fields` and `saturated_status`. `accept` has the lines of Accept.
+-- Builds a response: `status` (0 if the request is allowed), `fields` (the headers by name), `content_type`, `body` and
+-- `warning`. `limits` are the request's limits, outermost first, each a table with `limiter` and `decision`, and
+-- optional `names`, `fields` and `saturated_status`. `accept` holds the values of the Accept header.
 function M.respond(limits, accept)
   local list, decisions = ffi.new("ratelimit_http_limit[?]", #limits), ffi.new("ratelimit_decision[?]", #limits)
   local kept = {}
@@ -295,7 +295,7 @@ function M.respond(limits, accept)
   bytes(function(buffer, capacity, length)
     local status = C.ratelimit_http_respond(list, #limits, accepted, accept_count, buffer, capacity, length, response)
     if status == 0 then
-      -- The texts are in the buffer.
+      -- The strings point into the buffer.
       made.status, made.content_type = response.status, ffi.string(response.content_type)
       made.body, made.warning = ffi.string(response.body), ffi.string(response.warning)
       for name, value in ffi.string(response.fields):gmatch("(.-): (.-)\r\n") do

@@ -1,6 +1,6 @@
 <?php
 
-// Rate limits from the C library of ratelimit. Copy this file into your project. It needs PHP 8.1 with FFI.
+// A PHP wrapper around the ratelimit C library. Copy this file into your project. It needs PHP 8.1 with FFI.
 //
 //     $limiter = new RateLimit\Limiter('5/minute', path: '/dev/shm/app', name: 'login');
 //     $limiter->check('ada')->allowed
@@ -14,10 +14,10 @@ use FFI\CData;
 
 const DEFAULT_MAX_IDENTITIES = 100_000;
 
-/** A wrong argument, or a folder that cannot be used. The message is that of the library. */
+/** An invalid argument, or a store that cannot be opened. The message comes from the library. */
 final class Error extends \InvalidArgumentException
 {
-    /** The name of the error such as "out_of_range", the argument, and the offset in the text of a policy. */
+    /** The error's name such as "out_of_range", the invalid argument, and the offset in a policy string. */
     public string $name;
     public string $field;
     public ?int $offset = null;
@@ -33,7 +33,7 @@ final class Error extends \InvalidArgumentException
 /** A limiter's decision about a request. Times are in milliseconds. */
 final class Decision
 {
-    /** "allowed", "denied", "saturated" (the table is full) or "exceeds_limit" (waiting never helps). */
+    /** "allowed", "denied", "saturated" (the limiter is full) or "exceeds_limit" (waiting never helps). */
     public readonly string $kind;
     public readonly bool $allowed;
     public readonly int $policy;
@@ -61,7 +61,10 @@ final class Decision
     }
 }
 
-/** Functions of the header that have no method are called as C::get('uint64_t', 'ratelimit_len', $limiter->c). */
+/**
+ * A rate limiter. Call C functions that have no method directly, as in C::get('uint64_t', 'ratelimit_len',
+ * $limiter->c).
+ */
 final class Limiter
 {
     public readonly ?CData $c;
@@ -71,12 +74,12 @@ final class Limiter
     private bool $isFirst = false;
 
     /**
-     * Makes a limiter from text such as "5/second; 1000/day", or from a list of policies such as
+     * Creates a limiter from a policy string such as "5/second; 1000/day", or from a list of policies such as
      * ['algorithm' => 'token_bucket', 'limit' => 10, 'window_ms' => 1000, 'refill' => 1].
      *
-     * With $path, a folder, and $name all processes of this machine share the limit. Without them it ends with the
-     * request. $store, an address such as "redis://host:6379", can replace $path.
-     * The other options are fields of ratelimit_config.
+     * With $name and $path, the directory of a file store, all processes on this machine share the limit. For another
+     * store, pass $store with a URL such as "redis://host:6379" instead of $path. Without a store, the counters last
+     * only for this request. The other options are fields of ratelimit_config.
      */
     public function __construct(
         string|array $policies,
@@ -116,7 +119,7 @@ final class Limiter
         $this->isFirst = array_diff(self::openFiles($path), $before) !== [];
     }
 
-    /** Opening a file that no process uses takes milliseconds. So a process keeps the first limiter of each file. */
+    /** Opening a file that no process has open takes milliseconds, so each process keeps its first limiter per file. */
     public function __destruct()
     {
         if (isset($this->c) && !$this->isFirst) {
@@ -124,14 +127,14 @@ final class Limiter
         }
     }
 
-    /** Decides whether a request may pass, and takes its cost if it may. A key is a text, or a list of texts. */
+    /** Takes $cost permits if they are available, and returns the decision. A key is a string or a list of strings. */
     public function check(string|array $key, int $cost = 1, ?int $nowMs = null): Decision
     {
         $call = ['ratelimit_check', $this->c, C::key($key), C::number($cost), C::time($nowMs)];
         return new Decision(C::get('ratelimit_decision', ...$call));
     }
 
-    /** Returns the decision that check would return, and takes nothing. */
+    /** Returns the decision that check would make, without taking permits. */
     public function peek(string|array $key, int $cost = 1, ?int $nowMs = null): Decision
     {
         $call = ['ratelimit_peek', $this->c, C::key($key), C::number($cost), C::time($nowMs)];
@@ -144,7 +147,7 @@ final class Limiter
         return C::get('uint32_t', 'ratelimit_remaining', $this->c, C::key($key), C::time($nowMs));
     }
 
-    /** Gives the permits of a decision back to its key. Returns how many. */
+    /** Releases the permits of an allowed decision. Returns the number released. */
     public function refund(string|array $key, Decision $decision, ?int $nowMs = null): int
     {
         $call = ['ratelimit_refund', $this->c, C::key($key), FFI::addr($decision->c), C::time($nowMs)];
@@ -157,13 +160,13 @@ final class Limiter
         return C::get('bool', 'ratelimit_reset', $this->c, C::key($key));
     }
 
-    /** Returns the policies as text, such as "fixed 5/minute". */
+    /** Returns the policy string, such as "fixed 5/minute". */
     public function __toString(): string
     {
         return C::bytes('ratelimit_policies_to_text', [$this->policies, $this->policyCount]);
     }
 
-    /** Returns the files in a folder that this process has open. */
+    /** Returns the files in a directory that this process has open. */
     private static function openFiles(?string $path): array
     {
         $folder = $path === null ? false : realpath($path);
@@ -176,9 +179,9 @@ final class Limiter
 }
 
 /**
- * Returns what a response contains because of its limits: status (0 if the request is allowed), fields by name,
- * content_type, body, and a warning for the log. $limits are those of the request, outermost first, each as
- * ['limiter' => …, 'decision' => …], and perhaps names, fields and saturated_status. $accept has the lines of Accept.
+ * Builds a response: status (0 if the request is allowed), fields (the headers by name), content_type, body, and a
+ * warning to log. $limits are the request's limits, outermost first, each as ['limiter' => …, 'decision' => …] with
+ * optional names, fields and saturated_status. $accept holds the values of the Accept header.
  */
 function respond(array $limits, array $accept = []): array
 {
@@ -198,16 +201,16 @@ function respond(array $limits, array $accept = []): array
     }
     $made = C::ffi()->new('ratelimit_http_response');
     $call = [C::array('ratelimit_http_limit', $list, $kept), count($list), C::parts($accept, $kept), count($accept)];
-    // The texts are in the buffer, so they are read before it is freed.
+    // The strings point into the buffer, so read them before it is freed.
     $response = C::bytes('ratelimit_http_respond', $call, [FFI::addr($made)], fn () => C::fields($made));
     preg_match_all('/(.*?): (.*)\r\n/', $response['fields'], $fields);
     return ['fields' => array_combine($fields[1], $fields[2])] + $response;
 }
 
 /**
- * Returns the key of a client: its address, or the network of an IPv6 address. $lines are those of X-Forwarded-For.
- * $trustedProxies is how many proxies there are in front of the server, or a list of their networks. $isUntrusted
- * receives whether the lines were ignored because the peer is not trusted.
+ * Returns a client's key: its IPv4 address or IPv6 network. $lines are the values of X-Forwarded-For. $trustedProxies
+ * is the number of proxies in front of the server, or a list of their networks. $isUntrusted receives whether the
+ * header was ignored because the peer is not trusted.
  */
 function client(
     ?string $peer,
@@ -256,7 +259,7 @@ final class C
 
     private static function open(): FFI
     {
-        // The folder in which `make install` has put the library.
+        // The prefix under which `make install` put the library.
         $prefix = getenv('RATELIMIT_PREFIX') ?: '/usr/local';
         self::$header = file_get_contents("$prefix/include/ratelimit.ffi.h");
         self::$ffi = FFI::cdef(self::$header, "$prefix/lib/libratelimit.so.0");
@@ -290,7 +293,7 @@ final class C
         return $words[$word] ?? throw Error::with($message, self::ffi()->RATELIMIT_MALFORMED, $field);
     }
 
-    /** Returns a number for C. What is not one from 0 on is replaced by a number that the library refuses. */
+    /** Converts a value to uint64_t. Anything but a non-negative integer becomes a value that the library rejects. */
     public static function number(int|float|string|bool $value): int
     {
         if (is_int($value) && $value >= 0) {
@@ -351,7 +354,7 @@ final class C
         return FFI::addr($copy[0]);
     }
 
-    /** Makes an array of structs; null if it is empty. The pointer is valid as long as $kept. */
+    /** Creates an array of structs; null if it is empty. The pointer is valid as long as $kept. */
     public static function array(string $type, array $list, ?array &$kept): ?CData
     {
         if ($list === []) {
@@ -366,7 +369,7 @@ final class C
         return FFI::addr($array[0]);
     }
 
-    /** Makes an array of ratelimit_part. */
+    /** Creates an array of ratelimit_part. */
     public static function parts(array $list, ?array &$kept): ?CData
     {
         $parts = [];
@@ -376,7 +379,7 @@ final class C
         return self::array('ratelimit_part', $parts, $kept);
     }
 
-    /** Returns the key of a text, or of a list of them. The pointer is valid until the next call. */
+    /** Builds the key for a string, or for a list of strings. The pointer is valid until the next call. */
     public static function key(string|array $key): CData
     {
         $kind = self::ffi()->RATELIMIT_KEY_PLAIN;

@@ -4,7 +4,7 @@
 
 require_relative "ratelimit"
 
-# Rack middleware. The block returns the key of a request; without it, each client address has its own limit.
+# Rack middleware. The block returns the key of a request; without it, each client IP address has its own limit.
 class Limited
   def initialize(app, policies, trusted_proxies: 0, refund_if: [], **options, &key)
     @app, @refund_if = app, refund_if

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Rate limits from the C library of ratelimit. Copy this file into your project. It needs the gem `ffi`.
+# A Ruby wrapper around the ratelimit C library. Copy this file into your project. It needs the gem `ffi`.
 #
 #     limiter = RateLimit::Limiter.new("5/minute")
 #     limiter.check("ada").allowed?
@@ -10,9 +10,9 @@ require "ffi"
 module RateLimit
   DEFAULT_MAX_IDENTITIES = 100_000
 
-  # A wrong argument, or a folder that cannot be used. The message is that of the library.
+  # An invalid argument, or a store that cannot be opened. The message comes from the library.
   class Error < ArgumentError
-    # The name of the error such as :out_of_range, the argument, and the offset in the text of a policy.
+    # The error's name such as :out_of_range, the invalid argument, and the offset in a policy string.
     attr_reader :status, :field, :offset
 
     def initialize(message, status, field, offset = nil)
@@ -24,7 +24,7 @@ module RateLimit
   # The functions, structs and enums of the C header.
   module C
     extend FFI::Library
-    # The folder in which `make install` has put the library.
+    # The prefix under which `make install` put the library.
     PREFIX = ENV.fetch("RATELIMIT_PREFIX", "/usr/local")
     ffi_lib "#{PREFIX}/lib/libratelimit.so.0"
 
@@ -54,11 +54,11 @@ module RateLimit
     class Struct < FFI::Struct
       def self.declared(name) = layout(**C.members(HEADER[/typedef struct \{([^}]*)\} #{name};/, 1].split(";")))
 
-      # Makes structs in one piece of memory, each with its values.
+      # Creates a contiguous array of structs with the given values.
       def self.array(list)
         memory = FFI::MemoryPointer.new(self, list.size)
         structs = list.each_with_index.map { |values, index| new(memory + (index * size)).set(**values) }
-        # The structs keep the memory to which they point.
+        # Each struct keeps the memory that it points to alive.
         memory.tap { memory.instance_variable_set(:@structs, structs) }
       end
 
@@ -86,7 +86,7 @@ module RateLimit
       %w[policy config key part stats_t restored http_client_options http_limit http_statuses http_response]
       .map { |name| Class.new(Struct) { declared("ratelimit_#{name}") } }
 
-    # Returns a number for C. One that is no uint64_t is replaced by one that the library refuses.
+    # Converts a number to uint64_t. One that does not fit becomes a value that the library rejects.
     def self.number(value)
       return value if value.is_a?(Integer) && value.between?(0, REFUSED)
 
@@ -115,12 +115,12 @@ module RateLimit
       raise Error.new(message, STATUSES[status], ratelimit_last_error_field, offset == GREATEST ? nil : offset)
     end
 
-    # Does the same for a function whose last argument receives a value of this type. Returns the value.
+    # Calls a function whose last argument is an out parameter of this type, and returns that value.
     def self.get(type, function, *arguments)
       FFI::MemoryPointer.new(type).then { |value| call(function, *arguments, value) || value.get(type, 0) }
     end
 
-    # Does the same for a function that writes bytes, and then into the arguments `last`. Returns the bytes.
+    # Calls a function that fills a buffer, with `last` as its trailing arguments. Returns the bytes.
     def self.bytes(function, *arguments, last: [], capacity: 1024)
       memory, length = FFI::MemoryPointer.new(capacity), FFI::MemoryPointer.new(:size_t)
       call(function, *arguments, memory, capacity, length, *last)
@@ -140,7 +140,7 @@ module RateLimit
       [Part.array(list.map { |bytes| { bytes: copy(text(bytes)), length: bytes.bytesize } }), list.size]
     end
 
-    # Returns the key of a text or bytes, or of a list of them. It is valid until the thread's next call.
+    # Builds the key for a string, or for an array of strings. It is valid until the thread's next call.
     def self.key(value)
       kind = value.is_a?(Array) ? :parts : :plain
       value = kind == :parts ? bytes(:ratelimit_key_join, *parts(value)) : text(value)
@@ -160,7 +160,7 @@ module RateLimit
     declared("ratelimit_decision")
     (members - %i[kind retry_after_ms reserved]).each { |name| define_method(name) { self[name] } }
 
-    # Returns :allowed, :denied, :saturated (the table is full) or :exceeds_limit (waiting never helps).
+    # Returns :allowed, :denied, :saturated (the limiter is full) or :exceeds_limit (waiting never helps).
     def kind = C::KINDS.key(self[:kind])
     def allowed? = self[:kind] == C::KINDS[:allowed]
     # Returns whether the decision may not be exact, because the store was busy or had failed.
@@ -171,15 +171,15 @@ module RateLimit
     def inspect = "#<#{self.class} #{to_h}>"
   end
 
-  # A limiter. Make one and share it: all threads may use it. Functions of the header that have no method are called as
+  # A thread-safe rate limiter: create it once and share it. Call C functions that have no method directly, as in
   # C.get(:uint64, :ratelimit_len, limiter.c).
   class Limiter
     attr_reader :c, :policies
 
-    # Makes a limiter from text such as "5/second; 1000/day", or from a list of policies such as
-    # {algorithm: :token_bucket, limit: 10, window_ms: 1000, refill: 1}. With `path`, a folder, and `name` all processes
-    # of this machine share the limit. `store`, an address such as "redis://host:6379", can replace `path`. The other
-    # options are fields of ratelimit_config.
+    # Creates a limiter from a policy string such as "5/second; 1000/day", or from a list of policies such as
+    # {algorithm: :token_bucket, limit: 10, window_ms: 1000, refill: 1}. With `name` and `path`, the directory of a file
+    # store, all processes on this machine share the limit. For another store, pass `store` with a URL such as
+    # "redis://host:6379" instead of `path`. The other options are fields of ratelimit_config.
     def initialize(policies, path: nil, store: nil, name: nil, on_store_error: :allow,
                    max_identities: DEFAULT_MAX_IDENTITIES, **options)
       @policies = policies.is_a?(String) ? parse(policies) : read([policies].flatten.compact)
@@ -192,16 +192,16 @@ module RateLimit
       @c = FFI::AutoPointer.new(C.get(:pointer, :ratelimit_new, config), C.method(:ratelimit_free))
     end
 
-    # Decides whether a request may pass, and takes its cost if it may. A key is a text, or a list of texts.
+    # Takes `cost` permits if they are available, and returns the decision. A key is a string or an array of strings.
     def check(key, cost: 1, now_ms: nil) = decide(:ratelimit_check, key, cost, now_ms)
 
-    # Returns the decision that `check` would return, and takes nothing.
+    # Returns the decision that `check` would make, without taking permits.
     def peek(key, cost: 1, now_ms: nil) = decide(:ratelimit_peek, key, cost, now_ms)
 
     # Returns the largest cost that `check` would allow.
     def remaining(key, now_ms: nil) = C.get(:uint32, :ratelimit_remaining, @c, C.key(key), C.time(now_ms))
 
-    # Gives the permits of a decision back to its key. Returns how many.
+    # Releases the permits of an allowed decision. Returns the number released.
     def refund(key, decision, now_ms: nil)
       C.get(:uint32, :ratelimit_refund, @c, C.key(key), decision, C.time(now_ms))
     end
@@ -209,13 +209,13 @@ module RateLimit
     # Forgets a key. Returns whether it was stored.
     def reset(key) = C.get(:bool, :ratelimit_reset, @c, C.key(key))
 
-    # Frees the memory now, and not when the object is collected. Later calls raise an exception.
+    # Frees the limiter without waiting for the garbage collector. Later calls raise an exception.
     def close
       @c&.free
       @c = nil
     end
 
-    # Returns the policies as text, such as "fixed 5/minute".
+    # Returns the policy string, such as "fixed 5/minute".
     def to_s = C.bytes(:ratelimit_policies_to_text, @policies, policy_count).force_encoding("UTF-8")
 
     def policy_count = @policies.size / C::Policy.size
@@ -237,12 +237,12 @@ module RateLimit
     end
   end
 
-  # What a response contains because of its limits. `status` is 0 if the request is allowed.
+  # What the limits contribute to an HTTP response. `status` is 0 if the request is allowed.
   Response = Struct.new(:status, :fields, :content_type, :body, :warning)
 
-  # Returns the key of a client: its address, or the network of an IPv6 address. Returns also whether `lines`, those of
-  # X-Forwarded-For, were ignored because the peer is not trusted. `trusted_proxies` is how many there are in front of
-  # the server, or a list of their networks.
+  # Returns a client's key (its IPv4 address or IPv6 network), and whether `lines`, the values of X-Forwarded-For, were
+  # ignored because the peer is not trusted. `trusted_proxies` is the number of proxies in front of the server, or a
+  # list of their networks.
   def self.client(peer, lines = [], trusted_proxies: 0, forwarding_field: nil, ipv6_prefix: 64)
     hops, networks = trusted_proxies.is_a?(Array) ? [0, trusted_proxies] : [trusted_proxies, []]
     networks, count = C.parts(networks)
@@ -256,8 +256,9 @@ module RateLimit
     [C.bytes(:ratelimit_http_client, options, peer, *C.parts(lines), last: [untrusted]), untrusted.get(:bool, 0)]
   end
 
-  # Returns what a response contains. `limits` are those of the request, outermost first, each as
-  # {limiter: …, decision: …}, and perhaps names, fields and saturated_status. `accept` has the lines of Accept.
+  # Builds the headers of a response, and for a denial its status and body. `limits` are the request's limits, outermost
+  # first, each as {limiter: …, decision: …} with optional names, fields and saturated_status. `accept` holds the values
+  # of the Accept header.
   def self.respond(limits, accept = [])
     list = limits.map do |limit|
       names, count = C.parts(limit[:names] || [])
