@@ -2,7 +2,9 @@
 
 local ratelimit = require("ratelimit")
 
-local limiter = ratelimit.new("sliding 5/minute", { path = "/dev/shm/ratelimit-nginx", name = "page" })
+-- If the file store fails, each worker keeps limiting by itself. The default would allow every request.
+local options = { path = "/dev/shm/ratelimit-nginx", name = "page", on_store_error = "local" }
+local limiter = ratelimit.new("sliding 5/minute", options)
 
 return function()
   local decision = limiter:check(ratelimit.client(ngx.var.remote_addr))

@@ -6,7 +6,8 @@ declare(strict_types=1);
 
 require __DIR__ . '/ratelimit.php';
 
-$limiter = new RateLimit\Limiter('sliding 5/minute', path: '/dev/shm/ratelimit-example', name: 'page');
+// It fails closed, because a local fallback would last only as long as this request.
+$limiter = new RateLimit\Limiter('sliding 5/minute', path: '/dev/shm/ratelimit-example', name: 'page', onStoreError: 'deny');
 $decision = $limiter->check(RateLimit\client($_SERVER['REMOTE_ADDR']));
 
 $accept = (array) ($_SERVER['HTTP_ACCEPT'] ?? []);
