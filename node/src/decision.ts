@@ -40,7 +40,7 @@ export interface Decision {
   readonly cost: number;
   /** The time of the decision in milliseconds. It is Unix time unless you supplied a clock or a timestamp. */
   readonly atMs: number;
-  /** `true` if the decision was made without the store, because it was busy or had failed. Absent otherwise. */
+  /** `true` if the decision was made without the store, because it was busy or had failed, or if a cluster has lost a process. Absent otherwise. */
   readonly degraded?: true;
   /**
    * Who made a degraded decision: `"local"` for the local fallback, `"nobody"` if the limiter failed open or closed, or

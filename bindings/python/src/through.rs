@@ -103,7 +103,7 @@ impl ratelimit_redis_script::Client for Client {
         Box::pin(async move {
             let slot = acquire_slot(Arc::clone(&slots), deadline).await.ok_or(NOT_SENT)?;
             let (sender, reply) = oneshot::channel();
-            // Late commands of a silent shard may hold only half of the slots, so that other shards stay reachable.
+            // Only half of the slots get the whole grace period, so a silent shard cannot hold all of them for that long.
             let has_room = 2 * (slots.available_permits() + 1) > usize::from(outbox.max_concurrency);
             let seconds = (deadline + if has_room { GRACE_PERIOD } else { deadline / 2 }).as_secs_f64();
             outbox.post(Job::Send(Command { args, seconds, pending: Mutex::new(Some((sender, slot))) }));

@@ -5,7 +5,8 @@
 //! - **Probing:** a background task peeks four times a second, or else one call a second is sent. Any reply closes it.
 //!
 //! Where the shards are unknown, it opens only for the keys that have failed, until different keys have failed after a
-//! second without any reply. Even then the other keys have a probe of their own, which busy keys of a dead shard cannot take.
+//! second without any reply. Even then the other keys have a probe of their own, which a few busy keys of a dead shard
+//! cannot take.
 
 use super::backend::{Backend, Sent, Times, Transport};
 use super::health::{Health, Probing};

@@ -203,7 +203,9 @@ impl DenyCache {
     /// Returns whether forgetting the cache could change a decision.
     pub(super) fn holds_any(&self, now_ms: u64) -> bool {
         let holds = |entry: &Entry| {
-            now_ms < entry.blocked_until_ms() || entry.denial.as_ref().is_some_and(|it| it.holds(now_ms))
+            entry.requests > 0
+                || now_ms < entry.blocked_until_ms()
+                || entry.denial.as_ref().is_some_and(|it| it.holds(now_ms))
         };
         self.state.lock().table.entries().any(holds)
     }

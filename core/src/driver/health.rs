@@ -160,6 +160,10 @@ impl Health {
     /// Notes which key a failure concerned. Its request was sent at `sent_ms`.
     pub(super) fn key_failed(&self, key_hash: u64, sent_ms: u64, now_ms: u64) {
         let mut state = self.state.lock();
+        // A blocking client can take longer than the pause between probes, so that pause starts again here.
+        if state.fails_all_keys && !state.has_key_failed(key_hash, sent_ms) {
+            state.other_key_probe_at_ms = now_ms + PROBE_MS;
+        }
         state.failed_keys.retain(|(other, _)| *other != key_hash);
         state.fails_all_keys |= !state.failed_keys.is_empty() && sent_ms >= state.answered_ms + PROBE_MS;
         state.failed_keys.truncate(MAX_FAILED_KEYS - 1);
@@ -167,11 +171,7 @@ impl Health {
     }
 
     pub(super) fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
-        self.state
-            .lock()
-            .failed_keys
-            .iter()
-            .any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
+        self.state.lock().has_key_failed(key_hash, now_ms)
     }
 
     pub(super) fn fails_all_keys(&self) -> bool {
@@ -202,6 +202,10 @@ impl Drop for Probing {
 }
 
 impl State {
+    fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
+        self.failed_keys.iter().any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
+    }
+
     fn cause(&self, deadline_ms: u64) -> String {
         self.last_error.clone().unwrap_or_else(|| format!("no answer after {deadline_ms} ms"))
     }

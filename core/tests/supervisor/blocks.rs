@@ -101,3 +101,32 @@ fn no_task_reads_the_clock_of_a_user() {
     assert!(call.wait().unwrap().decision().blocked);
     assert_eq!(Arc::strong_count(&handle), 1, "in C the clock is freed with the limiter");
 }
+
+#[test]
+fn a_limit_is_kept_as_long_as_it_knows_a_block_or_a_denial() {
+    for is_block in [true, false] {
+        let world = World::new("sliding 1/hour", Allow);
+        let mut call =
+            world.start(if is_block { block("eve") } else { Operation::Charge { key: "eve".as_key(), cost: 1 } });
+        world.answer_all();
+        done(&mut call);
+        world.checked("eve", 1);
+        world.advance(HOUR_MS - 1);
+        assert!(world.limit.holds_counts());
+        world.advance(1);
+        assert!(!world.limit.holds_counts());
+    }
+}
+
+#[test]
+fn the_background_task_ends_with_its_last_block_even_if_the_store_stays_down() {
+    let world = World::new("5/second", Allow);
+    world.failed(block("eve"), busy());
+    world.lose_connections(5);
+    world.advance(HOUR_MS);
+    assert_eq!(Arc::strong_count(&world.handle), 2);
+    world.answer_all();
+    world.advance(250);
+    world.answer_all();
+    assert_eq!(Arc::strong_count(&world.handle), 1);
+}

@@ -86,3 +86,18 @@ fn with_unknown_shards_the_busy_keys_of_a_dead_shard_cannot_take_every_probe() {
     });
     assert_eq!(probes, [false, false, false, false, true], "its own failure is forgotten after five seconds");
 }
+
+#[test]
+fn a_probe_that_has_blocked_for_long_is_not_followed_by_the_next_at_once() {
+    let world = World::over(Transport::UnknownShards, LIMIT, Allow);
+    world.advance(5_000);
+    ["eve", "eve", "eve", "eve", "mal"].iter().for_each(|key| fail(&world, key, 1));
+    let mut probe = world.check("ada", 1);
+    world.advance(3_000);
+    world.answer(0, Some(error()));
+    done(&mut probe);
+    world.advance(999);
+    assert!(!is_sent(&world, "bob"));
+    world.advance(1);
+    assert!(is_sent(&world, "bob"));
+}

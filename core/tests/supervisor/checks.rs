@@ -3,7 +3,9 @@
 use crate::world::{World, done, sleeps};
 use ratelimit_core::DecidedBy::{Local, Nobody, Store};
 use ratelimit_core::driver::OnFailure::{Allow, Deny};
-use ratelimit_core::driver::{Failure, Health};
+use ratelimit_core::driver::{Failure, Health, Step, Transport};
+use std::task::Waker;
+use std::time::Duration;
 
 const LIMIT: &str = "sliding 2/hour";
 
@@ -106,4 +108,41 @@ fn the_memory_of_refusals_has_a_limit_and_gets_room_again() {
     assert_eq!((0..10_001).filter(|key| is_remembered(&key.to_string())).count(), 10_000);
     world.advance(1_000);
     assert!(is_remembered("ada"));
+}
+
+#[test]
+fn a_request_that_was_never_sent_is_a_timeout_only_behind_a_silent_connection() {
+    for (transport, decided_by) in [(Transport::Connections, Nobody), (Transport::UnknownShards, Local)] {
+        let world = World::over(transport, LIMIT, Allow);
+        let mut call = world.check("ada", 1);
+        world.advance(1_000);
+        world.drop_unsent();
+        assert_eq!(done(&mut call).decided_by, decided_by);
+    }
+}
+
+#[test]
+fn ready_tries_every_50_ms_until_its_timeout() {
+    let world = World::new(LIMIT, Allow);
+    let mut call = world.handle.start_ready(Some(Duration::from_millis(70)));
+    for pause_ms in [50, 20] {
+        assert_eq!(call.poll(Waker::noop()), Step::Sleep(Some(70 - world.clock.now_ms())));
+        world.answer(0, Some(Failure::Error("LOADING".into())));
+        assert_eq!(call.poll(Waker::noop()), Step::Sleep(Some(pause_ms)));
+        world.advance(pause_ms);
+    }
+    assert!(call.wait().unwrap_err().to_string().ends_with("is not ready: LOADING"));
+}
+
+#[test]
+fn a_warning_says_what_happens_to_calls_and_why() {
+    let world = World::new(LIMIT, Deny);
+    world.lose_connections(5);
+    done(&mut world.check("ada", 1));
+    world.advance(999);
+    world.lose_connections(1);
+    world.advance(1);
+    sleeps(&mut world.wait(1, 500));
+    let effects = ["calls are denied", "calls wait for it"];
+    assert_eq!(world.warnings(), effects.map(|effect| format!("cannot be used, so {effect}: connection refused")));
 }

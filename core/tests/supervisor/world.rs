@@ -50,6 +50,15 @@ impl Backend for Server {
         Arc::clone(&self.health)
     }
 
+    /// The tests poll every task after each reply, so it needs no waker.
+    fn sleep(&self, ms: u64) -> Task<()> {
+        let (clock, mut until_ms) = (self.counts.clock().clone(), None);
+        Box::pin(poll_fn(move |_| match clock.now_ms() >= *until_ms.get_or_insert(clock.now_ms() + ms) {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        }))
+    }
+
     fn spawn(&self, task: Task<()>, _: u64) {
         self.tasks.lock().unwrap().push(task);
     }
@@ -57,6 +66,7 @@ impl Backend for Server {
 
 pub(crate) struct World {
     pub(crate) handle: Arc<Supervisor>,
+    pub(crate) limit: Arc<Limit>,
     pub(crate) server: Arc<Server>,
     pub(crate) clock: ManualClock,
     warnings: Arc<Mutex<Vec<String>>>,
@@ -75,7 +85,13 @@ impl World {
         let log: Arc<Mutex<Vec<String>>> = Arc::clone(&warnings);
         let settings = Settings { on_failure, ..Settings::new(move |text| log.lock().unwrap().push(text.into())) };
         let limit = Limit::new("api", &policies, &*server, settings.max_waiters, clock.clone().into()).unwrap();
-        World { handle: Arc::new(Supervisor::new(limit, server.clone(), settings)), server, clock, warnings }
+        World {
+            handle: Arc::new(Supervisor::new(limit.clone(), server.clone(), settings)),
+            limit,
+            server,
+            clock,
+            warnings,
+        }
     }
 
     pub(crate) fn check(&self, key: &str, cost: u32) -> Check {
@@ -107,6 +123,12 @@ impl World {
         let (_, waker) = mem::replace(&mut *answer.lock().unwrap(), (Some(failure.map_or_else(reply, Err)), None));
         waker.into_iter().for_each(Waker::wake);
         self.run_tasks();
+    }
+
+    /// Ends the oldest request without any sign of the server.
+    pub(crate) fn drop_unsent(&self) {
+        let (_, answer) = self.server.asked.lock().unwrap().remove(0);
+        answer.lock().unwrap().0 = Some(Err(Failure::Silence("not sent".into())));
     }
 
     pub(crate) fn answer_all(&self) {

@@ -10,14 +10,14 @@ A limiter and its views report the same numbers, so register only the limiter.
 from collections.abc import Mapping
 
 DECISIONS = "ratelimit_decisions"
-DECISIONS_HELP = "Decisions since the limiter was made, by kind."
+DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
 DEGRADED = "ratelimit_degraded_decisions"
-DEGRADED_HELP = "Decisions that were made without the store, by reason: it was busy or had failed."
+DEGRADED_SAYS = "Decisions that were made without the store, by reason: it was busy or had failed."
 REASONS = ("busy", "failed")
 IDENTITIES = "ratelimit_identities"
-IDENTITIES_HELP = "Keys that the limiter holds."
+IDENTITIES_SAYS = "Keys that the limiter holds."
 MAX_IDENTITIES = "ratelimit_max_identities"
-MAX_IDENTITIES_HELP = "Keys that the limiter may hold. When it is full, new keys are saturated."
+MAX_IDENTITIES_SAYS = "Keys that the limiter may hold. When it is full, new keys are saturated."
 
 
 def _validate(limiters: Mapping[str, object]) -> None:

@@ -8,13 +8,13 @@ from .. import _ratelimit
 from .._handle import Handle
 from . import (
     DECISIONS,
-    DECISIONS_HELP,
+    DECISIONS_SAYS,
     DEGRADED,
-    DEGRADED_HELP,
+    DEGRADED_SAYS,
     IDENTITIES,
-    IDENTITIES_HELP,
+    IDENTITIES_SAYS,
     MAX_IDENTITIES,
-    MAX_IDENTITIES_HELP,
+    MAX_IDENTITIES_SAYS,
     REASONS,
     _validate,
 )
@@ -68,7 +68,7 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
             if size := limiter._size():
                 yield Observation(size[1], {"limiter": name})
 
-    meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_HELP)
-    meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_HELP)
-    meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_HELP)
-    meter.create_observable_gauge(MAX_IDENTITIES, [max_identities], "{key}", MAX_IDENTITIES_HELP)
+    meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_SAYS)
+    meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_SAYS)
+    meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_SAYS)
+    meter.create_observable_gauge(MAX_IDENTITIES, [max_identities], "{key}", MAX_IDENTITIES_SAYS)

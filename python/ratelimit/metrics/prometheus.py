@@ -8,13 +8,13 @@ from prometheus_client.registry import Collector
 from .._handle import Handle
 from . import (
     DECISIONS,
-    DECISIONS_HELP,
+    DECISIONS_SAYS,
     DEGRADED,
-    DEGRADED_HELP,
+    DEGRADED_SAYS,
     IDENTITIES,
-    IDENTITIES_HELP,
+    IDENTITIES_SAYS,
     MAX_IDENTITIES,
-    MAX_IDENTITIES_HELP,
+    MAX_IDENTITIES_SAYS,
     REASONS,
     _validate,
 )
@@ -49,10 +49,10 @@ class LimiterCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Yields the current metrics. Other threads may add limiters concurrently."""
-        decisions = CounterMetricFamily(DECISIONS, DECISIONS_HELP, labels=["limiter", "kind"])
-        degraded = CounterMetricFamily(DEGRADED, DEGRADED_HELP, labels=["limiter", "reason"])
-        identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP, labels=["limiter"])
-        max_identities = GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_HELP, labels=["limiter"])
+        decisions = CounterMetricFamily(DECISIONS, DECISIONS_SAYS, labels=["limiter", "kind"])
+        degraded = CounterMetricFamily(DEGRADED, DEGRADED_SAYS, labels=["limiter", "reason"])
+        identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS, labels=["limiter"])
+        max_identities = GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS, labels=["limiter"])
         for name, limiter in list(self._limiters.items()):
             stats = limiter.stats()
             for kind, count in stats._asdict().items():
@@ -67,8 +67,8 @@ class LimiterCollector(Collector):
     def describe(self) -> Iterable[Metric]:
         """Returns the metric families without samples, so that registration does not read the limiters."""
         return [
-            CounterMetricFamily(DECISIONS, DECISIONS_HELP),
-            GaugeMetricFamily(IDENTITIES, IDENTITIES_HELP),
-            GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_HELP),
-            CounterMetricFamily(DEGRADED, DEGRADED_HELP),
+            CounterMetricFamily(DECISIONS, DECISIONS_SAYS),
+            GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS),
+            GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS),
+            CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
         ]

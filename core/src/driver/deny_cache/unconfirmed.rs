@@ -10,7 +10,7 @@ use alloc::sync::{Arc, Weak};
 /// The pause between two passes over the blocks.
 const PASS_MS: u64 = 1_000;
 
-/// A ring: a block that is resent moves to the back, so those of a dead shard cannot starve the others.
+/// A ring: a block that is resent moves to the back, and a new one goes before those that may be of a dead shard.
 #[derive(Default)]
 pub(super) struct Unconfirmed {
     keys: VecDeque<(Id, OwnedKey)>,
@@ -30,7 +30,8 @@ impl Unconfirmed {
     pub(super) fn push(&mut self, id: Id, key: KeyRef<'_>) -> bool {
         let has_room = self.keys.len() < MAX_BLOCKS;
         if has_room {
-            self.keys.push_back((id, OwnedKey::new(key)));
+            self.keys.push_front((id, OwnedKey::new(key)));
+            self.left_in_pass += usize::from(self.left_in_pass > 0);
         }
         has_room
     }

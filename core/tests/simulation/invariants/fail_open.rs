@@ -62,7 +62,7 @@ fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
                 && !has_recovered()
         })
     };
-    is_hit || (is_unknown && own().any(|probe| probe.sent.ms + 1_000 >= call.started.ms && !is_repeated(probe)))
+    is_hit || (is_unknown && own().any(|probe| ended_ms(probe) + 1_000 >= call.started.ms && !is_repeated(probe)))
 }
 
 /// Returns whether the process had evidence of a failed server at some point of the call.

@@ -46,8 +46,9 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                 && call.started.ms < request.sent.ms + 1_000
                 && call.ended.ms >= request.sent.ms
         });
+        // Each call sends one block, which may join the current pass of resends.
         let causes: usize = causes.map(|call| call.action.parts.len()).sum();
-        violations.require(count <= causes + 1, &history.calls[request.call], "10 bounded cost: resends are paced");
+        violations.require(count <= 2 * causes + 1, &history.calls[request.call], "10 bounded cost: resends are paced");
     }
     for leak in &history.leaks {
         violations.require(false, &history.calls[0], &format!("10 bounded cost: {leak}"));

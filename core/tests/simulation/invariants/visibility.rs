@@ -1,11 +1,27 @@
 //! Invariant 9: every degraded decision is counted, and a write that may be lost is named in a warning.
 
 use super::Violations;
-use crate::history::{CallRecord, History, NEVER, Request, Stamp};
+use crate::history::{CallRecord, Delivery, History, NEVER, Request, Stamp, Warning};
 use crate::scenario::{StoreKind, Verb};
-use ratelimit_core::driver::{Failure, Operation};
+use crate::world::RECOVERY_MS;
+use ratelimit_core::driver::{Failure, OnFailure, Operation};
+use ratelimit_core::{DecidedBy, Kind};
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
+    history.deliveries().for_each(|made| check_fields(history, made, violations));
+    for (index, warning) in history.warnings.iter().enumerate().filter(|(_, it)| it.text.contains("cannot be used")) {
+        let is_recovery = |it: &Warning| {
+            (it.process, it.limit) == (warning.process, warning.limit) && it.text.ends_with("works again")
+        };
+        let is_late = warning.at.ms >= history.scenario.healed_ms + RECOVERY_MS;
+        // Durable Objects have a breaker for `clear` alone, and the final checks do not reach it.
+        let is_reported = is_late || history.warnings[index..].iter().any(is_recovery);
+        violations.require(
+            is_reported || history.scenario.store == StoreKind::Objects,
+            &history.calls[0],
+            "9 visibility: the recovery is reported",
+        );
+    }
     for call in history.calls.iter().filter(|call| matches!(call.result, Some(Ok(_)))) {
         let made: Vec<_> = history.deliveries_of(call).map(|made| made.decision).collect();
         let received = (made.len() as u64, made.iter().filter(|decision| decision.degraded).count() as u64);
@@ -50,6 +66,33 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             let is_named = is_named(history, [request.process, request.limit], request.sent, words);
             violations.require(is_named, call, &format!("9 visibility: a warning says \"{words}\""));
         }
+    }
+}
+
+/// Whoever has made a decision, it describes its own call.
+fn check_fields(history: &History<'_>, made: Delivery<'_>, violations: &mut Violations) {
+    let Delivery { call, part, options, decision, .. } = made;
+    let has_cost = !(call.takes() || call.is(&[Verb::Peek, Verb::Charge])) || decision.cost == part.cost;
+    let has_limit =
+        history.scenario.policies(part.handle).iter().any(|it| it.data().limit == u64::from(decision.limit));
+    let has_wait = match decision.kind {
+        Kind::Allowed => decision.retry_after_ms == Some(0),
+        Kind::Denied | Kind::Saturated => matches!(decision.retry_after_ms, Some(1..=3_600_000)),
+        Kind::ExceedsLimit => decision.retry_after_ms.is_none(),
+    };
+    violations.require(
+        has_cost && has_limit && has_wait,
+        call,
+        "9 visibility: a decision has the cost, limit and wait of its call",
+    );
+    if decision.degraded
+        && (call.is(&[Verb::Block]) || (call.is(&[Verb::Charge]) && options.on_failure != OnFailure::Deny))
+    {
+        violations.require(
+            decision.decided_by != DecidedBy::Nobody,
+            call,
+            "3 a write that the fallback has taken says so",
+        );
     }
 }
 
