@@ -200,14 +200,13 @@ impl DenyCache {
         self.state.lock().unconfirmed.claim_resender(own)
     }
 
-    /// Returns whether forgetting the cache could change a decision.
+    /// Removes what has expired. Returns whether forgetting the cache could change a decision.
     pub(super) fn holds_any(&self, now_ms: u64) -> bool {
-        let holds = |entry: &Entry| {
-            entry.requests > 0
-                || now_ms < entry.blocked_until_ms()
-                || entry.denial.as_ref().is_some_and(|it| it.holds(now_ms))
-        };
-        self.state.lock().table.entries().any(holds)
+        self.update(|state| {
+            state.sweep_at_ms = 0;
+            self.sweep_locked(state, now_ms);
+            state.table.entries().next().is_some()
+        })
     }
 
     /// Changes the state, and then what is read without the lock.

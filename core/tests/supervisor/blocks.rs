@@ -130,3 +130,12 @@ fn the_background_task_ends_with_its_last_block_even_if_the_store_stays_down() {
     world.answer_all();
     assert_eq!(Arc::strong_count(&world.handle), 1);
 }
+
+#[test]
+fn an_unconfirmed_block_holds_even_if_the_store_has_a_longer_denial() {
+    let world = World::over(Transport::Shards(1), "sliding 1/day", Allow);
+    world.checked("eve", 1);
+    world.failed(block("eve"), busy());
+    let denied = world.checked("eve", 1);
+    assert_eq!((denied.blocked, denied.retry_after_ms), (true, Some(24 * HOUR_MS)));
+}

@@ -7,5 +7,6 @@
 mod blocks;
 mod breaker;
 mod checks;
+mod deny_cache;
 mod waiting;
 mod world;

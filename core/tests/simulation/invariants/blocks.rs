@@ -4,6 +4,7 @@ use super::Violations;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::{MANY_KEYS, StoreKind, Verb};
 use crate::world::RECOVERY_MS;
+use ratelimit_core::driver::Operation;
 use ratelimit_core::{DecidedBy, Kind};
 use std::collections::BTreeSet;
 
@@ -189,12 +190,23 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
             let is_reset_between = |earlier: &Request| {
                 history.resets_for(slot).any(|reset| earlier.sent < reset.started && reset.started < request.sent)
             };
+            let is_reset_elsewhere = |earlier: &Request| {
+                let is_reset = |it: &&Request| {
+                    it.limit == slot.limit && matches!(it.operation, Operation::Reset(()) | Operation::Clear)
+                };
+                history
+                    .requests
+                    .iter()
+                    .filter(is_reset)
+                    .any(|it| (earlier.applied..denial.applied).contains(&it.applied))
+            };
             let races = |(first_denial, first): &(&Request, &Request)| {
                 let caller = &history.calls[first.call];
                 let timed_out = if caller.result.is_some() { caller.ended } else { NEVER };
                 denial.sent < first.applied.min(first.dropped).min(timed_out)
                     && request.sent.ms < first.sent.ms + for_ms.min(first.block_ms().unwrap())
                     && !is_reset_between(first_denial)
+                    && !is_reset_elsewhere(first_denial)
                     // Within one millisecond, a resend looks like another lockout.
                     && (first.is_confirmed() || first.sent.ms < request.sent.ms)
             };

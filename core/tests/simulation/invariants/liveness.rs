@@ -74,6 +74,11 @@ fn longest_ms(history: &History<'_>, call: &CallRecord) -> Option<u64> {
 
 fn check_waiter(history: &History<'_>, call: &CallRecord, violations: &mut Violations) {
     let Some(made) = history.deliveries_of(call).next() else { return };
+    let original =
+        |call: &CallRecord| call.action.parts[0].handle - history.scenario.handles[call.action.parts[0].handle].view;
+    let is_closed =
+        history.calls[..call.id].iter().any(|other| other.is(&[Verb::Close]) && original(other) == original(call));
+    violations.require(!is_closed, call, "8 liveness: nobody waits on a closed handle");
     let timeout_at_ms = call.action.ms.map_or(u64::MAX, |timeout_ms| call.started.ms + timeout_ms);
     let has_late_try = history.requests_of(call).any(|it| it.is_check() && it.sent.ms > timeout_at_ms);
     let is_remote = history.scenario.store != StoreKind::File;

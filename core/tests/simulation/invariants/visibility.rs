@@ -107,7 +107,11 @@ fn was_unanswered(history: &History<'_>, call: &CallRecord) -> bool {
     };
     let has_failed = |it: &Request| matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_)))) && !it.is_late;
     let is_try = |it: &&Request| {
-        it.slot() == Some(slot) && it.is_check() && history.calls[it.call].waits() && it.read > call.started
+        it.slot() == Some(slot)
+            && it.is_check()
+            && history.calls[it.call].is(&[Verb::Consume])
+            && history.calls[it.call].waits()
+            && it.read > call.started
     };
     let explains = |it: &Request| it.is_confirmed() && (it.read > call.started || it.slot() == Some(slot));
     history.scenario.store != StoreKind::File && own().filter(is_try).any(has_failed) && !own().any(explains)

@@ -1,0 +1,91 @@
+//! What the deny cache keeps for the fallback, and what makes it forget.
+
+use crate::world::{World, done};
+use ratelimit_core::DecidedBy::{Local, Store};
+use ratelimit_core::driver::{Failure, OnFailure, Operation, Transport};
+use ratelimit_core::{AsKey, DecidedBy, Decision, KeyRef, Kind};
+
+fn world(limit: &str) -> World {
+    World::over(Transport::Shards(1), limit, OnFailure::Local)
+}
+
+fn run(world: &World, operation: Operation<KeyRef<'_>>) {
+    let call = world.handle.start(operation, None);
+    world.answer_all();
+    call.wait().unwrap();
+}
+
+fn peek(cost: u32) -> Operation<KeyRef<'static>> {
+    Operation::Decide { key: "ada".as_key(), cost, take: false }
+}
+
+fn in_outage(world: &World, cost: u32) -> Decision {
+    world.failed(peek(cost), Failure::Error("connection refused".into()))
+}
+
+#[test]
+fn a_denial_stays_until_permits_are_returned_or_seen() {
+    let after = |change: fn(&World, Decision)| -> DecidedBy {
+        let world = world("sliding 2/hour");
+        let grant = world.checked("ada", 2);
+        world.checked("ada", 2);
+        change(&world, grant);
+        in_outage(&world, 2).decided_by
+    };
+    assert_eq!(after(|world, _| run(world, Operation::Charge { key: "ada".as_key(), cost: 1 })), Store);
+    assert_eq!(after(|world, _| run(world, peek(2))), Store);
+    assert_eq!(after(|world, decision| run(world, Operation::Refund { key: "ada".as_key(), decision })), Local);
+    let reset_elsewhere = |world: &World, _| {
+        world.server.counts.reset("ada");
+        run(world, peek(1));
+    };
+    assert_eq!(after(reset_elsewhere), Local);
+}
+
+#[test]
+fn a_smaller_cost_is_denied_only_until_the_next_permit() {
+    let world = world("bucket 3 + 1/second");
+    world.checked("ada", 3);
+    world.checked("ada", 3);
+    world.advance(400);
+    let waits = [1, 3].map(|cost| in_outage(&world, cost)).map(|made| (made.retry_after_ms, made.at_ms));
+    assert_eq!(waits, [(Some(600), 400), (Some(2_600), 400)]);
+    world.advance(600);
+    assert_eq!(in_outage(&world, 1).decided_by, Local);
+}
+
+#[test]
+fn the_denial_that_was_sent_last_is_kept() {
+    let world = world("sliding 2/hour");
+    world.checked("ada", 2);
+    let [mut first, mut second] = [2, 1].map(|cost| world.check("ada", cost));
+    world.answer_all();
+    done(&mut second);
+    done(&mut first);
+    assert_eq!(done(&mut world.check("ada", 1)).kind, Kind::Denied);
+}
+
+#[test]
+fn a_blocked_key_is_answered_from_the_cache_until_its_block_ends() {
+    let world = world("sliding 1/hour");
+    world.advance(5_000);
+    world.checked("ada", 1);
+    world.server.counts.block("ada", 700).unwrap();
+    world.checked("ada", 1);
+    world.advance(699);
+    assert!(done(&mut world.check("ada", 1)).blocked);
+    world.advance(1);
+    assert!(!world.checked("ada", 1).blocked);
+}
+
+#[test]
+fn a_block_leaves_the_fallback_when_the_store_reports_its_key_unblocked() {
+    let world = world("5/second");
+    world.failed(Operation::Block { key: "ada".as_key(), for_ms: 60_000 }, Failure::Busy("out of memory".into()));
+    world.checked("bob", 1);
+    world.answer_all();
+    assert!(in_outage(&world, 1).blocked);
+    world.server.counts.reset("ada");
+    run(&world, peek(1));
+    assert!(in_outage(&world, 1).is_allowed());
+}
