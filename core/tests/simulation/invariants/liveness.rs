@@ -16,7 +16,12 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             violations.require(is_in_time, call, &format!("8 liveness: {:?} ends in time", call.action.verb));
         }
         let decisions = || history.deliveries_of(call).map(|made| made.decision);
-        if call.started.ms >= scenario.healed_ms + RECOVERY_MS {
+        // A breaker that nobody has probed since the outage stays open until the first reply.
+        let process = history.slot(call.action.parts[0]).process;
+        let is_probing = |it: &Request| {
+            it.process == process && it.sent.ms > scenario.healed_ms && (it.sent..it.read).contains(&call.started)
+        };
+        if call.started.ms >= scenario.healed_ms + RECOVERY_MS && !history.requests.iter().any(is_probing) {
             violations.require(decisions().all(|made| !made.degraded), call, "8 liveness: the store decides again");
         }
         if scenario.faults.is_empty() {
