@@ -24,7 +24,7 @@ mutants-driver: ## The same for failure handling, judged by the simulation. Thre
 	@$(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
 	@mkdir -p $(TARGET)
 	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 120 \
-		--sharding round-robin $(addprefix --cargo-arg=--test=,supervisor quotas waiting simulation) $(ARGS) || [ $$? = 3 ]
+		--sharding round-robin $(addprefix --cargo-arg=--test=,supervisor quotas waiting simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
 fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
 	rustup toolchain install nightly --profile minimal --no-self-update
