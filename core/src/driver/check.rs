@@ -31,26 +31,50 @@ struct Lockout {
 }
 
 impl Supervisor {
-    /// Starts a validated operation for a caller.
+    /// Starts a validated operation for a caller. `convert` turns its reply into the caller's result.
     #[inline]
-    pub(super) fn call(
+    pub(super) fn call<T: 'static>(
         self: &Arc<Self>,
         operation: Operation<KeyRef<'_>>,
         at_ms: Option<u64>,
         mode: Mode,
-    ) -> Call<Outcome> {
-        let Operation::Decide { key, take: true, .. } = operation else { return self.request(operation, at_ms, mode) };
-        let lockout_ms = self.settings.lockout_ms.filter(|_| mode == Mode::Immediate);
+        convert: fn(Reply) -> T,
+    ) -> Call<T> {
         if self.is_remote() {
-            return Check::start(self, operation, at_ms, mode, lockout_ms.map(|for_ms| (key, for_ms)));
+            return self.call_remotely(operation, at_ms, mode).map(convert);
         }
-        let mut outcome = self.request_directly(operation, at_ms, mode);
-        if let Some(for_ms) = lockout_ms.filter(|_| outcome.starts_lockout()) {
-            let (denial, block) = (outcome.reply.decision(), self.lock_out(key, for_ms, at_ms, outcome));
-            outcome =
-                block.into_done().unwrap_or_else(|_| unreachable!("a direct store answers at once")).after(denial);
+        let outcome = self.request_directly(operation, at_ms, mode);
+        if let Operation::Decide { key, take: true, .. } = operation {
+            if let Some(for_ms) = self.lockout_ms(mode).filter(|_| outcome.starts_lockout()) {
+                return Call::done(convert(self.lock_out_directly(key, for_ms, at_ms, outcome)));
+            }
+            self.count_check(&outcome);
         }
-        Call::done(self.counted(outcome))
+        Call::done(convert(outcome.reply))
+    }
+
+    fn call_remotely(
+        self: &Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        at_ms: Option<u64>,
+        mode: Mode,
+    ) -> Call<Reply> {
+        match operation {
+            Operation::Decide { key, take: true, .. } => {
+                Check::start(self, operation, at_ms, mode, self.lockout_ms(mode).map(|for_ms| (key, for_ms)))
+            }
+            _ => self.request(operation, at_ms, mode).map(|outcome| outcome.reply),
+        }
+    }
+
+    pub(super) fn lockout_ms(&self, mode: Mode) -> Option<u64> {
+        self.settings.lockout_ms.filter(|_| matches!(mode, Mode::Immediate))
+    }
+
+    #[cold]
+    fn lock_out_directly(self: &Arc<Self>, key: KeyRef<'_>, for_ms: u64, at_ms: Option<u64>, denied: Outcome) -> Reply {
+        let (denial, block) = (denied.reply.decision(), self.lock_out(key, for_ms, at_ms, denied).into_done());
+        self.counted(block.unwrap_or_else(|_| unreachable!("a direct store answers at once")).after(denial))
     }
 
     /// Blocks the key of a denied check.
@@ -67,10 +91,16 @@ impl Supervisor {
         Call::done(self.fall_back(block, now_ms, Mode::Immediate, failure, breaker.health()))
     }
 
+    fn counted(&self, outcome: Outcome) -> Reply {
+        self.count_check(&outcome);
+        outcome.reply
+    }
+
     #[inline]
-    fn counted(&self, outcome: Outcome) -> Outcome {
-        self.count(&outcome.reply.decision(), outcome.failure.as_ref().map(Failure::is_busy));
-        outcome
+    fn count_check(&self, outcome: &Outcome) {
+        if let Reply::Decision(decision) = &outcome.reply {
+            self.count(decision, outcome.failure.as_ref().map(Failure::is_busy));
+        }
     }
 }
 
@@ -94,7 +124,7 @@ impl Check {
         at_ms: Option<u64>,
         mode: Mode,
         lockout: Option<(KeyRef<'_>, u64)>,
-    ) -> Call<Outcome> {
+    ) -> Call<Reply> {
         let lockout = lockout.map(|(key, for_ms)| {
             let mut ticket =
                 supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), at_ms.is_some(), mode);
@@ -114,8 +144,8 @@ impl Check {
     }
 }
 
-impl Work<Outcome> for Check {
-    fn poll(&mut self, waker: &Waker) -> Result<Outcome, Step<Outcome>> {
+impl Work<Reply> for Check {
+    fn poll(&mut self, waker: &Waker) -> Result<Reply, Step<Reply>> {
         let (supervisor, mut outcome) = (&self.supervisor, self.call.poll(waker).answer()?);
         if let (Some(Lockout { key, for_ms, at_ms, ticket }), None) = (&self.lockout, self.denial)
             && outcome.starts_lockout()

@@ -3,8 +3,7 @@
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::mode::Mode;
-use super::operation::{Operation, OwnedKey, validate_time};
-use super::request::Outcome;
+use super::operation::{Operation, OwnedKey, Reply, validate_time};
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::AsKey;
@@ -25,7 +24,7 @@ struct Many {
     at_ms: Option<u64>,
     /// How many checks can be in flight: all if the store is FIFO and no lockout can come between them, else one.
     at_once: usize,
-    calls: VecDeque<Call<Outcome>>,
+    calls: VecDeque<Call<Decision>>,
     decisions: Vec<Decision>,
 }
 
@@ -60,7 +59,7 @@ impl Many {
         let unsent = &self.keys[self.decisions.len() + self.calls.len()..];
         for key in unsent.iter().take(self.at_once - self.calls.len()) {
             let check = Operation::Decide { key: key.as_key(), cost: self.cost, take: true };
-            self.calls.push_back(self.supervisor.call(check, self.at_ms, Mode::Immediate));
+            self.calls.push_back(self.supervisor.call(check, self.at_ms, Mode::Immediate, Reply::decision));
         }
     }
 }
@@ -68,7 +67,7 @@ impl Many {
 impl Work<ManyResult> for Many {
     fn poll(&mut self, waker: &Waker) -> Result<ManyResult, Step<ManyResult>> {
         while let Some(call) = self.calls.front_mut() {
-            self.decisions.push(call.poll(waker).answer()?.reply.decision());
+            self.decisions.push(call.poll(waker).answer()?);
             self.calls.pop_front();
             self.send();
         }
@@ -85,7 +84,7 @@ impl Work<ManyResult> for Many {
 impl Drop for Many {
     fn drop(&mut self) {
         // A call that is still in flight rolls itself back.
-        let unread = self.calls.drain(..).map(|call| call.into_done().ok().map(|outcome| outcome.reply.decision()));
+        let unread = self.calls.drain(..).map(|call| call.into_done().ok());
         for (key, decision) in self.keys.iter().zip(self.decisions.iter().copied().map(Some).chain(unread)) {
             if let Some(decision) = decision {
                 self.supervisor.discard(key.as_key(), decision, self.at_ms);

@@ -95,7 +95,7 @@ impl Supervisor {
         }
 
         let mut ticket = self.ticket(operation, at_ms.unwrap_or(now_ms), has_own_time, mode);
-        let locks_out = self.settings.lockout_ms.is_some() && mode == Mode::Immediate;
+        let locks_out = self.lockout_ms(mode).is_some();
         let max_age_ms = (!has_own_time && mode.has_fallback()).then_some(self.settings.refusal_memory_ms);
         if let Some(denial) = self.limit.deny_cache.lookup(&mut ticket, operation, max_age_ms, locks_out) {
             return Call::done(Reply::Decision(denial).into());

@@ -113,7 +113,7 @@ impl Supervisor {
         at_ms: Option<u64>,
     ) -> Call<Result<Reply, CallError>> {
         match self.validate(&operation, at_ms) {
-            Ok(()) => self.call(operation, at_ms, Mode::Immediate).map(|outcome| Ok(outcome.reply)),
+            Ok(()) => self.call(operation, at_ms, Mode::Immediate, Ok),
             Err(error) => Call::done(Err(error)),
         }
     }
@@ -121,7 +121,7 @@ impl Supervisor {
     /// Starts an operation that the store supports, and whose numbers are known to be in range.
     #[inline]
     pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
-        self.call(operation, at_ms, Mode::Immediate).map(|outcome| outcome.reply)
+        self.call(operation, at_ms, Mode::Immediate, |reply| reply)
     }
 
     /// Wakes the waiters that an operation may have freed permits or room for.

@@ -57,7 +57,7 @@ impl Supervisor {
         operation: Operation<KeyRef<'_>>,
         left_ms: i64,
     ) -> Call<Result<Reply, CallError>> {
-        self.call(operation, None, Mode::Waiting { left_ms }).map(|outcome| Ok(outcome.reply))
+        self.call(operation, None, Mode::Waiting { left_ms }, Ok)
     }
 
     /// Runs one try or peek for [`Waiting`], in a synchronous store.

@@ -40,7 +40,7 @@ fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
     let is_hit =
         own().filter(|request| scenario.shard(request.key) == scenario.shard(Some(made.slot.key))).any(|request| {
             let memory_ms = if is_unknown { 5_000 } else { 1_000 };
-            let is_probe = (request.call != call.id || request.block_ms().is_some())
+            let is_probe = (request.call != call.id || call.is(&[Verb::CheckMany]) || request.block_ms().is_some())
                 && request.dropped.min(request.read) > call.started;
             is_probe || (request.fault.is_some() && ended_ms(request) + memory_ms >= call.started.ms)
         });
