@@ -139,3 +139,12 @@ fn an_unconfirmed_block_holds_even_if_the_store_has_a_longer_denial() {
     let denied = world.checked("eve", 1);
     assert_eq!((denied.blocked, denied.retry_after_ms), (true, Some(24 * HOUR_MS)));
 }
+
+#[test]
+fn a_reset_cancels_a_block_that_fails_after_it() {
+    let world = World::over(Transport::Shards(1), "5/second", Local);
+    let (mut blocking, reset) = (world.start(block("eve")), world.handle.start(Operation::Reset("eve".as_key()), None));
+    world.answer(0, Some(busy()));
+    world.answer_all();
+    assert!(reset.wait().is_ok() && !done(&mut blocking).blocked && world.checked("eve", 1).is_allowed());
+}

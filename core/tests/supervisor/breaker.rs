@@ -3,7 +3,9 @@
 use crate::world::{World, done, sleeps};
 use ratelimit_core::AsKey;
 use ratelimit_core::driver::OnFailure::Allow;
-use ratelimit_core::driver::{Failure, Operation, Transport};
+use ratelimit_core::driver::{Failure, Operation, Step, Transport};
+use std::task::Waker;
+use std::time::Duration;
 
 const LIMIT: &str = "1000/hour";
 
@@ -100,4 +102,24 @@ fn a_probe_that_has_blocked_for_long_is_not_followed_by_the_next_at_once() {
     assert!(!is_sent(&world, "bob"));
     world.advance(1);
     assert!(is_sent(&world, "bob"));
+}
+
+#[test]
+fn a_server_is_reported_as_recovered_only_by_its_own_reply() {
+    let world = World::over(Transport::Shards(2), LIMIT, Allow);
+    fail(&world, "eve", 1);
+    world.checked("ada", 1);
+    assert_eq!(world.warnings().len(), 1);
+    world.checked("eve", 1);
+    assert_eq!(world.warnings()[1], "works again");
+}
+
+#[test]
+fn a_wait_that_ends_before_the_deadline_names_the_last_error() {
+    let world = World::new(LIMIT, Allow);
+    let mut call = world.handle.start_ready(Some(Duration::from_millis(70)));
+    assert_eq!(call.poll(Waker::noop()), Step::Sleep(Some(70)));
+    world.lose_connections(1);
+    world.advance(70);
+    assert!(call.wait().unwrap_err().to_string().ends_with("connection refused"));
 }

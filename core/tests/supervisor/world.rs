@@ -31,6 +31,10 @@ impl Backend for Server {
         self.transport
     }
 
+    fn shard(&self, key: KeyRef<'_>) -> usize {
+        usize::from(key.bytes() == b"eve")
+    }
+
     fn describe(&self) -> String {
         "test://".into()
     }

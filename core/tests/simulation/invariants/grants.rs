@@ -24,6 +24,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         let (call, Some(slot)) = (&history.calls[request.call], request.slot()) else { continue };
         match request.operation {
             Operation::Refund { decision, .. } | Operation::Release { decision, .. } => {
+                violations.require(decision.cost > 0, call, "10 bounded cost: returning nothing sends nothing");
                 if !call.is(&[Verb::Refund, Verb::Settle]) {
                     let is_whole =
                         matches!(request.operation, Operation::Release { .. }) == history.scenario.has_quotas();

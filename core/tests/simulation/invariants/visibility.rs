@@ -85,6 +85,17 @@ fn check_fields(history: &History<'_>, made: Delivery<'_>, violations: &mut Viol
         call,
         "9 visibility: a decision has the cost, limit and wait of its call",
     );
+    let is_denied = matches!(decision.kind, Kind::Denied | Kind::Saturated);
+    violations.require(
+        decision.timed_out == (is_denied && call.waits()),
+        call,
+        "9 visibility: only an expired wait is timed_out",
+    );
+    if decision.decided_by == DecidedBy::Nobody && !call.waits() {
+        let is_current = (call.started.ms..=call.ended.ms).contains(&decision.at_ms);
+        let has_reset = Some(decision.reset_after_ms) == decision.retry_after_ms;
+        violations.require(is_current && has_reset, call, "9 visibility: an uncounted decision has its time and wait");
+    }
     if decision.degraded
         && (call.is(&[Verb::Block]) || (call.is(&[Verb::Charge]) && options.on_failure != OnFailure::Deny))
     {
