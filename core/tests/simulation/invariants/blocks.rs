@@ -131,13 +131,16 @@ fn check_decision(history: &History<'_>, made: Delivery<'_>, blocks: &[Block<'_>
         }
     }
     if decision.blocked && decision.decided_by == DecidedBy::Local {
+        // A reply lifts blocks only if it cannot have overtaken the last reply that showed one.
+        let seen = blocks.iter().filter(|block| !block.has_missed && block.known < call.ended);
+        let last_seen = seen.map(|block| block.known).max().unwrap_or(NEVER);
         let may_hold = |block: &Block<'_>| {
             let was_reset =
                 history.resets_for(slot).any(|reset| reset.started > block.known && reset.ended < call.started);
             let was_lifted = !block.has_missed
                 && history
                     .requests_for(slot)
-                    .any(|it| it.is_unblocked() && it.sent > block.known && it.read < call.started);
+                    .any(|it| it.is_unblocked() && it.sent > last_seen && it.read < call.started);
             block.from < call.ended && call.started.ms < block.latest_end_ms && !was_reset && !was_lifted
         };
         violations.require(blocks.iter().any(may_hold), call, "4 the fallback forgets a block that has ended");
