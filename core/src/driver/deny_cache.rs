@@ -125,7 +125,7 @@ impl DenyCache {
                 return BlockChange::None;
             };
             let (has_room_for_denial, has_room_for_block) =
-                (state.table.denials < MAX_DENIALS, state.table.blocks < MAX_BLOCKS);
+                (state.table.counts.denials < MAX_DENIALS, state.table.counts.blocks < MAX_BLOCKS);
             let change = state.table.update(&id, |entry| {
                 let seen = Observation { ticket, operation, reply, sequence, now_ms, clock };
                 seen.update_denial(entry, has_room_for_denial);
@@ -147,12 +147,14 @@ impl DenyCache {
 
     /// Returns the store's last denial, if it shows that this cost cannot pass yet. Its wait can be too short.
     pub(super) fn last_denial(&self, key: KeyRef<'_>, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
-        self.state.lock().table.get(&Id::new(key, &self.seed))?.denial.as_ref()?.extrapolate(limits, cost, now_ms)
+        let id = Id::new(key, &self.seed);
+        self.state.lock().table.get(&id)?.denial.as_ref()?.extrapolate(limits, cost, now_ms)
     }
 
     /// Returns how long a block that this process has made or seen still lasts.
     pub(super) fn blocked_for_ms(&self, key: KeyRef<'_>, now_ms: u64) -> Option<u64> {
-        let until_ms = self.state.lock().table.get(&Id::new(key, &self.seed))?.blocked_until_ms();
+        let id = Id::new(key, &self.seed);
+        let until_ms = self.state.lock().table.get(&id)?.blocked_until_ms();
         until_ms.checked_sub(now_ms).filter(|left_ms| *left_ms > 0)
     }
 
@@ -248,7 +250,7 @@ impl DenyCache {
             return;
         }
         state.sweep_at_ms = now_ms + SWEEP_MS;
-        let is_full = state.table.denials >= MAX_DENIALS;
+        let is_full = state.table.counts.denials >= MAX_DENIALS;
         state.table.update_all(|entry| {
             entry
                 .denial
