@@ -28,8 +28,9 @@ pub(super) struct Breaker {
     transport: Transport,
     /// `None` for an operation on all keys.
     key_hash: Option<u64>,
-    /// The time and the server's [`Health::epoch`] when the request was sent.
-    sent: (u64, u64),
+    /// The time, and the server's [`Health::epoch`], when the request was sent.
+    sent_ms: u64,
+    sent_epoch: u64,
 }
 
 impl Supervisor {
@@ -40,7 +41,7 @@ impl Supervisor {
             (Transport::Shards(2..), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
             _ => Arc::clone(&self.limit.health),
         };
-        Breaker { health, transport: self.transport, key_hash, sent: (0, 0) }
+        Breaker { health, transport: self.transport, key_hash, sent_ms: 0, sent_epoch: 0 }
     }
 
     /// Starts to probe in the background, so that the first call after an outage is counted by the store.
@@ -67,9 +68,9 @@ impl Breaker {
         self.cause(deadline_ms, now_ms).is_some()
     }
 
-    /// Returns why a request is not sent. While the breaker is open, only a probe is.
+    /// Returns the failure if the breaker is open, unless this request may serve as its probe.
     pub(super) fn reject(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
-        // `clear` concerns all servers of such a store, and this is only one of them.
+        // `clear` goes to every server of the store, so one open breaker does not reject it.
         let is_for_all = self.transport.reports_health() && self.key_hash.is_none();
         let is_probe = || {
             let is_other_key = self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
@@ -81,17 +82,17 @@ impl Breaker {
     pub(super) fn sending(&mut self, now_ms: u64) {
         if !self.transport.reports_health() {
             self.health.asked(now_ms);
-            self.sent = (now_ms, self.health.epoch());
+            (self.sent_ms, self.sent_epoch) = (now_ms, self.health.epoch());
         }
     }
 
-    /// Sees the result that a caller has waited for.
+    /// Records the result of a request whose caller is still waiting.
     pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             Err(Failure::Error(cause)) if !self.transport.reports_health() => {
-                self.health.key_failed(self.key_hash.unwrap_or(0), self.sent.0, now_ms);
+                self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
                 // Requests that were in flight together count as one failure, like those on one lost connection.
-                if self.health.epoch() == self.sent.1 {
+                if self.health.epoch() == self.sent_epoch {
                     self.health.failed(now_ms, cause);
                 }
             }
@@ -99,7 +100,7 @@ impl Breaker {
         }
     }
 
-    /// Sees a result without a caller. An error then counts as no failure, because its timeout may have counted already.
+    /// Records a result that arrives after its caller has left. An error is not counted: its timeout may have been.
     pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             _ if self.transport.reports_health() => {}

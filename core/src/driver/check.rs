@@ -105,7 +105,7 @@ impl Supervisor {
 }
 
 impl Outcome {
-    /// A denial that the fallback repeats from the deny cache may be out of date, so it starts none.
+    /// Returns whether this denial starts a lockout. A cached one, repeated during a failure, may be stale and does not.
     fn starts_lockout(&self) -> bool {
         let decision = self.reply.decision();
         decision.locks_out() && (self.failure.is_none() || decision.decided_by == DecidedBy::Local)

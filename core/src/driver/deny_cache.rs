@@ -48,7 +48,7 @@ pub(super) struct DenyCache {
 struct State {
     table: Table,
     unconfirmed: Unconfirmed,
-    /// Numbers the events in the cache: it goes up when a request starts and when its result is observed.
+    /// A logical clock. It ticks when a request starts and when its result is observed.
     sequence: u64,
     clock: StoreClock,
     sweep_at_ms: u64,
@@ -57,7 +57,7 @@ struct State {
 /// What a result means for the blocks in the fallback.
 pub(super) enum BlockChange {
     None,
-    /// A block has missed the store. It lasts for so long from now.
+    /// The store has not confirmed a block, which has `for_ms` left.
     Missed {
         for_ms: u64,
         will_resend: bool,
@@ -96,7 +96,7 @@ impl DenyCache {
         self.update(|state| self.begin(state, ticket, operation));
     }
 
-    /// Returns false if an operation can neither change nor meet a block. It takes no lock.
+    /// Returns false if an operation certainly involves no block. It takes no lock.
     #[inline]
     pub(super) fn concerns_blocks(&self, operation: Operation<KeyRef<'_>>) -> bool {
         let may_be_blocked = |key: &KeyRef<'_>| self.blocked_keys.may_contain(Id::new(*key, &self.seed).hash);
@@ -104,7 +104,7 @@ impl DenyCache {
             || (self.blocked_keys.is_used() && operation.key().is_none_or(may_be_blocked))
     }
 
-    /// Sees the reply to a request, or `None` if it has failed. A late reply can follow a failure.
+    /// Records the reply to a request, or `None` if it has failed. A late reply can follow a failure.
     pub(super) fn observe(
         &self,
         ticket: &Ticket,

@@ -60,11 +60,7 @@ impl Supervisor {
         let (health, now_ms) = (&self.limit.health, || self.limit.clock.now_ms());
         let (is_troubled, whole_ms) = (health.is_troubled(), self.settings.deadline_ms);
         let is_open = is_troubled && health.skipped(whole_ms, now_ms()).is_some();
-        let deadline_ms = match mode {
-            _ if is_open => 0,
-            Mode::Immediate => whole_ms,
-            mode => whole_ms.min(mode.timeout_ms(whole_ms)),
-        };
+        let deadline_ms = if is_open { 0 } else { whole_ms.min(mode.timeout_ms(whole_ms)) };
         let result = match self.backend.send(operation, Times { at_ms, deadline_ms, send_until_ms: u64::MAX }) {
             Sent::Done(Err(Failure::Silence(cause))) if !is_open && deadline_ms < whole_ms => Err(Failure::Busy(cause)),
             Sent::Done(result) => result,

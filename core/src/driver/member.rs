@@ -31,10 +31,10 @@ pub trait Member {
 
     /// Starts one check or peek that never waits in the queue, fails open or locks out.
     ///
-    /// `left_ms` is what remains of the call's timeout. It is negative in the overtime, and `i64::MAX` without a timeout.
+    /// `left_ms` is what remains of the call's timeout. It is negative once that has expired, and `i64::MAX` without one.
     fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>>;
 
-    /// Starts to return all that a decision took. It goes on if the call is dropped.
+    /// Starts rolling back the whole cost of a decision. Dropping the call does not cancel it.
     fn roll_back(
         &self,
         key: KeyRef<'_>,

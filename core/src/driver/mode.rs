@@ -3,7 +3,7 @@
 /// How long a request may go on after the timeout of its call, unless the deadline is shorter.
 const OVERTIME_MS: u64 = 1_000;
 
-/// `left_ms` is what remains of the timeout of a call. It is negative in the overtime.
+/// `left_ms` is what remains of the timeout of a call. It is negative once the timeout has expired.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
     /// A call that does not wait for permits. Only this mode can fail open or start a lockout, and it ends by the
@@ -15,12 +15,12 @@ pub(super) enum Mode {
     Strict { timeout_ms: u64 },
     /// The rollback of a grant. It is sent even while the circuit breaker is open, but then nobody waits for it.
     Rollback { left_ms: i64 },
-    /// Another attempt to store a block that the store has not confirmed. So many others may follow its success.
+    /// Another attempt to store a block that the store has not confirmed. If it succeeds, up to `followers` more are sent.
     Resend { followers: u8 },
 }
 
 impl Mode {
-    /// A try of a call with `left_ms` of its timeout left. Without a timeout to wait for, that call is a plain check.
+    /// Returns the mode for one try of `consume`. `None` stands for a timeout of 0, which makes it a plain check.
     pub(super) fn of_try(left_ms: Option<u64>) -> Mode {
         left_ms.map_or(Mode::Immediate, |left_ms| Mode::Waiting { left_ms: left_ms.try_into().unwrap_or(i64::MAX) })
     }

@@ -161,7 +161,7 @@ impl Supervisor {
         }
     }
 
-    /// Rolls back a grant whose call was denied elsewhere or cancelled. It goes on if the returned call is dropped.
+    /// Rolls back a grant whose call was denied elsewhere or cancelled. Dropping the returned call does not cancel it.
     ///
     /// `left_ms` is what remains of that call's timeout, or `i64::MAX`.
     pub fn roll_back(
@@ -210,7 +210,8 @@ impl Work<Outcome> for Request {
             self.sent = None;
             breaker.observe(&result, now_ms);
             match result {
-                // Connections know at the deadline whether a request that they never sent waited for a silent server.
+                // The request was never sent. A store that reports its health shows at the deadline whether its server
+                // was to blame. For any other store, only this process was.
                 Err(Failure::Silence(_)) if supervisor.transport.reports_health() => {}
                 Err(Failure::Silence(cause)) => return Ok(in_flight.finish(Err(Failure::Busy(cause)))),
                 result => return Ok(in_flight.finish(result)),
@@ -265,10 +266,15 @@ impl Drop for Request {
 }
 
 impl InFlight {
+    /// Returns the time of the decision. A user's clock was read into `at_ms`, so a background task never calls it.
+    fn now_ms(&self) -> u64 {
+        self.at_ms.unwrap_or_else(|| self.supervisor.limit.clock.now_ms())
+    }
+
     /// Returns what the caller gets.
     fn finish(&mut self, result: Result<Reply, Failure>) -> Outcome {
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-        let now_ms = self.at_ms.unwrap_or_else(|| supervisor.limit.clock.now_ms());
+        let now_ms = self.now_ms();
         supervisor.observe(operation, &self.ticket, result.as_ref().ok(), now_ms);
         let outcome = match result {
             Ok(reply) => {
@@ -294,7 +300,7 @@ impl InFlight {
         };
         self.is_settled = true;
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-        supervisor.observe(operation, &self.ticket, Some(&reply), self.at_ms.unwrap_or_else(|| supervisor.time_ms()));
+        supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
         if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation)
             && !self.was_allowed
         {
@@ -309,7 +315,7 @@ impl InFlight {
     fn abandon(&mut self, failure: &Failure) {
         if !mem::replace(&mut self.is_settled, true) {
             let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-            let now_ms = self.at_ms.unwrap_or_else(|| supervisor.time_ms());
+            let now_ms = self.now_ms();
             supervisor.observe(operation, &self.ticket, None, now_ms);
             supervisor.keep_missed_write(operation, now_ms, self.mode, failure, self.breaker.health());
             if let Mode::Resend { .. } = self.mode {
@@ -321,6 +327,7 @@ impl InFlight {
 
 impl Drop for InFlight {
     fn drop(&mut self) {
+        // Checked here too, so that a settled request allocates no message.
         if !self.is_settled {
             self.abandon(&Failure::Silence(TIMED_OUT.into()));
         }

@@ -23,7 +23,7 @@ const PER_ROUND: usize = 1_000;
 /// The pause after a failed resend doubles from the first of these to the second.
 const BACKOFF_MS: [u64; 2] = [1_000, 16_000];
 
-/// When a call may resend.
+/// Limits how often calls resend blocks after a resend has failed.
 #[derive(Default)]
 pub(super) struct Backoff {
     until_ms: u64,
@@ -32,7 +32,7 @@ pub(super) struct Backoff {
 }
 
 impl Supervisor {
-    /// Does what has been waiting for the store to reply again.
+    /// Runs after a successful reply: emits queued warnings, reports a recovery, and resends unconfirmed blocks.
     #[inline]
     pub(super) fn catch_up(self: &Arc<Self>, at_ms: Option<u64>, mode: Mode) {
         if matches!(mode, Mode::Resend { .. } | Mode::Rollback { .. }) {
@@ -44,7 +44,7 @@ impl Supervisor {
         }
     }
 
-    /// Sees the result of a resend, and after a success sends the next of up to `followers` blocks.
+    /// Records the result of a resend, and after a success sends the next of up to `followers` blocks.
     pub(super) fn resent(self: &Arc<Self>, is_success: bool, followers: u8, at_ms: Option<u64>) {
         let (now_ms, mut backoff) = (self.limit.clock.now_ms(), self.limit.backoff.lock());
         backoff.pause_ms = if is_success { 0 } else { (2 * backoff.pause_ms).clamp(BACKOFF_MS[0], BACKOFF_MS[1]) };

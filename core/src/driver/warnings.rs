@@ -17,7 +17,7 @@ use core::mem;
 /// How often a warning about one topic is repeated.
 const REPEAT_MS: u64 = 1_000;
 
-/// Each topic has its own rate, so that the warnings of checks cannot hide that of a write.
+/// Each topic is throttled separately, so that failing checks cannot suppress the warning about a lost write.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Topic {
     Failed,
@@ -113,7 +113,7 @@ impl Supervisor {
     fn queue_text(&self, topic: Topic, failed: Option<&Arc<Health>>, text: &dyn Fn() -> String) {
         let (warnings, now_ms) = (&self.limit.warnings, self.limit.clock.now_ms());
         let mut state = warnings.state.lock();
-        // These two return no sign of their failure, so each one warns.
+        // `reset` and `clear` do not report a failure to their caller, so their warnings are not throttled.
         let is_due = now_ms >= state.due_ms[topic as usize] || matches!(topic, Topic::Reset | Topic::Clear);
         if is_due && state.queue.iter().all(|(queued, _)| *queued != topic) {
             state.due_ms[topic as usize] = now_ms + REPEAT_MS;

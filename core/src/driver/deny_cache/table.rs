@@ -23,7 +23,7 @@ impl Id {
 /// A block that the store has reported.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Block {
-    /// By the clock of this process. In doubt it is late.
+    /// The end of the block by the clock of this process. It is an estimate that errs late.
     pub(super) until_ms: u64,
     /// When the last reply with it was observed.
     pub(super) seen: u64,
@@ -39,7 +39,7 @@ pub(super) struct Lockout {
     pub(super) settled: Option<u64>,
 }
 
-/// Times without a unit are numbers in the sequence of the cache.
+/// The state of one key. Each "when" without a unit is a sequence number of the cache: a logical clock, not a time.
 #[derive(Default)]
 pub(super) struct Entry {
     pub(super) id: Id,

@@ -15,7 +15,7 @@ pub(in crate::driver) struct Ticket {
     pub(super) id: Option<Id>,
     pub(super) limits: Limits,
     pub(super) sent_ms: u64,
-    /// Its place in the sequence of the cache.
+    /// The sequence number at which the request started.
     pub(super) number: u64,
     pub(super) has_own_time: bool,
     pub(super) has_fallback: bool,

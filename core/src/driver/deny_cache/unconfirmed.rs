@@ -10,7 +10,7 @@ use alloc::sync::{Arc, Weak};
 /// The pause between two passes over the blocks.
 const PASS_MS: u64 = 1_000;
 
-/// A ring: a block that is resent moves to the back, and a new one goes before those that may be of a dead shard.
+/// A ring: a block that is resent moves to the back, and a new one goes first, ahead of any stuck on a dead shard.
 #[derive(Default)]
 pub(super) struct Unconfirmed {
     keys: VecDeque<(Id, OwnedKey)>,
