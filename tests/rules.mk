@@ -2,6 +2,7 @@ CORE := --package ratelimit-core
 MSRV := $(shell sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 MUTANTS := 27.1.0
+INSTALL_MUTANTS = $(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
 BREAK = $(CARGO) mutants $(CORE) --jobs 2
 FUZZ := 0.13.2
 SECONDS_EACH ?= 60
@@ -9,7 +10,7 @@ SECONDS_EACH ?= 60
 ##@ Longer runs
 
 mutants: ## List small changes of core that no test finds. An hour, or a part with ARGS='--shard 1/8'
-	@$(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
+	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
 	@# The fastest tests find most changes. The others run for the rest. Status 3: some changes never end.
 	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 60 \
@@ -21,7 +22,7 @@ mutants: ## List small changes of core that no test finds. An hour, or a part wi
 		|| [ $$? = 3 ]
 
 mutants-driver: ## The same for failure handling, judged by the simulation. Three hours, or a part with ARGS='--shard 0/9'
-	@$(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
+	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
 	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 120 \
 		--sharding round-robin $(addprefix --cargo-arg=--test=,supervisor quotas waiting simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
