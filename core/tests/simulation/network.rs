@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
-/// A connection ends a request that has had no reply for so long.
+/// A connection ends a request that has had no reply for this long.
 pub(crate) const LIFETIME_MS: u64 = 10_000;
 
 pub(crate) enum Event {

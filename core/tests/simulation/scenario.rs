@@ -164,7 +164,7 @@ pub(crate) struct Scenario {
     /// How far the store's clock is ahead.
     pub(crate) skew_ms: i64,
     pub(crate) faults: Vec<Fault>,
-    /// An enabled fault hits one in so many requests or polls.
+    /// An enabled fault hits one in this many requests or polls.
     pub(crate) rarity: u64,
     pub(crate) outages: Vec<Outage>,
     pub(crate) workload: Vec<(u64, Action)>,

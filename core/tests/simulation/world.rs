@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Wake, Waker};
 
-/// So long after the faults have stopped, every lost request has ended and every breaker has been probed.
+/// This long after the faults have stopped, every lost request has ended and every breaker has been probed.
 pub(crate) const RECOVERY_MS: u64 = 3 * LIFETIME_MS;
 /// A run with more events than this is in a livelock.
 const MAX_EVENTS: usize = 300_000;

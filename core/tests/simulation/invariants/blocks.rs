@@ -89,10 +89,14 @@ fn blocks<'a>(history: &'a History<'_>, slot: Slot) -> Vec<Block<'a>> {
     blocks
 }
 
+/// Returns when a call has ended and the driver has dropped its last request.
+fn settled_at(history: &History<'_>, call: &CallRecord) -> Stamp {
+    history.requests_of(call).map(|request| request.dropped).fold(call.ended, Stamp::max)
+}
+
 /// Returns the time from which a reset in this process may have lifted a block.
 fn reset_at(history: &History<'_>, slot: Slot, block: &Block<'_>) -> Stamp {
-    let last_trace = |reset: &CallRecord| history.requests_of(reset).map(|it| it.dropped).fold(reset.ended, Stamp::max);
-    let resets = history.resets_for(slot).filter(|reset| last_trace(reset) > block.from);
+    let resets = history.resets_for(slot).filter(|reset| settled_at(history, reset) > block.from);
     resets.map(|reset| reset.started).min().unwrap_or(NEVER)
 }
 
@@ -226,10 +230,9 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
         {
             continue;
         }
-        let is_overtaken = history.resets_for(slot).any(|reset| {
-            reset.started < call.ended
-                && history.requests_of(reset).map(|it| it.dropped).fold(reset.ended, Stamp::max) > call.started
-        });
+        let is_overtaken = history
+            .resets_for(slot)
+            .any(|reset| reset.started < call.ended && settled_at(history, reset) > call.started);
         let has_raced =
             blocks.iter().any(|block| block.call.id != call.id && block.has_missed && block.known > call.started);
         // The store was not asked, or the denial is a cached one, or a full table has no room for the block.

@@ -18,7 +18,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         if own().any(|request| was_asked(request) && !request.is_late) {
             continue;
         }
-        let starts_lockout = own().any(|request| matches!(request.operation, Operation::Block { .. }));
+        let starts_lockout = own().any(|request| request.block_ms().is_some());
         violations.require(!starts_lockout, call, "7 a cached denial starts no lockout");
         let mut sources = history.requests_for(slot).filter(|source| {
             let is_denial = source.decision().is_some_and(|source| source.kind == Kind::Denied);

@@ -5,7 +5,7 @@ use crate::history::{CallRecord, History, NEVER, Request};
 use crate::scenario::{StoreKind, Verb};
 use crate::world::RECOVERY_MS;
 use ratelimit_core::Decision;
-use ratelimit_core::driver::{CallError, Operation};
+use ratelimit_core::driver::CallError;
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     let scenario = history.scenario;
@@ -41,11 +41,11 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         });
         violations.require(is_paced, call, "10 bounded cost: probes are paced");
     }
-    let blocks = history.requests.iter().filter(|request| matches!(request.operation, Operation::Block { .. }));
+    let blocks = history.requests.iter().filter(|request| request.block_ms().is_some());
     for request in blocks {
         let is_close = |sent_ms| (request.sent.ms..request.sent.ms + 1_000).contains(&sent_ms);
         let close = history.requests_for(request.slot().unwrap()).filter(|it| is_close(it.sent.ms));
-        let count = close.filter(|it| matches!(it.operation, Operation::Block { .. })).count();
+        let count = close.filter(|it| it.block_ms().is_some()).count();
         let causes = history.calls_for(request.slot().unwrap()).filter(|call| {
             (call.is(&[Verb::Block]) || call.can_lock_out())
                 && call.started.ms < request.sent.ms + 1_000

@@ -51,7 +51,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     for request in history
         .requests
         .iter()
-        .filter(|request| request.applied == NEVER && request.key.is_some() == has_key(request.operation))
+        .filter(|request| request.applied == NEVER && request.key.is_some() == request.operation.key().is_some())
     {
         let words = match request.operation {
             Operation::Charge { .. } => "charges and blocks may be lost",
@@ -126,10 +126,6 @@ fn was_unanswered(history: &History<'_>, call: &CallRecord) -> bool {
     };
     let explains = |it: &Request| it.is_confirmed() && (it.read > call.started || it.slot() == Some(slot));
     history.scenario.store != StoreKind::File && own().filter(is_try).any(has_failed) && !own().any(explains)
-}
-
-fn has_key(operation: Operation<()>) -> bool {
-    operation.key().is_some()
 }
 
 /// A warning stands for all such writes in the following second.
