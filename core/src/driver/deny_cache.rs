@@ -125,7 +125,7 @@ impl DenyCache {
                 return BlockChange::None;
             };
             let (has_room_for_denial, has_room_for_block) =
-                (state.table.counts.denials < MAX_DENIALS, state.table.counts.blocks < MAX_BLOCKS);
+                (state.table.denials < MAX_DENIALS, state.table.blocks < MAX_BLOCKS);
             let change = state.table.update(&id, |entry| {
                 let seen = Observation { ticket, operation, reply, sequence, now_ms, clock };
                 seen.update_denial(entry, has_room_for_denial);
@@ -250,7 +250,7 @@ impl DenyCache {
             return;
         }
         state.sweep_at_ms = now_ms + SWEEP_MS;
-        let is_full = state.table.counts.denials >= MAX_DENIALS;
+        let is_full = state.table.denials >= MAX_DENIALS;
         state.table.update_all(|entry| {
             entry
                 .denial

@@ -86,31 +86,18 @@ impl Entry {
     fn is_needed(&self) -> bool {
         self.requests > 0 || self.denial.is_some() || self.has_block()
     }
-}
 
-/// How many entries have a denial, and how many a block.
-#[derive(Default)]
-pub(super) struct Counts {
-    pub(super) denials: usize,
-    pub(super) blocks: usize,
-}
-
-impl Counts {
-    fn add(&mut self, entry: &Entry) {
-        self.denials += usize::from(entry.denial.is_some());
-        self.blocks += usize::from(entry.block.is_some());
-    }
-
-    fn subtract(&mut self, entry: &Entry) {
-        self.denials -= usize::from(entry.denial.is_some());
-        self.blocks -= usize::from(entry.block.is_some());
+    fn counts(&self) -> [usize; 2] {
+        [self.denial.is_some().into(), self.block.is_some().into()]
     }
 }
 
 #[derive(Default)]
 pub(super) struct Table {
     entries: HashTable<Entry>,
-    pub(super) counts: Counts,
+    /// How many entries have a denial, and how many a block.
+    pub(super) denials: usize,
+    pub(super) blocks: usize,
 }
 
 impl Table {
@@ -124,33 +111,40 @@ impl Table {
 
     /// Changes the entry of a key, which is empty for a new key. It is stored only as long as it holds something.
     pub(super) fn update<T>(&mut self, id: &Id, change: impl FnOnce(&mut Entry) -> T) -> T {
-        let Ok(mut found) = self.entries.find_entry(id.hash, |entry| entry.id == *id) else {
-            let mut entry = Entry { id: *id, ..Entry::default() };
-            let result = change(&mut entry);
-            if entry.is_needed() {
-                self.counts.add(&entry);
-                self.entries.insert_unique(id.hash, entry, |entry| entry.id.hash);
-            }
-            return result;
-        };
-        self.counts.subtract(found.get());
-        let result = change(found.get_mut());
-        self.counts.add(found.get());
-        if !found.get().is_needed() {
-            found.remove();
-        }
+        let mut entry = self.remove(id);
+        let result = change(&mut entry);
+        self.insert(entry);
         result
     }
 
     pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut Entry)) {
-        self.counts = Counts::default();
+        (self.denials, self.blocks) = (0, 0);
         self.entries.retain(|entry| {
             change(entry);
-            self.counts.add(entry);
+            let [denials, blocks] = entry.counts();
+            (self.denials, self.blocks) = (self.denials + denials, self.blocks + blocks);
             entry.is_needed()
         });
         if self.entries.is_empty() {
             self.entries = HashTable::new();
+        }
+    }
+
+    fn remove(&mut self, id: &Id) -> Entry {
+        let Ok(found) = self.entries.find_entry(id.hash, |entry| entry.id == *id) else {
+            return Entry { id: *id, ..Entry::default() };
+        };
+        let (entry, _) = found.remove();
+        let [denials, blocks] = entry.counts();
+        (self.denials, self.blocks) = (self.denials - denials, self.blocks - blocks);
+        entry
+    }
+
+    fn insert(&mut self, entry: Entry) {
+        if entry.is_needed() {
+            let [denials, blocks] = entry.counts();
+            (self.denials, self.blocks) = (self.denials + denials, self.blocks + blocks);
+            self.entries.insert_unique(entry.id.hash, entry, |entry| entry.id.hash);
         }
     }
 }
