@@ -53,9 +53,12 @@ def serve(name: str) -> Iterator[int]:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as temporary:
         service = copy(name, Path(temporary), port)
         [command] = re.findall(r"```sh\n(.*?)```", (service / "README.md").read_text(), re.DOTALL)
+        # The workers of nginx cannot read the installed library if the checkout is in a private directory.
+        prefix = shutil.copytree(os.environ["RATELIMIT_PREFIX"], Path(temporary, "prefix"), symlinks=True)
+        env = {**os.environ, "RATELIMIT_PREFIX": str(prefix)}
         with Path(temporary, "log").open("w+") as log:
             shell = ["bash", "-c", command.strip()]
-            process = subprocess.Popen(shell, cwd=service, stdout=log, stderr=log, start_new_session=True)
+            process = subprocess.Popen(shell, cwd=service, env=env, stdout=log, stderr=log, start_new_session=True)
             try:
                 deadline = time.monotonic() + 30
                 while not listens(port):
