@@ -9,6 +9,7 @@ import { BLOCK_RANGE, asWritten, checkOptions, integer, misuse } from "./error.j
 import { type KeyLike, encode, ownKey, packKey } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
+import { finalizer } from "./weak.js";
 
 /** How many views per limiter the engine caches. An evicted view is recreated on its next use. */
 const MAX_VIEWS = 1024;
@@ -33,7 +34,7 @@ class Entry {
   }
 }
 
-const collected = new FinalizationRegistry<Entry>((entry) => entry.free());
+const collected = finalizer<Entry>((entry) => entry.free());
 const byLimiter = new WeakMap<object, Counts>();
 
 /** Returns the handle of a limiter, or `undefined` if this package did not create it. */
@@ -70,7 +71,7 @@ export class Counts implements CallTarget {
     this.original = typeof source === "number" ? this : source;
     this.#entry = new Entry(typeof source === "number" ? source : 0);
     if (this.original !== this) return;
-    collected.register(this, this.#entry);
+    collected?.register(this, this.#entry);
     platform.native?.weigh();
   }
 

@@ -7,6 +7,7 @@ import { asWritten, checkOptions, wrongType } from "./error.js";
 import { areText, bytesOf, pack } from "./key.js";
 import { withHttp } from "./parts.js";
 import { type Policy, numbersOf } from "./policy.js";
+import { finalizer } from "./weak.js";
 
 /** The values of a repeated header, in order. */
 export type Lines = readonly (string | Uint8Array)[];
@@ -92,12 +93,12 @@ export function headerKey(lines: Lines): string | Uint8Array | null {
   }
 }
 
-const collected = /* @__PURE__ */ new FinalizationRegistry<number>((terms) => engine.freeTerms(terms));
+const collected = /* @__PURE__ */ finalizer<number>((terms) => engine.freeTerms(terms));
 
 /** Creates a limit's response settings (its terms), and returns their ID. They are freed when `owner` is collected. */
 export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions): number {
   const terms = makeTerms(policies, options);
-  collected.register(owner, terms);
+  collected?.register(owner, terms);
   return terms;
 }
 

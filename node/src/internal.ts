@@ -9,3 +9,4 @@ export { Limiter } from "./limiter.js";
 export { isStore, shared } from "./shared.js";
 export { applyToRecord, recordStore } from "./stores.js";
 export { report } from "./warning.js";
+export { finalizer, weak } from "./weak.js";

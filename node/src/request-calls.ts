@@ -10,6 +10,14 @@ const HEARTBEAT_MS = 100;
 const WAITER_TIMEOUT_MS = 400;
 /** The heartbeat timeout of other calls. It is long, because they block nobody and must not be sent twice. */
 const CALL_TIMEOUT_MS = 600_000;
+/** How often a waiting call polls where other requests cannot wake it. */
+const POLL_MS = 10;
+
+declare const Cloudflare: { readonly compatibilityFlags?: Record<string, boolean> } | undefined;
+
+/** Whether a promise resumes in the request that resolves it, as with a `compatibility_date` before 2024-10-14. */
+const resumesElsewhere =
+  typeof Cloudflare !== "undefined" && Cloudflare.compatibilityFlags?.handle_cross_request_promise_resolution === false;
 
 let searchAtMs = 0;
 
@@ -45,14 +53,16 @@ class RequestCall extends PendingCall {
   }
 
   async #heartbeat(untilMs: number): Promise<void> {
+    // Only a call that waits for permits is woken by other requests.
+    const mustPoll = resumesElsewhere && this.#waits;
     do {
       const nowMs = (this.#seenMs = performance.now());
       let timer;
       await new Promise<void>((resolve) => {
         // Other requests resolve a separate promise. If they resolved this one, the timer could no longer resume it,
         // and the runtime may cancel a request that has nothing else to wait for.
-        void new Promise<void>((resume) => (this.#resume = resume)).then(resolve);
-        timer = setTimeout(resolve, Math.min(HEARTBEAT_MS, Math.ceil(untilMs - nowMs)));
+        if (!mustPoll) void new Promise<void>((resume) => (this.#resume = resume)).then(resolve);
+        timer = setTimeout(resolve, Math.min(mustPoll ? POLL_MS : HEARTBEAT_MS, Math.ceil(untilMs - nowMs)));
         RequestCall.#dropExpired(nowMs);
       });
       clearTimeout(timer);

@@ -1,20 +1,21 @@
 // Runs the JavaScript callbacks of stores on behalf of the engine.
 import { hooks, drainEvents } from "./calls.js";
 import { engine } from "./engine.js";
+import { type Weak, finalizer, weak } from "./weak.js";
 
 /** Sends a request, given as its arguments, and returns the reply. */
 export type Sender = (args: string[]) => Promise<string>;
 
 /** Weak, because a callback may reference its own limiter. */
-const senders = new Map<number, WeakRef<Sender>>();
-const collected = /* @__PURE__ */ new FinalizationRegistry<number>((number) => senders.delete(number));
+const senders = new Map<number, Weak<Sender>>();
+const collected = /* @__PURE__ */ finalizer<number>((number) => senders.delete(number));
 let last = 0;
 
 /** Registers a callback, and returns the ID by which the engine addresses it. */
 export function register(sender: Sender): number {
   hooks.sendRequest = sendRequest;
-  senders.set(++last, new WeakRef(sender));
-  collected.register(sender, last);
+  senders.set(++last, weak(sender));
+  collected?.register(sender, last);
   return last;
 }
 

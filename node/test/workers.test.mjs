@@ -58,17 +58,37 @@ const WAITING = `
   };
 `;
 
-test("a request that ends while it waits does not hold up other requests", { concurrency: true }, async (context) => {
-  const worker = await startWorker(context, WAITING, { durableObjects });
-  const cases = ["Limiter", "memory", "objects"].flatMap((name) => [[name, 0], [name, 50]]);
-  await Promise.all(cases.map(([name, afterMs]) => context.test(`${name}, after ${afterMs} ms`, async () => {
-    const path = `/${name}/key-${afterMs}`;
-    await worker.json(`${path}/${afterMs}`);
-    const decisions = await Promise.all([1, 2, 3].map(() => worker.json(path)));
-    assert.ok(decisions.every(({ allowed, degraded }) => allowed && !degraded), JSON.stringify(decisions));
-    const times = decisions.map(({ atMs }) => atMs);
-    assert.ok(Math.max(...times) - Math.min(...times) >= 400);
-  })));
+// The older date has no weak references, and resumes a promise in the request that resolves it.
+for (const compatibilityDate of ["2026-04-01", "2024-09-23"]) {
+  test(`${compatibilityDate}: a request that ends while it waits does not hold up others`, { concurrency: true }, async (context) => {
+    const worker = await startWorker(context, WAITING, { durableObjects, compatibilityDate });
+    const cases = ["Limiter", "memory", "objects"].flatMap((name) => [[name, 0], [name, 50]]);
+    await Promise.all(cases.map(([name, afterMs]) => context.test(`${name}, after ${afterMs} ms`, async () => {
+      const path = `/${name}/key-${afterMs}`;
+      await worker.json(`${path}/${afterMs}`);
+      const decisions = await Promise.all([1, 2, 3].map(() => worker.json(path)));
+      assert.ok(decisions.every(({ allowed, degraded }) => allowed && !degraded), JSON.stringify(decisions));
+      const times = decisions.map(({ atMs }) => atMs);
+      assert.ok(Math.max(...times) - Math.min(...times) >= 400);
+    })));
+  });
+}
+
+test("a middleware limits without weak references, and clearLimits finds it", async (context) => {
+  const worker = await startWorker(context, `
+    import { env } from "cloudflare:workers";
+    import { clearLimits, rateLimit } from "ratelimit-rs/fetch";
+    export { RateLimitStore } from "ratelimit-rs/cloudflare";
+    const limited = rateLimit("sliding 1/day", { name: "site", store: env.LIMITS })(() => new Response());
+    export default {
+      async fetch(request) {
+        if (request.url.endsWith("/clear")) await clearLimits();
+        return limited(request);
+      },
+    };`, { durableObjects, compatibilityDate: "2025-05-04" });
+  const statuses = [];
+  for (const path of ["/", "/", "/clear"]) statuses.push((await worker.fetch(path)).status);
+  assert.deepEqual(statuses, [200, 429, 200]);
 });
 
 test("requests that end before their answers do not make a healthy store count as failed", async (context) => {

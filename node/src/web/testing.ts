@@ -1,16 +1,17 @@
 // Helpers for the tests of an application.
-import { attached, countsOnly } from "../internal.js";
+import type { Weak } from "../weak.js";
+import { attached, countsOnly, finalizer, weak } from "../internal.js";
 import type { RequestLimiter } from "./options.js";
 import { warnOnce } from "./warnings.js";
 
-const collected = new FinalizationRegistry<WeakRef<RequestLimiter>>((gone) => attached.limiters.delete(gone));
+const collected = finalizer<Weak<RequestLimiter>>((gone) => attached.limiters.delete(gone));
 const warn = warnOnce();
 
 /** Records that middleware uses this limiter, for `clearLimits`. */
 export function register(limiter: RequestLimiter): void {
-  const reference = new WeakRef(limiter);
+  const reference = weak(limiter);
   attached.limiters.add(reference);
-  collected.register(limiter, reference);
+  collected?.register(limiter, reference);
 }
 
 /**
