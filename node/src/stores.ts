@@ -90,17 +90,22 @@ export interface RecordRequest {
   readonly shard: number;
 }
 
+/** Cloudflare's errors for an exhausted quota or capacity. Traffic can cause them, so they must not fail open. */
+const EXHAUSTED = /free tier|spending cap|back off|Too many subrequests|SQLITE_(FULL|TOOBIG)/;
+
 /**
  * Creates a store whose `send` delivers each message to `applyToRecord` and returns the reply. An error with
- * `overloaded` set means that the store is busy.
+ * `overloaded` set, or about a quota, means that the store is busy. No error is retried, not even one that is
+ * `retryable`, because the operation may have been counted.
  */
 export function recordStore(description: string, send: (request: RecordRequest) => PromiseLike<string>): ClientStore {
   return new ClientStore((...all) => withStores().inRecords(...all, description), async ([message = "", limit = "", shard, key]) => {
     try {
       return String(await send({ limit, key, message, shard: Number(shard) }));
     } catch (error) {
-      if ((error as { overloaded?: boolean })?.overloaded !== true) throw error;
-      return `busy: ${(error as Error).message}`;
+      const { overloaded, message: cause } = Object(error);
+      if (overloaded !== true && !EXHAUSTED.test(cause)) throw error;
+      return `busy: ${cause}`;
     }
   });
 }

@@ -26,6 +26,11 @@ const PROGRAM = `
     }
   }
 
+  /** Throws the error that its key names. */
+  export class Exhausted {
+    async fetch(request) { throw new Error((await request.json()).key); }
+  }
+
   /** Shows its storage, and lets its alarm ring early. */
   export class Watched extends RateLimitStore {
     constructor(state) { super(state); this.storage = state.storage; }
@@ -56,7 +61,7 @@ const PROGRAM = `
   };
 `;
 
-const classes = ["RateLimitStore", "WithoutSql", "Other", "Silent", "Unlucky", "Watched"];
+const classes = ["RateLimitStore", "WithoutSql", "Other", "Silent", "Unlucky", "Exhausted", "Watched"];
 const bindings = classes.map((className) => [className, { className, useSQLite: className !== "WithoutSql" }]);
 const worker = await startWorker({ after }, PROGRAM, { durableObjects: Object.fromEntries(bindings) });
 
@@ -132,3 +137,17 @@ test("an overloaded object does not turn the limit off", async () => {
   const ask = async () => (await call({ limit: "sliding 1/day", store: "overloaded" }, "check", "ada")).allowed;
   assert.deepEqual([await ask(), await ask()], [true, false]);
 });
+
+for (const error of [
+  "Exceeded allowed rows written in Durable Objects free tier.",
+  "Exceeded the account's spending cap for Durable Objects.",
+  "Please back off and try again later.",
+  "Too many subrequests.",
+  "database or disk is full: SQLITE_FULL",
+  "string or blob too big: SQLITE_TOOBIG",
+]) {
+  test(`the error "${error}" does not turn the limit off`, async () => {
+    const ask = async () => (await call({ limit: "sliding 1/day", store: "Exhausted" }, "check", error)).allowed;
+    assert.deepEqual([await ask(), await ask()], [true, false]);
+  });
+}
