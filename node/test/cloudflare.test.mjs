@@ -105,6 +105,27 @@ test("a key is deleted after its end, and the database with the last key", async
   await until(() => inObject(object, { sql: tables }), ({ rows, alarm }) => rows.length === 0 && alarm === null);
 });
 
+test("after a sweep the next is due when the last key ends, and no peek, refund or reset brings it forward", async () => {
+  const limiter = { limit: "sliding 5/day", store: "Watched" };
+  const object = "11 api:sliding 5/day"; // It has both keys.
+  const query = { sql: "SELECT min(ends_at_ms) AS firstMs, max(ends_at_ms) AS lastMs FROM records" };
+  const first = await call(limiter, "check", "ada");
+  await sleep(5);
+  await call(limiter, "check", "dan");
+  const { alarm, rows: [{ firstMs, lastMs }] } = await inObject(object, { ...query, ring: true });
+  assert.ok(alarm === firstMs && firstMs < lastMs);
+  await until(() => inObject(object, query), ({ alarm }) => alarm === lastMs);
+  for (const [method, ...rest] of [["refund", first], ["reset"], ["peek"]]) {
+    await call(limiter, method, "ada", ...rest);
+    assert.equal((await inObject(object, query)).alarm, lastMs, method);
+  }
+});
+
+test("a peek at an empty object sets the alarm that deletes its database", async () => {
+  await call({ limit: "sliding 6/day", store: "Watched" }, "peek", "ada");
+  assert.notEqual((await inObject("11 api:sliding 6/day", { sql: "SELECT 1" })).alarm, null);
+});
+
 test("counts that version 1 has stored are found", async () => {
   const limit = "fixed 10/minute; sliding 20/hour; bucket 30 + 1/second";
   for (const [key, object, row] of [["ada", 11, "{ada}"], [["ü", "b"], 5, String.raw`parts{2:\xc3\xbc1:b}`]]) {

@@ -26,7 +26,10 @@ interface Storage {
   deleteAll(): Promise<void>;
 }
 
-/** There is no index on `ends_at_ms`, because it would double the row writes that Cloudflare bills. */
+/**
+ * There is no index on `ends_at_ms`, because it would double the row writes that Cloudflare bills. A sweep therefore
+ * reads every row, so sweeps are about one lifetime of a key apart.
+ */
 const TABLE = `CREATE TABLE IF NOT EXISTS records (
   key TEXT PRIMARY KEY, record BLOB NOT NULL, ends_at_ms INTEGER NOT NULL
 ) WITHOUT ROWID`;
@@ -48,6 +51,8 @@ const SWEEP_MS = 60_000;
  * ```
  */
 export class RateLimitStore {
+  /** A brand that lets `DurableObjectNamespace<RateLimitStore>` compile. It does not exist at run time. */
+  declare readonly __DURABLE_OBJECT_BRAND: never;
   readonly #storage: Storage;
 
   /**
@@ -77,22 +82,23 @@ export class RateLimitStore {
   async alarm(): Promise<void> {
     const sql = this.#open();
     sql.exec("DELETE FROM records WHERE ends_at_ms <= ?", Date.now());
-    const [first] = sql.exec("SELECT min(ends_at_ms) AS ms FROM records");
-    await (typeof first?.ms === "number" ? this.#sweepAt(first.ms) : this.#storage.deleteAll());
+    const [last] = sql.exec("SELECT max(ends_at_ms) AS ms FROM records");
+    await (typeof last?.ms === "number" ? this.#sweepBy(last.ms) : this.#storage.deleteAll());
   }
 
   /** Awaits nothing between the read and the write, so the update is atomic. */
   async #apply(key: string, message: string): Promise<string> {
     const sql = this.#open();
-    const [row] = sql.exec("SELECT record FROM records WHERE key = ?", key);
+    const [row] = sql.exec("SELECT record, ends_at_ms FROM records WHERE key = ?", key);
     const stored = row && new Uint8Array(row.record as ArrayBuffer);
     const { reply, record, isChanged, endsAtMs } = applyToRecord(message, stored, Date.now());
     if (isChanged) {
       if (record === undefined) sql.exec("DELETE FROM records WHERE key = ?", key);
       else sql.exec("REPLACE INTO records VALUES (?, ?, ?)", key, record, endsAtMs);
     }
-    // Also schedule a sweep if there is no record, because the database may now be empty.
-    if (isChanged || stored === undefined) await this.#sweepAt(record === undefined ? 0 : endsAtMs);
+    // A refund or a peek must not bring the sweep forward, but it may leave a database that no alarm would delete.
+    const isExtended = record !== undefined && endsAtMs > Number(row?.ends_at_ms ?? 0);
+    if (isChanged || row === undefined) await this.#sweepBy(isExtended ? endsAtMs : undefined);
     return reply;
   }
 
@@ -102,9 +108,10 @@ export class RateLimitStore {
     return sql;
   }
 
-  /** Sets the alarm, unless an earlier one is already set. */
-  async #sweepAt(endsAtMs: number): Promise<void> {
-    const atMs = Math.max(endsAtMs, Date.now() + SWEEP_MS);
-    if (atMs < ((await this.#storage.getAlarm()) ?? Infinity)) await this.#storage.setAlarm(atMs);
+  /** Sets the alarm, unless an earlier one is set. Without a time, any alarm will do. */
+  async #sweepBy(endsAtMs: number | undefined): Promise<void> {
+    const atMs = Math.max(endsAtMs ?? 0, Date.now() + SWEEP_MS);
+    const alarmMs = await this.#storage.getAlarm();
+    if (alarmMs === null || (endsAtMs !== undefined && atMs < alarmMs)) await this.#storage.setAlarm(atMs);
   }
 }

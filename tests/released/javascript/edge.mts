@@ -20,3 +20,7 @@ rateLimit(() => api.withLimits("50/minute"), { key });
 rateLimit("5/minute", { key, lockoutMs: 900_000 });
 
 Limits.prototype satisfies { fetch(request: Request): Promise<Response>; alarm(): Promise<void> };
+
+/** Cloudflare's `DurableObjectNamespace` accepts only a class with its brand. */
+type NamespaceOf<_Class extends { __DURABLE_OBJECT_BRAND: never }> = Namespace;
+export const limiterInTyped = (store: NamespaceOf<RateLimitStore>) => shared("5/minute", { name: "api", store });
