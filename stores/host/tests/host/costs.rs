@@ -1,8 +1,7 @@
 //! What a check and the opening of a file cost. Times are those of the processor, so a busy machine does not matter.
 
+use crate::common::{BUCKET, open};
 use crate::meter::{Meter, allocations};
-use crate::open;
-use crate::worker::BUCKET;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 

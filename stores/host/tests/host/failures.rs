@@ -1,7 +1,7 @@
 //! A stopped owner of the lock is a failure, and contention is none. The deadline is the default one.
 
-use crate::files::file;
-use crate::{open, policies, worker};
+use crate::common::{file, open, policies};
+use crate::worker;
 use ratelimit_core::{DecidedBy, Kind};
 use ratelimit_host::{HostLimiter, OnStoreError, OpenOptions};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};

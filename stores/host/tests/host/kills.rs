@@ -1,7 +1,7 @@
 //! Processes are killed at random moments, also inside a change of the table.
 
-use crate::open;
-use crate::worker::{self, BUCKET, LOG, TREE};
+use crate::common::{BUCKET, LOG, open};
+use crate::worker::{self, TREE};
 use std::hash::{BuildHasher, RandomState};
 use std::thread::sleep;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Several processes use one file.
 
-use crate::open;
-use crate::worker::{self, BUCKET, LOG, WINDOWS};
+use crate::common::{BUCKET, LOG, open};
+use crate::worker::{self, WINDOWS};
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{Kind, Limiter};
 use ratelimit_host::{AnyLimiter, HostLimiter};

@@ -1,8 +1,7 @@
 //! A file takes room as keys come, and limits on when there is none.
 
-use crate::files::file;
-use crate::worker::{self, BUCKET};
-use crate::{open, policies};
+use crate::common::{BUCKET, file, open, policies};
+use crate::worker;
 use ratelimit_core::Kind;
 use ratelimit_host::{HostLimiter, OpenOptions};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -1,6 +1,6 @@
 //! What the tests run in processes of their own: this program again, with a task in its environment.
 
-use crate::open;
+use crate::common::{BUCKET, LOG, open};
 use std::env;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -10,12 +10,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-/// A bucket that gives back nothing while a test runs.
-pub(crate) const BUCKET: &str = "bucket 10000 + 1/366d";
 /// Windows in which two processes with ten waiting threads each get half of what they want.
 pub(crate) const WINDOWS: &str = "10/100ms";
-/// A log that needs several slots.
-pub(crate) const LOG: &str = "sliding 300/day";
 /// A log with a grant in each millisecond, which is never full.
 pub(crate) const TREE: &str = "sliding 1000000/200ms";
 

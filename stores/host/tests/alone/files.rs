@@ -1,7 +1,6 @@
 //! Folders and files that cannot be used, or were changed.
 
-use crate::worker::{BUCKET, LOG};
-use crate::{open, policies};
+use crate::common::{BUCKET, LOG, file, open, policies};
 use ratelimit_core::Kind;
 use ratelimit_host::{HostLimiter, OpenError, OpenOptions};
 use std::fs::{self, File, Permissions};
@@ -9,13 +8,6 @@ use std::hash::{BuildHasher, RandomState};
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-
-/// Returns the only file of a folder.
-pub(crate) fn file(folder: &Path) -> PathBuf {
-    let mut files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
-    let (Some(file), None) = (files.next(), files.next()) else { panic!("not one file in {}", folder.display()) };
-    file
-}
 
 fn error(folder: &Path) -> OpenError {
     HostLimiter::open(folder, "test", &policies(BUCKET)).expect_err("the file can be used")

@@ -1,7 +1,6 @@
 //! Long logs of sliding windows.
 
-use crate::files::file;
-use crate::{open, policies};
+use crate::common::{file, open, policies};
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{AsKey, Records};
 use std::fs;

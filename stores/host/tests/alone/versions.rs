@@ -1,7 +1,6 @@
 //! Files of each version of the format keep their counts.
 
-use crate::files::file;
-use crate::open;
+use crate::common::{file, open};
 use ratelimit_core::{Key, Kind};
 use ratelimit_host::HostLimiter;
 use rustix::fs::{FlockOperation, flock};
