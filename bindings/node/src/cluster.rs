@@ -40,14 +40,14 @@ pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Resu
     engine.wait_for(Box::pin(async move { cluster.leave(deadline).await }))
 }
 
-/// Forwards cluster warnings from the `log` crate to JavaScript.
+/// Forwards the warnings of stores from the `log` crate to JavaScript.
 struct Forward;
 
 static MAILBOXES: Mutex<Vec<Weak<Mailbox>>> = Mutex::new(Vec::new());
 
 impl Log for Forward {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target().starts_with("ratelimit_cluster") && metadata.level() <= Level::Warn
+        metadata.target().starts_with("ratelimit") && metadata.level() <= Level::Warn
     }
 
     fn log(&self, record: &Record<'_>) {

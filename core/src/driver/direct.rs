@@ -68,7 +68,7 @@ impl Supervisor {
         };
         match &result {
             Ok(_) if !is_troubled => {}
-            Ok(_) | Err(Failure::Busy(_)) => health.answered(now_ms(), false),
+            Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_)) => health.answered(now_ms(), false),
             Err(Failure::Error(cause)) => health.failed(now_ms(), cause),
             Err(Failure::Silence(_)) => health.missed(now_ms(), deadline_ms),
         }
@@ -85,7 +85,8 @@ impl Supervisor {
     ) -> Outcome {
         match result {
             Ok(reply) => {
-                self.catch_up(at_ms, mode);
+                // A file is never read-only, so any reply shows that it can be written.
+                self.catch_up(at_ms, mode, Some(&self.limit.health));
                 reply.into()
             }
             Err(failure) => {

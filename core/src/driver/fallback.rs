@@ -28,7 +28,7 @@ fn choose<K>(operation: &Operation<K>, mode: Mode, failure: &Failure, on_store_e
         (_, OnFailure::Deny) => OnFailure::Deny,
         (Operation::Charge { .. }, _) => OnFailure::Local,
         // The denial makes the call try again after a pause.
-        _ if waits && failure.is_busy() => OnFailure::Deny,
+        _ if waits && matches!(failure, Failure::Busy(_)) => OnFailure::Deny,
         (_, OnFailure::Allow) if !waits && !failure.is_busy() => OnFailure::Allow,
         (_, OnFailure::Allow | OnFailure::Local) => OnFailure::Local,
     }
@@ -80,7 +80,7 @@ impl Supervisor {
         };
         if Topic::of_write(&operation).is_none() {
             let effect = if waits && rule == OnFailure::Deny { "calls wait for it" } else { rule.effect() };
-            self.queue_warning(Topic::of_read(&failure), effect, &failure, health);
+            self.queue_warning(Topic::of_read(&failure), effect, &failure, health, operation.takes_or_blocks());
         }
         self.emit_warnings();
         Outcome { reply, failure: Some(failure) }
@@ -97,7 +97,7 @@ impl Supervisor {
         health: &Arc<Health>,
     ) -> Option<Decision> {
         let (topic, effect) = Topic::of_write(&operation).filter(|_| mode.has_fallback())?;
-        self.queue_warning(topic, effect, failure, health);
+        self.queue_warning(topic, effect, failure, health, operation.takes_or_blocks());
         matches!(operation, Operation::Charge { .. }).then(|| self.run_locally(operation, now_ms))?
     }
 

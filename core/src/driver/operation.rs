@@ -93,6 +93,16 @@ impl<K> Operation<K> {
         }
     }
 
+    /// Returns whether the operation takes permits or sets a block, unless it is denied.
+    pub(super) fn takes_or_blocks(&self) -> bool {
+        matches!(self, Operation::Decide { take: true, .. } | Operation::Charge { .. } | Operation::Block { .. })
+    }
+
+    /// Returns whether a reply proves that the store accepts writes. A read-only one still serves peeks and denials.
+    pub(super) fn has_written(&self, reply: &Reply) -> bool {
+        self.takes_or_blocks() && (reply.decision().is_allowed() || matches!(self, Operation::Block { .. }))
+    }
+
     /// Returns the same operation with its key in another form.
     pub fn map<'a, T>(&'a self, convert: impl FnOnce(&'a K) -> T) -> Operation<T> {
         match self {
@@ -175,8 +185,11 @@ impl Reply {
 /// Why an operation has no reply. The string is the cause, for a warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// The store works, but it had no time or no room for this call.
+    /// The store works, but it had no time for this call. That passes, so a waiting call keeps waiting for it.
     Busy(String),
+    /// The store rejected the call because its memory, connections or quota are exhausted. It counts as busy, but can
+    /// last, so the local fallback also paces waiting calls.
+    Exhausted(String),
     /// The store returned an error, or is unreachable.
     Error(String),
     /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
@@ -187,13 +200,13 @@ impl Failure {
     /// Returns whether the store works.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        matches!(self, Failure::Busy(_))
+        matches!(self, Failure::Busy(_) | Failure::Exhausted(_))
     }
 
     /// Returns the cause, for a warning.
     #[must_use]
     pub fn cause(&self) -> &str {
-        let (Failure::Busy(cause) | Failure::Error(cause) | Failure::Silence(cause)) = self;
+        let (Failure::Busy(cause) | Failure::Exhausted(cause) | Failure::Error(cause) | Failure::Silence(cause)) = self;
         cause
     }
 }

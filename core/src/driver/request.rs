@@ -278,7 +278,8 @@ impl InFlight {
         supervisor.observe(operation, &self.ticket, result.as_ref().ok(), now_ms);
         let outcome = match result {
             Ok(reply) => {
-                supervisor.catch_up(self.at_ms, self.mode);
+                let has_written = self.ticket.to_send(operation).has_written(&reply);
+                supervisor.catch_up(self.at_ms, self.mode, has_written.then(|| self.breaker.health()));
                 self.ticket.to_return(reply, now_ms)
             }
             Err(failure) => {

@@ -8,6 +8,7 @@
 
 use super::breaker::PROBE_PAUSE_MS;
 use super::call::Call;
+use super::health::Health;
 use super::mode::Mode;
 use super::operation::Operation;
 use super::request::Outcome;
@@ -33,12 +34,13 @@ pub(super) struct Backoff {
 
 impl Supervisor {
     /// Runs after a successful reply: emits queued warnings, reports a recovery, and resends unconfirmed blocks.
+    /// `written_to` is the server, if the reply shows that it has stored something.
     #[inline]
-    pub(super) fn catch_up(self: &Arc<Self>, at_ms: Option<u64>, mode: Mode) {
+    pub(super) fn catch_up(self: &Arc<Self>, at_ms: Option<u64>, mode: Mode, written_to: Option<&Arc<Health>>) {
         if matches!(mode, Mode::Resend { .. } | Mode::Rollback { .. }) {
             return;
         }
-        self.report_recovery();
+        self.report_recovery(written_to);
         if self.limit.deny_cache.has_unconfirmed() {
             self.resend_in_turn(PER_CALL, at_ms);
         }

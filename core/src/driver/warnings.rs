@@ -64,14 +64,27 @@ struct State {
     queue: Vec<(Topic, String)>,
     /// The server whose failure was reported last, until its recovery is reported.
     failed: Option<Arc<Health>>,
+    /// Whether a write has failed since the last recovery. Then only a write on that server shows the next one.
+    needs_write: bool,
 }
 
 impl Supervisor {
     /// Queues the warning that a failure has an effect.
-    pub(super) fn queue_warning(&self, topic: Topic, effect: &str, failure: &Failure, health: &Arc<Health>) {
+    pub(super) fn queue_warning(
+        &self,
+        topic: Topic,
+        effect: &str,
+        failure: &Failure,
+        health: &Arc<Health>,
+        was_write: bool,
+    ) {
         let state = if failure.is_busy() { "is busy" } else { "cannot be used" };
         let failed = Some(health).filter(|_| !failure.is_busy());
         self.queue_text(topic, failed, &|| format!("{state}, so {effect}: {}", failure.cause()));
+        if was_write && failed.is_some() {
+            let mut state = self.limit.warnings.state.lock();
+            state.needs_write = state.failed.is_some();
+        }
     }
 
     pub(super) fn queue_overflow_warning(&self) {
@@ -87,14 +100,23 @@ impl Supervisor {
 
     /// Emits the queued warnings after a reply, and reports once that a server that had failed works again.
     #[inline]
-    pub(super) fn report_recovery(&self) {
+    pub(super) fn report_recovery(&self, written_to: Option<&Arc<Health>>) {
         let warnings = &self.limit.warnings;
         if warnings.is_pending.load(Ordering::Relaxed) == 0 {
             return;
         }
         let mut state = warnings.state.lock();
-        // A server that only this value refers to has left the store.
-        let recovered = state.failed.take_if(|health| !health.is_troubled() || Arc::strong_count(health) == 1);
+        let needs_write = state.needs_write;
+        let recovered = state.failed.take_if(|health| {
+            // A server that only this value refers to has left the store.
+            let has_left = Arc::strong_count(health) == 1;
+            match written_to {
+                _ if !needs_write => has_left || !health.is_troubled(),
+                Some(server) => has_left || Arc::ptr_eq(server, health),
+                None => false,
+            }
+        });
+        state.needs_write &= recovered.is_none();
         warnings.is_pending.store(state.failed.is_some().into(), Ordering::Relaxed);
         drop(state);
         self.emit_warnings();

@@ -165,6 +165,9 @@ impl Network {
             if outage.fault == Fault::DeadShard {
                 return self.respond(id, Err(Failure::Error("connection refused".into())), false);
             }
+            if outage.fault == Fault::ExhaustedShard {
+                return self.respond(id, Err(Failure::Exhausted("out of memory".into())), true);
+            }
             self.connection(id).last_ms[0] = self.connection(id).last_ms[0].max(outage.until_ms + 1);
             return self.schedule(outage.until_ms, Event::Reach(id, operation, send_until_ms));
         }
@@ -218,7 +221,7 @@ impl Network {
         let (applied, request) = (self.stamp(), &mut self.requests[id]);
         match request.fault {
             Some(Fault::ErrorReply | Fault::LostRequest) => return Err(Failure::Error("READONLY".into())),
-            Some(Fault::Overload) => return Err(Failure::Busy("out of memory".into())),
+            Some(Fault::Overload) => return Err(Failure::Busy("overloaded".into())),
             _ => {}
         }
         // A function is told the window, so the caller's time decides.

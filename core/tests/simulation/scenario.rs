@@ -31,6 +31,8 @@ pub(crate) enum Fault {
     LostReply,
     ErrorReply,
     Overload,
+    /// A shard rejects every request for some time, because it is out of memory or connections.
+    ExhaustedShard,
     /// A shard refuses connections for some time.
     DeadShard,
     /// A shard answers nothing for some time, and then catches up.
@@ -62,9 +64,21 @@ pub(crate) enum Verb {
     Close,
 }
 
-pub(crate) const FAULTS: [Fault; 10] = {
+pub(crate) const FAULTS: [Fault; 11] = {
     use Fault::*;
-    [Delay, LostRequest, LostReply, ErrorReply, Overload, DeadShard, FrozenShard, Election, PausedCaller, Cancellation]
+    [
+        Delay,
+        LostRequest,
+        LostReply,
+        ErrorReply,
+        Overload,
+        ExhaustedShard,
+        DeadShard,
+        FrozenShard,
+        Election,
+        PausedCaller,
+        Cancellation,
+    ]
 };
 
 /// Each verb with its weight in a workload.
@@ -290,6 +304,7 @@ impl Scenario {
         for &fault in &self.faults {
             let is_possible = match fault {
                 Fault::Election => self.store == StoreKind::Connections,
+                Fault::ExhaustedShard => matches!(self.store, StoreKind::Connections | StoreKind::Client),
                 fault => matches!(fault, Fault::DeadShard | Fault::FrozenShard),
             };
             if is_possible {

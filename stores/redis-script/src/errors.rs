@@ -12,9 +12,20 @@ pub fn without_arguments(error: &str) -> &str {
     [", with args", ", command was"].iter().fold(error, |error, quote| error.split(quote).next().unwrap_or(error))
 }
 
-/// Returns whether the server rejected a write for lack of memory.
-pub fn is_out_of_memory(error: &str) -> bool {
-    error.contains("command not allowed when used memory")
+/// Returns whether the server is up, but rejected a command or a connection for lack of a resource.
+pub fn is_exhausted(error: &str) -> bool {
+    const SIGNS: [&str; 7] = [
+        "command not allowed when used memory",
+        "max number of clients",
+        // `BUSY`, from Redis or Valkey: another client's script or module command blocks the server.
+        " is busy running ",
+        // Upstash.
+        "capacity quota exceeded",
+        "max requests limit exceeded",
+        "request limit exceeded",
+        "max concurrent connections exceeded",
+    ];
+    SIGNS.iter().any(|sign| error.contains(sign)) || error.starts_with("BUSY ")
 }
 
 /// Returns whether the server did not run a script because it does not know the hash.

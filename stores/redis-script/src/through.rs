@@ -3,7 +3,7 @@
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
 use crate::clear::clear;
-use crate::errors::{NOT_SENT, UNEXPECTED_REPLY, is_forbidden, is_out_of_memory, is_unknown_script, without_arguments};
+use crate::errors::{NOT_SENT, UNEXPECTED_REPLY, is_exhausted, is_forbidden, is_unknown_script, without_arguments};
 use crate::key;
 use crate::script::{Plan, Script, ScriptRequest};
 use alloc::boxed::Box;
@@ -115,7 +115,7 @@ pub(crate) fn failure(mut error: String) -> Failure {
     error.truncate(without_arguments(&error).len());
     match error.as_str() {
         NOT_SENT => Failure::Silence(error),
-        text if is_out_of_memory(text) => Failure::Busy(error),
+        text if is_exhausted(text) => Failure::Exhausted(error),
         _ => Failure::Error(error),
     }
 }

@@ -26,43 +26,84 @@ use tokio_rustls::TlsConnector;
 pub(crate) struct Connection {
     pub(crate) writer: Pin<Box<dyn AsyncWrite + Send>>,
     responses: BoxStream<'static, io::Result<Value>>,
+    /// The last `AUTH` that was sent to a data node.
+    pub(crate) auth: Option<Cmd>,
 }
 
 impl Connection {
     /// Connects to a data node, as opposed to a Sentinel.
     pub(crate) async fn to_server(address: &Address, node: &Node) -> io::Result<Connection> {
-        let mut commands = Vec::from_iter(address.login.command()?);
+        Connection::query_server(address, node, async |connection| Ok(connection)).await
+    }
+
+    /// Connects to a data node and runs `query`. See [`open`](Connection::open).
+    pub(crate) async fn query_server<T, F: Future<Output = io::Result<T>>>(
+        address: &Address,
+        node: &Node,
+        query: impl Fn(Connection) -> F,
+    ) -> io::Result<T> {
+        let auth = address.login.command()?;
+        let mut commands = Vec::from_iter(auth.clone());
         if address.database != 0 {
             commands.push(cmd("SELECT").arg(address.database).take());
         }
         if matches!(address.kind, Kind::Sentinel(_)) {
             commands.push(cmd("ROLE"));
         }
-        let mut connection = Connection::open(address, node).await?;
-        if let Some(Value::Array(role)) = connection.query_all(&commands).await?.last()
-            && !matches!(role.first(), Some(Value::BulkString(name)) if name == b"master")
-        {
-            return Err(io::Error::other("the server that the Sentinels name is no primary"));
-        }
-        Ok(connection)
+        Connection::open(address, node, |mut connection| async {
+            if let Some(Value::Array(role)) = connection.query_all(&commands).await?.last()
+                && !matches!(role.first(), Some(Value::BulkString(name)) if name == b"master")
+            {
+                return Err(io::Error::other("the server that the Sentinels name is no primary"));
+            }
+            query(Connection { auth: auth.clone(), ..connection }).await
+        })
+        .await
     }
 
-    pub(crate) async fn to_sentinel(address: &Address, node: &Node) -> io::Result<Connection> {
-        let mut connection = Connection::open(address, node).await?;
-        connection.query_all(address.sentinel_login.command()?.as_slice()).await?;
-        Ok(connection)
+    /// Connects to a Sentinel and runs `query`. See [`open`](Connection::open).
+    pub(crate) async fn query_sentinel<T, F: Future<Output = io::Result<T>>>(
+        address: &Address,
+        node: &Node,
+        query: impl Fn(Connection) -> F,
+    ) -> io::Result<T> {
+        let auth = address.sentinel_login.command()?;
+        Connection::open(address, node, |mut connection| async {
+            connection.query_all(auth.as_slice()).await?;
+            query(connection).await
+        })
+        .await
     }
 
-    async fn open(address: &Address, node: &Node) -> io::Result<Connection> {
+    /// Returns the first result of `query` from any IP address of a node. A hung server still accepts connections, so
+    /// only a reply shows that an address works.
+    async fn open<T, F: Future<Output = io::Result<T>>>(
+        address: &Address,
+        node: &Node,
+        query: impl Fn(Connection) -> F,
+    ) -> io::Result<T> {
         let (host, port) = match node {
             Node::Tcp(host, port) => (host.as_str(), *port),
             #[cfg(unix)]
-            Node::Unix(path) => return tokio::net::UnixStream::connect(path).await.map(Connection::over),
+            Node::Unix(path) => return query(Connection::over(tokio::net::UnixStream::connect(path).await?)).await,
             #[cfg(not(unix))]
             Node::Unix(_) => return Err(io::Error::other("this system has no Unix sockets; write redis://host:6379")),
         };
-        let socket =
-            first_success(resolve(host.to_owned(), port).await?.into_iter().map(TcpStream::connect).collect()).await?;
+        Connection::open_any(address, host, resolve(host.to_owned(), port).await?, &query).await
+    }
+
+    async fn open_any<T, F: Future<Output = io::Result<T>>>(
+        address: &Address,
+        host: &str,
+        ips: Vec<SocketAddr>,
+        query: &impl Fn(Connection) -> F,
+    ) -> io::Result<T> {
+        let attempt = |ip| async move { query(Connection::over_tcp(address, host, ip).await?).await };
+        first_success(ips.into_iter().map(attempt).collect()).await
+    }
+
+    async fn over_tcp(address: &Address, host: &str, ip: SocketAddr) -> io::Result<Connection> {
+        let socket = TcpStream::connect(ip).await?;
         socket.set_nodelay(true)?;
         let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(5));
         SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
@@ -79,7 +120,7 @@ impl Connection {
             let lost = |error| io::Error::other(format!("the connection was lost: {error}"));
             Some((response.map_err(lost), (decoder, reader)))
         });
-        Connection { writer: Box::pin(writer), responses: responses.boxed() }
+        Connection { writer: Box::pin(writer), responses: responses.boxed(), auth: None }
     }
 
     pub(crate) fn poll_response(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Value>> {
@@ -121,5 +162,28 @@ async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
     match host.parse() {
         Ok(ip) => Ok(vec![SocketAddr::new(ip, port)]),
         Err(_) => Ok(run_blocking(move || (host, port).to_socket_addrs()).await??.collect()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Address, Connection};
+    use crate::attempts::within;
+    use redis::cmd;
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn an_address_that_accepts_but_does_not_reply_is_passed_over() -> std::io::Result<()> {
+        let (hung, working) = (TcpListener::bind("127.0.0.1:0").await?, TcpListener::bind("127.0.0.1:0").await?);
+        let ips = vec![hung.local_addr()?, working.local_addr()?];
+        let _server = tokio::spawn(async move {
+            let (mut socket, _) = working.accept().await?;
+            socket.write_all(b"+PONG\r\n").await.map(|()| socket)
+        });
+        let address = Address::parse("redis://").map_err(std::io::Error::other)?;
+        let ping = async |mut connection: Connection| connection.query::<String>(cmd("PING")).await;
+        assert_eq!(within(20_000, Connection::open_any(&address, "name", ips, &ping)).await?, "PONG");
+        Ok(())
     }
 }

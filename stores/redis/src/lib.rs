@@ -6,10 +6,13 @@
 
 mod address;
 mod attempts;
+mod backoff;
 mod call;
 mod clear;
 mod connection;
 mod counts;
+mod eviction;
+mod info;
 mod link;
 mod login;
 mod lookup;

@@ -1,4 +1,4 @@
-//! Credentials. Files are reread for each connection, so a password can be rotated.
+//! Credentials. Files are reread for each `AUTH`, so a password can be rotated.
 
 use redis::{Cmd, cmd};
 use std::{fs, io};

@@ -4,11 +4,16 @@ use crate::address::{Address, Kind, Node};
 use crate::attempts::{first_success, lifetime_ms, within};
 use crate::connection::Connection;
 use redis::{Value, cmd, from_redis_value_ref};
+use std::collections::HashMap;
+use std::fmt::Display;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::sleep;
+
+/// How a cluster that prefers host names refers to a node without one. Only `CLUSTER SLOTS` also has its IP address.
+pub(crate) const UNKNOWN_HOST: &str = "?";
 
 pub(crate) struct Topology {
     /// The first slot of each range, ascending, and its primary. Never empty.
@@ -29,28 +34,43 @@ pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>) -> io::Resu
 }
 
 async fn query(address: &Address, node: &Node) -> io::Result<Topology> {
-    let topology = match &address.kind {
+    match &address.kind {
         Kind::Server => Ok(Topology::of_one(address, node.clone())),
-        Kind::Sentinel(service) => query_sentinel(address, node, service).await,
-        Kind::Cluster => query_cluster(address, node).await,
-    };
-    topology.map_err(|error| io::Error::new(error.kind(), format!("{node}: {error}")))
+        Kind::Sentinel(service) => {
+            let topology = Connection::query_sentinel(address, node, |sentinel| primary(address, service, sentinel));
+            topology.await.map_err(|error| prefixed(&format_args!("Sentinel {node}"), &error))
+        }
+        Kind::Cluster => {
+            let topology = Connection::query_server(address, node, |connection| slots(address, node, connection));
+            topology.await.map_err(|error| prefixed(node, &error))
+        }
+    }
 }
 
-async fn query_sentinel(address: &Address, node: &Node, service: &str) -> io::Result<Topology> {
+fn prefixed(source: &dyn Display, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{source}: {error}"))
+}
+
+/// Returns the primary that a Sentinel names, once that server has confirmed its role. The Sentinel may be stale.
+async fn primary(address: &Address, service: &str, mut sentinel: Connection) -> io::Result<Topology> {
     let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(service).take();
-    let primary: Option<(String, u16)> = Connection::to_sentinel(address, node).await?.query(request).await?;
+    let primary: Option<(String, u16)> = sentinel.query(request).await?;
     let (host, port) = primary.ok_or_else(|| io::Error::other(format!("the Sentinel knows no service {service:?}")))?;
-    Ok(Topology::of_one(address, Node::Tcp(host, port)))
+    let primary = Node::Tcp(host, port);
+    let confirmed = Connection::to_server(address, &primary).await;
+    confirmed.map_err(|error| prefixed(&format_args!("primary {primary}"), &error))?;
+    Ok(Topology::of_one(address, primary))
 }
 
-async fn query_cluster(address: &Address, node: &Node) -> io::Result<Topology> {
-    let request = cmd("CLUSTER").arg("SLOTS").take();
-    let ranges: Vec<Value> = Connection::to_server(address, node).await?.query(request).await?;
+async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io::Result<Topology> {
+    let ranges: Vec<Value> = connection.query(cmd("CLUSTER").arg("SLOTS").take()).await?;
     let named = |entry: &Value| {
-        let [host, port, ..] = entry.as_sequence()? else { return None };
-        let host: Option<String> = from_redis_value_ref(host).ok()?;
-        Some(node.neighbor(&host.unwrap_or_default(), from_redis_value_ref(port).ok()?))
+        let [host, port, rest @ ..] = entry.as_sequence()? else { return None };
+        let mut host = from_redis_value_ref::<Option<String>>(host).ok()?.unwrap_or_default();
+        if host == UNKNOWN_HOST {
+            host = from_redis_value_ref::<HashMap<String, String>>(rest.get(1)?).ok()?.remove("ip")?;
+        }
+        Some(node.neighbor(&host, from_redis_value_ref(port).ok()?))
     };
     let mut topology = Topology { primaries: Vec::new(), discovery_nodes: address.nodes.clone() };
     for range in &ranges {
@@ -81,10 +101,11 @@ pub(crate) async fn watch(
     events: UnboundedSender<SentinelEvent>,
 ) {
     loop {
-        let connected = within(lifetime_ms(0), Connection::to_sentinel(&address, &address.nodes[index])).await;
-        if let Ok(mut sentinel) = connected {
-            let mut response =
-                sentinel.query(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
+        let subscribed = Connection::query_sentinel(&address, &address.nodes[index], async |mut sentinel| {
+            let response = sentinel.query(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
+            Ok((sentinel, response))
+        });
+        if let Ok((mut sentinel, mut response)) = within(lifetime_ms(0), subscribed).await {
             // Also after an error, so that a user without permission to subscribe polls once a second.
             let _ = events.send(SentinelEvent::Gap);
             while let Ok(message) = response {

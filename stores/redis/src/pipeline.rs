@@ -6,8 +6,9 @@ use crate::address::{Address, Kind, Node};
 use crate::attempts::reconnect_after_ms;
 use crate::call::{Redirect, RedisCall, fail};
 use crate::connection::{Connection, error_text};
+use crate::lookup::UNKNOWN_HOST;
 use ratelimit_core::driver::Health;
-use ratelimit_redis_script::errors::{UNEXPECTED_REPLY, is_forbidden, is_out_of_memory, is_unknown_script};
+use ratelimit_redis_script::errors::{UNEXPECTED_REPLY, is_exhausted, is_forbidden, is_unknown_script};
 use ratelimit_redis_script::{DECISION_BYTES, Verb};
 use ratelimit_shared::{StoreError, now_ms};
 use redis::{Cmd, Value, cmd};
@@ -27,6 +28,8 @@ const BATCH: usize = 512;
 const MAX_RETRIES: u8 = 6;
 /// Error replies cause at most one reconnect in this interval.
 const ERRORS_MS: u64 = 1_000;
+/// How often a connection in use rereads its password file.
+const PASSWORD_MS: u64 = 1_000;
 
 /// A command in flight.
 struct Sent {
@@ -67,6 +70,9 @@ pub(crate) struct Pipeline {
     errors_since_ms: Option<u64>,
     /// Whether error replies call for a reconnect.
     is_stale: bool,
+    /// The last reply, if it said that the server is exhausted. It also explains the loss of the connection.
+    exhaustion: Option<String>,
+    password_read_ms: u64,
 }
 
 impl Pipeline {
@@ -86,6 +92,8 @@ impl Pipeline {
             stalled_since_ms: 0,
             errors_since_ms: None,
             is_stale: false,
+            exhaustion: None,
+            password_read_ms: now_ms(),
         }
     }
 
@@ -104,7 +112,11 @@ impl Pipeline {
 
     /// Returns whether a loss now means that the server did not accept the connection.
     pub(crate) fn is_unproven(&self) -> bool {
-        !self.has_responded && self.is_young()
+        (!self.has_responded && self.is_young()) || self.exhaustion.is_some()
+    }
+
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.has_responded && self.exhaustion.is_none()
     }
 
     fn is_young(&self) -> bool {
@@ -134,7 +146,8 @@ impl Pipeline {
         if self.is_idle() {
             self.requeue_unexecuted(waiting);
         }
-        if !waiting.is_empty() && self.has_room() {
+        if self.accepts_next(waiting) {
+            self.renew_password();
             for calls in join(waiting, self.peer.address.joins_keys) {
                 self.add_calls(calls);
             }
@@ -149,14 +162,36 @@ impl Pipeline {
                 Poll::Pending => return Ok(()),
             }
         }
-        if self.connection.writer.as_mut().poll_flush(context)?.is_ready() && !waiting.is_empty() && self.has_room() {
+        if self.connection.writer.as_mut().poll_flush(context)?.is_ready() && self.accepts_next(waiting) {
             context.waker().wake_by_ref();
         }
         Ok(())
     }
 
-    fn has_room(&self) -> bool {
-        self.unwritten.is_empty() && self.bytes < MAX_BYTES && self.returned.is_empty() && !self.is_stale
+    /// Returns whether there is a call that can be written now.
+    fn accepts_next(&self, waiting: &VecDeque<RedisCall>) -> bool {
+        let has_room = self.unwritten.is_empty() && self.bytes < MAX_BYTES && self.returned.is_empty();
+        // After a timeout the socket may be dead while the server works. A probe waits until the connection has replied
+        // or is replaced.
+        let is_suspect =
+            |next: &RedisCall| !self.is_idle() && self.peer.health.skipped(next.deadline_ms, now_ms()).is_some();
+        has_room && !self.is_stale && waiting.front().is_some_and(|next| !is_suspect(next))
+    }
+
+    /// Sends `AUTH` again if the password file has changed. Some services close a connection when its token expires.
+    fn renew_password(&mut self) {
+        let login = &self.peer.address.login;
+        if login.file.is_none() || now_ms() < self.password_read_ms + PASSWORD_MS {
+            return;
+        }
+        self.password_read_ms = now_ms();
+        // While the file cannot be read, the connection keeps its login.
+        if let Ok(Some(auth)) = login.command()
+            && self.connection.auth.as_ref().map(Cmd::get_packed_command) != Some(auth.get_packed_command())
+        {
+            self.add(&auth, Vec::new());
+            self.connection.auth = Some(auth);
+        }
     }
 
     fn add_calls(&mut self, calls: Vec<RedisCall>) {
@@ -192,14 +227,20 @@ impl Pipeline {
 
     /// Delivers the replies that have arrived. Calls that belong to another node go to `redirected`.
     pub(crate) fn read(&mut self, context: &mut Context<'_>, redirected: &mut Vec<RedisCall>) -> io::Result<()> {
-        while let Poll::Ready(response) = self.connection.poll_response(context)? {
+        while let Poll::Ready(response) = self.connection.poll_response(context) {
+            let response = response.map_err(|error| self.exhaustion.clone().map_or(error, io::Error::other))?;
             let error = if let Value::ServerError(error) = &response { Some(error_text(error)) } else { None };
+            self.exhaustion = error.clone().filter(|error| is_exhausted(error));
             let Some(Sent { calls, bytes, .. }) = self.sent.pop_front() else {
                 return Err(io::Error::other(error.unwrap_or_else(|| "an answer came without a command".to_owned())));
             };
             (self.bytes, self.has_responded, self.stalled_since_ms) = (self.bytes - bytes, true, now_ms());
             self.peer.health.answered(self.stalled_since_ms, !self.is_idle());
-            let Some(first) = calls.first() else { continue };
+            let Some(first) = calls.first() else {
+                // The server may learn a rotated password later than the file has it, so it is sent again.
+                self.connection.auth.take_if(|_| error.is_some());
+                continue;
+            };
             if let Some(error) = error {
                 self.handle_error_reply(calls, &error, redirected);
             } else if let Value::BulkString(response) = response
@@ -220,8 +261,8 @@ impl Pipeline {
     /// Handles an error reply. Redis 6 wraps errors from a script's commands in a message of its own.
     fn handle_error_reply(&mut self, calls: Vec<RedisCall>, error: &str, redirected: &mut Vec<RedisCall>) {
         let RedisCall { script, retries, .. } = &calls[0];
-        if is_out_of_memory(error) {
-            return fail(calls, &StoreError::busy(error));
+        if self.exhaustion.is_some() {
+            return fail(calls, &StoreError::exhausted(error));
         } else if *retries >= MAX_RETRIES {
             return self.end_with_error(calls, error);
         } else if let Some(redirect) = redirect(error, &self.peer.node) {
@@ -229,7 +270,9 @@ impl Pipeline {
                 let advice = "the server is part of a cluster; write redis+cluster://, or rediss+cluster:// for TLS";
                 return self.end_with_error(calls, &format!("{error}: {advice}"));
             }
-            return redirected.extend(calls.into_iter().map(|call| call.returned(Some(Box::new(redirect.clone())))));
+            let is_known = !matches!(&redirect.node, Node::Tcp(host, _) if host == UNKNOWN_HOST);
+            let redirect = is_known.then(|| Box::new(redirect));
+            return redirected.extend(calls.into_iter().map(|call| call.returned(redirect.clone())));
         } else if is_unknown_script(error) {
             self.loaded.remove(&script.hash);
         } else if is_forbidden(error, "'evalsha'") {

@@ -2,6 +2,7 @@
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::Attempts;
+use crate::backoff::Backoff;
 use crate::call::{RedisCall, fail, fail_expired};
 use crate::lookup::{SentinelEvent, Topology, look_up, watch};
 use crate::pipeline::Peer;
@@ -18,12 +19,14 @@ use std::time::Duration;
 use std::{io, mem};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, interval_at};
 
 /// How often stalls and deadlines are checked while calls are in flight.
 const TICK: Duration = Duration::from_millis(25);
 /// The minimum interval between two lookups, once the servers are known.
 const LOOKUP_PAUSE_MS: u64 = 100;
+/// How often the slots of a cluster are refreshed. Nothing else tells an idle process of a failover.
+const REFRESH: Duration = Duration::from_secs(10);
 
 /// Which server has which keys.
 pub(crate) struct Routes {
@@ -56,7 +59,9 @@ pub(crate) struct Router {
     servers: Vec<Server>,
     hints: RoutingHints,
     lookups: Attempts<Topology>,
+    lookup_backoff: Backoff,
     needs_lookup: bool,
+    refreshes: Interval,
     /// The index of the discovery node to query first.
     discovery_index: usize,
     events: UnboundedReceiver<SentinelEvent>,
@@ -78,6 +83,8 @@ impl Router {
         }
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut refreshes = interval_at(Instant::now() + REFRESH, REFRESH);
+        refreshes.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Router {
             address,
             routes,
@@ -85,7 +92,9 @@ impl Router {
             servers: Vec::new(),
             hints: RoutingHints::default(),
             lookups: Attempts::new(),
+            lookup_backoff: Backoff::default(),
             needs_lookup: false,
+            refreshes,
             discovery_index: 0,
             events,
             _watchers: watchers,
@@ -159,6 +168,10 @@ impl Router {
 
     /// Refreshes the topology whenever there is a sign that it has changed.
     fn follow_servers(&mut self, context: &mut Context<'_>) {
+        while self.address.kind == Kind::Cluster && self.refreshes.poll_tick(context).is_ready() {
+            self.needs_lookup = true;
+        }
+        self.hints.unrouted.extend(self.hints.redirected.extract_if(.., |call| call.redirect.is_none()));
         let redirected = mem::take(&mut self.hints.redirected);
         let has_moved = redirected.iter().flat_map(|call| &call.redirect).any(|redirect| !redirect.is_asking);
         if (mem::take(&mut self.hints.has_connection_fault) || has_moved) && !self.needs_lookup {
@@ -190,7 +203,9 @@ impl Router {
     fn start_lookup(&mut self) {
         let routes = self.routes.load();
         let deadline_ms = self.hints.unrouted.back().map_or(0, |call| call.deadline_ms);
-        if self.lookups.is_due(if routes.ranges.is_empty() { 0 } else { LOOKUP_PAUSE_MS }, deadline_ms) {
+        if let Some(rejection) = self.lookup_backoff.rejection() {
+            fail(self.hints.unrouted.drain(..), rejection);
+        } else if self.lookups.is_due(if routes.ranges.is_empty() { 0 } else { LOOKUP_PAUSE_MS }, deadline_ms) {
             let mut nodes = routes.discovery_nodes.clone();
             nodes.rotate_left(self.discovery_index % routes.discovery_nodes.len());
             routes.search.asked(now_ms());
@@ -214,7 +229,12 @@ impl Router {
 
     /// The known servers stay in use.
     fn lookup_failed(&mut self, error: &io::Error) {
-        self.routes.load().search.failed(now_ms(), error);
+        let search = &self.routes.load().search;
+        if let Some(rejection) = self.lookup_backoff.start_if_exhausted(&error.to_string()) {
+            search.answered(now_ms(), false);
+            return fail(self.hints.unrouted.drain(..), &rejection);
+        }
+        search.failed(now_ms(), error);
         if error.kind() != io::ErrorKind::TimedOut {
             fail(self.hints.unrouted.drain(..), &StoreError::new(error));
         }

@@ -2,22 +2,24 @@
 
 use crate::address::Kind;
 use crate::attempts::{Attempts, lifetime_ms, timeout_error};
-use crate::call::{RedisCall, fail_expired};
+use crate::backoff::Backoff;
+use crate::call::{RedisCall, fail, fail_expired};
 use crate::connection::Connection;
+use crate::eviction::warn_if_evicting;
 use crate::pipeline::{Peer, Pipeline};
 use crate::tls::HEALTH;
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
-use std::io;
 use std::sync::Arc;
 use std::task::Context;
+use std::{io, mem};
 
 /// Signs that keys may be on another server now.
 #[derive(Default)]
 pub(crate) struct RoutingHints {
     /// A connection has failed or was replaced.
     pub(crate) has_connection_fault: bool,
-    /// Calls that got a `MOVED` or `ASK` reply.
+    /// Calls that got a `MOVED` or `ASK` reply. One without a `redirect` was not told the host.
     pub(crate) redirected: Vec<RedisCall>,
     /// Calls that wait until the servers are looked up.
     pub(crate) unrouted: VecDeque<RedisCall>,
@@ -35,11 +37,21 @@ pub(crate) struct Server {
     connecting: Attempts<Connection>,
     current: Option<Pipeline>,
     retired: Vec<Retired>,
+    backoff: Backoff,
+    has_checked_eviction: bool,
 }
 
 impl Server {
     pub(crate) fn new(peer: Arc<Peer>) -> Server {
-        Server { peer, waiting: VecDeque::new(), connecting: Attempts::new(), current: None, retired: Vec::new() }
+        Server {
+            peer,
+            waiting: VecDeque::new(),
+            connecting: Attempts::new(),
+            current: None,
+            retired: Vec::new(),
+            backoff: Backoff::default(),
+            has_checked_eviction: false,
+        }
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -63,13 +75,21 @@ impl Server {
         let Some(pipeline) = &mut self.current else { return };
         // Reading comes first, so that nothing is written to a socket that the server has closed.
         let result = pipeline.read(context, &mut hints.redirected);
-        let result = result.and_then(|()| pipeline.write(context, &mut self.waiting));
+        if result.is_ok() {
+            // A failed write is followed by a failed read, and before that by the reason that the server gave.
+            let _ = pipeline.write(context, &mut self.waiting);
+        }
+        if pipeline.is_accepted() && !mem::replace(&mut self.has_checked_eviction, true) {
+            tokio::spawn(warn_if_evicting(self.peer.clone()));
+        }
         let Some(mut pipeline) = self.current.take_if(|pipeline| result.is_err() || pipeline.is_stale()) else {
             return;
         };
         pipeline.requeue_unexecuted(&mut self.waiting);
+        // Sentinels close the connections of a server whose role they change.
+        hints.has_connection_fault = true;
         match result {
-            Ok(()) => hints.has_connection_fault = true,
+            Ok(()) => {}
             Err(error) if pipeline.is_unproven() => pipeline.fail(&self.not_connected(&error, hints)),
             // Servers close idle connections. That is no failure.
             Err(_) if pipeline.is_idle() => {}
@@ -95,6 +115,9 @@ impl Server {
     }
 
     fn connect(&mut self, context: &mut Context<'_>, hints: &mut RoutingHints) {
+        if let Some(rejection) = self.backoff.rejection() {
+            fail(self.waiting.drain(..), rejection);
+        }
         if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
             hints.has_connection_fault |= self.connecting.is_running();
             self.peer.health.asked(now_ms());
@@ -111,6 +134,11 @@ impl Server {
     }
 
     fn not_connected(&mut self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
+        if let Some(rejection) = self.backoff.start_if_exhausted(&self.describe(cause)) {
+            self.peer.health.answered(now_ms(), false);
+            fail(self.waiting.drain(..), &rejection);
+            return rejection;
+        }
         let error = self.report(cause, hints);
         // After a timeout, the waiting calls are younger than the attempt and have their own deadlines.
         if cause.kind() != io::ErrorKind::TimedOut {
@@ -126,12 +154,16 @@ impl Server {
     }
 
     fn report(&self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
-        let error = match self.peer.address.kind {
-            Kind::Server => StoreError::new(cause),
-            Kind::Sentinel(_) | Kind::Cluster => StoreError::new(format!("{}: {cause}", self.peer.node)),
-        };
+        let error = StoreError::new(self.describe(cause));
         self.peer.health.failed(now_ms(), &error);
         hints.has_connection_fault = true;
         error
+    }
+
+    fn describe(&self, cause: &io::Error) -> String {
+        match self.peer.address.kind {
+            Kind::Server => cause.to_string(),
+            Kind::Sentinel(_) | Kind::Cluster => format!("{}: {cause}", self.peer.node),
+        }
     }
 }

@@ -120,6 +120,13 @@ impl StoreError {
         StoreError(Failure::Busy(reason.to_string()))
     }
 
+    /// Reports that the store's memory, connections or quota are exhausted. Unlike after [`busy`](StoreError::busy),
+    /// waiting calls do not wait for the store.
+    #[doc(hidden)]
+    pub fn exhausted(reason: impl fmt::Display) -> StoreError {
+        StoreError(Failure::Exhausted(reason.to_string()))
+    }
+
     /// Reports that the deadline passed before the call was sent. The limiter determines whether the store is busy or
     /// has timed out.
     #[doc(hidden)]

@@ -14,14 +14,25 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             (it.process, it.limit) == (warning.process, warning.limit) && it.text.ends_with("works again")
         };
         let is_late = warning.at.ms >= history.scenario.healed_ms + RECOVERY_MS;
+        // The final checks write nothing if the store is full, or other processes have used up their keys.
+        let has_written = |shard| {
+            history.deliveries().any(|made| {
+                let is_final = made.call.started.ms >= history.scenario.healed_ms + RECOVERY_MS;
+                let place = (made.slot.process, made.slot.limit, history.scenario.shard(Some(made.slot.key)));
+                is_final && made.decision.is_allowed() && place == (warning.process, warning.limit, shard)
+            })
+        };
         // Durable Objects have a breaker for `clear` alone, and the final checks do not reach it.
         let is_reported = is_late || history.warnings[index..].iter().any(is_recovery);
         violations.require(
-            is_reported || history.scenario.store == StoreKind::Objects,
+            is_reported
+                || history.scenario.store == StoreKind::Objects
+                || !(0..history.scenario.shards).all(has_written),
             &history.calls[0],
             "9 visibility: the recovery is reported",
         );
     }
+    check_recoveries(history, violations);
     for call in history.calls.iter().filter(|call| matches!(call.result, Some(Ok(_)))) {
         let made: Vec<_> = history.deliveries_of(call).map(|made| made.decision).collect();
         let received = (made.len() as u64, made.iter().filter(|decision| decision.degraded).count() as u64);
@@ -66,6 +77,31 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             let is_named = is_named(history, [request.process, request.limit], request.sent, words);
             violations.require(is_named, call, &format!("9 visibility: a warning says \"{words}\""));
         }
+    }
+}
+
+/// A read-only store still serves peeks and denials, so they do not end the warning about a failed check.
+fn check_recoveries(history: &History<'_>, violations: &mut Violations) {
+    for (index, recovery) in history.warnings.iter().enumerate().filter(|(_, it)| it.text.ends_with("works again")) {
+        let is_own = |process, limit| (process, limit) == (recovery.process, recovery.limit);
+        let mut earlier = history.warnings[..index].iter().filter(|it| is_own(it.process, it.limit));
+        let Some(failure) = earlier.rfind(|it| it.text.contains("cannot be used")) else { continue };
+        let own = || history.requests.iter().filter(|it| is_own(it.process, it.limit));
+        let since = || own().filter(|it| (failure.at..recovery.at).contains(&it.read));
+        let has_failed = |it: &Request| {
+            it.is_check()
+                && !it.is_late
+                && matches!(it.result, Some(Err(Failure::Error(_))))
+                && !history.calls[it.call].is(&[Verb::Ready])
+        };
+        let has_written = |it: &Request| match (it.operation, &it.result) {
+            (Operation::Decide { take, .. }, Some(Ok(reply))) => take && reply.decision().is_allowed(),
+            (Operation::Charge { .. } | Operation::Block { .. }, Some(Ok(_))) => true,
+            _ => false,
+        };
+        let is_proven =
+            history.scenario.store == StoreKind::File || !since().any(has_failed) || since().any(has_written);
+        violations.require(is_proven, &history.calls[0], "9 visibility: only a write shows recovery from a failed one");
     }
 }
 
@@ -116,7 +152,9 @@ fn was_unanswered(history: &History<'_>, call: &CallRecord) -> bool {
             .iter()
             .filter(|it| (it.process, it.limit) == (slot.process, slot.limit) && it.read < call.ended)
     };
-    let has_failed = |it: &Request| matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_)))) && !it.is_late;
+    let has_failed = |it: &Request| {
+        matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_) | Failure::Exhausted(_)))) && !it.is_late
+    };
     let is_try = |it: &&Request| {
         it.slot() == Some(slot)
             && it.is_check()

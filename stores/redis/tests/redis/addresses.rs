@@ -1,7 +1,7 @@
 //! Each form of address reaches its server.
 
 use crate::server::Server;
-use crate::{open, take};
+use crate::{open, take, until};
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
 use std::sync::Mutex;
@@ -39,6 +39,29 @@ async fn the_documented_rights_are_enough() {
     assert_eq!(server.number("db2:keys="), 1);
     counts.clear().await.unwrap();
     assert_eq!((server.number("db2:keys="), server.run("ACL LOG").as_str()), (0, "*0"));
+}
+
+#[tokio::test]
+async fn a_renewed_password_is_sent_on_the_open_connection() {
+    let (server, file) = (Server::start("redis-server", &[]), tempfile::NamedTempFile::new().unwrap());
+    server.run("ACL SETUSER ada on >first ~* +@all");
+    std::fs::write(&file, "first").unwrap();
+    let url = format!("redis://ada@127.0.0.1:{}?password_file={}", server.port, file.path().display());
+    let counts = open(&url, "renewed", "100000/360d");
+    let until_logins = async |count| {
+        let has_logins = async || take(&counts, "ada").await.map(|_| server.number("cmdstat_auth:calls=") >= count);
+        until("AUTH is sent", async || has_logins().await.unwrap()).await;
+    };
+    // One connection is for the eviction policy.
+    until_logins(2).await;
+    // The server rejects the new password at first. No call fails meanwhile.
+    std::fs::write(&file, "second").unwrap();
+    until_logins(3).await;
+    server.run("ACL SETUSER ada >second");
+    until_logins(server.number("errorstat_WRONGPASS:count=") + 3).await;
+    tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
+    take(&counts, "ada").await.unwrap();
+    assert_eq!(server.number("cmdstat_auth:calls=") - server.number("errorstat_WRONGPASS:count="), 3);
 }
 
 #[tokio::test]

@@ -81,6 +81,40 @@ async fn a_key_keeps_its_count_while_its_slot_moves() {
     assert!(error.starts_with("MOVED") && error.contains("write redis+cluster://"), "{error}");
 }
 
+/// Assigns the empty slot of `FIRST` to the second node.
+fn move_slot(nodes: &[Server]) {
+    nodes[1].run("CLUSTER BUMPEPOCH");
+    for node in [&nodes[1], &nodes[0], &nodes[2]] {
+        assert_eq!(node.run(&format!("CLUSTER SETSLOT {SLOT} NODE {}", last_line(&nodes[1], "CLUSTER MYID"))), "+OK");
+    }
+}
+
+#[tokio::test]
+async fn an_idle_client_learns_that_a_slot_has_moved() {
+    let nodes = start_cluster("redis-server", 3).await;
+    let counts = open(&url(&nodes[0]), "idle", "100/360d");
+    assert_eq!(take(&counts, THIRD).await, Ok(99));
+    move_slot(&nodes);
+    let lookups = || nodes.iter().map(|node| node.number("cmdstat_cluster|slots:calls=")).sum::<u64>();
+    let before = lookups();
+    until("the slots are refreshed", async || lookups() > before).await;
+    assert_eq!((take(&counts, THIRD).await, take(&counts, FIRST).await), (Ok(98), Ok(99)));
+    assert_eq!(nodes[0].number("errorstat_MOVED:count="), 0);
+}
+
+#[tokio::test]
+async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
+    let nodes = start_cluster("redis-server", 3).await;
+    for node in &nodes {
+        node.run("CONFIG SET cluster-preferred-endpoint-type hostname");
+    }
+    let counts = open(&url(&nodes[0]), "unnamed", "100/360d");
+    assert_eq!(take(&counts, THIRD).await, Ok(99));
+    move_slot(&nodes);
+    assert!(nodes[0].run(&format!("GET {FIRST}")).contains(" ?:"));
+    assert_eq!((take(&counts, FIRST).await, nodes[1].number("db0:keys=")), (Ok(99), 1));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hung_valkey_primary_concerns_only_its_keys_until_it_is_replaced() {
     let nodes = start_cluster(&valkey(), 4).await;

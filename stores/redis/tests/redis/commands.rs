@@ -84,7 +84,7 @@ async fn a_full_server_is_busy_and_still_refuses() {
     server.run("CONFIG SET maxmemory 1");
     let [new, used] = ["eve", "ada"].map(|key| counts.decide(key.as_key(), None, 1, true));
     let error = new.await.unwrap_err();
-    assert_eq!(error, StoreError::busy(&error));
+    assert_eq!(error, StoreError::exhausted(&error));
     assert!(!used.await.unwrap().is_allowed());
     assert_eq!(counts.reset("ada".as_key()).await, Ok(true));
 }

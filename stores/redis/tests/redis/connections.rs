@@ -83,7 +83,9 @@ async fn connecting_goes_on_without_its_caller() {
     server.signal("CONT");
     server.wait_for("CLIENT LIST", "db=1").await;
     sleep(Duration::from_millis(50)).await;
-    assert_eq!((take(&counts, "ada").await, network.connections()), (Ok(99), 1));
+    assert_eq!(take(&counts, "ada").await, Ok(99));
+    until("the eviction policy is read", async || network.connections() > 1).await;
+    assert_eq!(network.connections(), 2);
 }
 
 #[tokio::test]

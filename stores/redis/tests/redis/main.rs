@@ -7,6 +7,7 @@ mod client;
 mod cluster;
 mod commands;
 mod connections;
+mod exhaustion;
 mod faults;
 mod format;
 mod network;

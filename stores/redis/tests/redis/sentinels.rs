@@ -54,6 +54,17 @@ async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
     assert_eq!(limiter.check("ada").await.remaining, 98, "it has the count, and needs no Sentinel");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn sentinels_that_name_a_replica_or_a_hung_server_are_passed_over() {
+    let [primary, hung] = [(); 2].map(|()| Server::start("redis-server", &[]));
+    let replica = Server::start("redis-server", &["--replicaof", "127.0.0.1", &free_port().to_string()]);
+    let sentinels = [&replica, &hung, &primary].map(|server| Server::start_sentinel("redis-server", server));
+    hung.signal("STOP");
+    let nodes = sentinels.each_ref().map(|sentinel| format!("127.0.0.1:{}", sentinel.port)).join(",");
+    assert_eq!(take(&open(&format!("redis+sentinel://{nodes}/main"), "n", "100/360d"), "ada").await, Ok(99));
+    assert_eq!(primary.number("db0:keys="), 1);
+}
+
 #[tokio::test]
 async fn an_unknown_service_is_named() {
     let primary = Server::start("redis-server", &[]);

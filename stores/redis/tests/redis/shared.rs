@@ -5,6 +5,8 @@ use crate::server::Server;
 use crate::{limiter, policies, until};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{OnStoreError, SharedOptions};
+use std::sync::mpsc;
+use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn late_permits_of_refused_calls_are_given_back() {
@@ -32,4 +34,37 @@ async fn a_hung_server_is_left_when_its_address_leads_to_another() {
     assert!(limiter.check("ada").await.degraded);
     network.lead_to(&new);
     until("the new server decides", async || !limiter.check("ada").await.degraded).await;
+}
+
+#[tokio::test]
+async fn a_probe_does_not_go_to_the_connection_that_has_timed_out() {
+    let server = Server::start("redis-server", &[]);
+    let network = Network::start(&server).await;
+    let limiter = limiter(&network.url(), "1000000/360d");
+    assert!(!limiter.check("ada").await.degraded);
+    for round in 1..=3 {
+        network.silence();
+        tokio::task::yield_now().await;
+        // The call is written a moment after it starts, so its deadline expires before the connection counts as stalled.
+        let (decision, ()) =
+            tokio::join!(limiter.check("ada"), async { std::thread::sleep(Duration::from_millis(30)) });
+        assert!(decision.degraded);
+        until("the server decides", async || !limiter.check("ada").await.degraded).await;
+        assert_eq!(network.lost_scripts(), round);
+    }
+}
+
+#[tokio::test]
+async fn only_a_write_shows_that_a_read_only_server_works_again() {
+    let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
+    let options = SharedOptions::new().on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
+    let limiter = options.open(&policies("1/360d"), "test", &Redis::new(&server.url()).unwrap()).unwrap();
+    assert!(limiter.check("eve").await.is_allowed());
+    server.run("CONFIG SET min-replicas-to-write 1");
+    assert!(limiter.check("ada").await.degraded);
+    assert!(!limiter.peek("ada").await.unwrap().degraded && !limiter.check("eve").await.degraded);
+    assert_eq!(Vec::from_iter(warnings.try_iter()), [false]);
+    server.run("CONFIG SET min-replicas-to-write 0");
+    assert!(!limiter.check("ada").await.degraded);
+    assert_eq!(Vec::from_iter(warnings.try_iter()), [true]);
 }

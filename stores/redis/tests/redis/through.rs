@@ -82,6 +82,23 @@ async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
 }
 
 #[tokio::test]
+async fn the_capacity_and_quota_errors_of_upstash_are_exhaustion() {
+    let server = Server::start("redis-server", &[]);
+    for (error, is_exhausted) in [
+        ("DB capacity quota exceeded", true),
+        ("max requests limit exceeded. Limit: 500000, Usage: 500000", true),
+        ("max daily request limit exceeded", true),
+        ("max concurrent connections exceeded", true),
+        ("max key size exceeded", false),
+    ] {
+        let mut client = TextClient::new([&server]);
+        client.change = Box::new(move |command| command[1] = format!("return redis.error_reply('ERR {error}')"));
+        let failure = take(&client.open("login", LIMIT), "ada").await.unwrap_err();
+        assert_eq!(matches!(failure, Failure::Exhausted(_)), is_exhausted, "{failure:?}");
+    }
+}
+
+#[tokio::test]
 async fn an_answer_of_another_form_is_an_error() {
     let server = Server::start("redis-server", &[]);
     for answer in ["OK", "ok 1 0 1 0 0", "ok 1 0 1 0 0 0 0", "ok 1 2 1 0 0 0"] {

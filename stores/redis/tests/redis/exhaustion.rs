@@ -1,0 +1,70 @@
+//! Servers that are up, but out of connections or blocked by a script. The local fallback keeps the limit.
+
+use crate::server::{Server, free_port};
+use crate::{limiter, until};
+use ratelimit_core::DecidedBy;
+use ratelimit_shared::Shared;
+use redis::{Connection, cmd};
+use std::io::Write;
+use std::net::TcpStream;
+use std::time::Duration;
+
+const LIMIT: &str = "sliding 5/day";
+
+/// Returns a connection that stays usable while the server rejects new ones.
+pub(crate) fn fill_client_slots(server: &Server) -> Connection {
+    let mut operator = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    cmd("CONFIG").arg(&["SET", "maxclients", "1"]).exec(&mut operator).unwrap();
+    operator
+}
+
+/// Asserts that the fallback decides a burst, further checks and a waiting call.
+pub(crate) async fn assert_limited_locally(limiter: &Shared) {
+    let mut decisions = limiter.check_many(&["ada"; 50], 1).await.unwrap();
+    for _ in 0..400 {
+        decisions.push(limiter.check("ada").await);
+    }
+    assert_eq!(decisions.iter().filter(|decision| decision.is_allowed()).count(), 5);
+    assert_eq!((limiter.stats().busy, limiter.stats().failed), (450, 0));
+    let waited = limiter.consume("eve", 1, Some(Duration::from_secs(5))).await.unwrap();
+    assert_eq!((waited.is_allowed(), waited.decided_by), (true, DecidedBy::Local));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
+    let bus = free_port().to_string();
+    for (scheme, login, options) in [
+        ("redis", "", &[][..]),
+        ("redis", "limits:password@", &[]),
+        ("redis+cluster", "", &["--cluster-enabled", "yes", "--cluster-port", &bus]),
+    ] {
+        let server = Server::start("redis-server", options);
+        server.add_documented_user();
+        server.run("CLUSTER ADDSLOTSRANGE 0 16383");
+        let mut operator = fill_client_slots(&server);
+        let limiter = limiter(&format!("{scheme}://{login}127.0.0.1:{}", server.port), LIMIT);
+        assert_limited_locally(&limiter).await;
+        cmd("CONFIG").arg(&["SET", "maxclients", "100"]).exec(&mut operator).unwrap();
+        let rejected = server.number("rejected_connections:");
+        assert!((1..100).contains(&rejected), "{scheme}: {rejected} connections");
+        until("the server decides", async || !limiter.check("bob").await.degraded).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_runs_an_endless_script_is_busy() {
+    let server = Server::start("redis-server", &["--lua-time-limit", "1"]);
+    // With a database, the login is rejected instead of the calls.
+    let limiters = ["", "/1"].map(|database| limiter(&(server.url() + database), LIMIT));
+    let mut other = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
+    other.write_all(b"EVAL \"while true do end\" 0\r\n").unwrap();
+    let mut operator = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    until("the script runs", async || cmd("PING").exec(&mut operator).is_err()).await;
+    for limiter in &limiters {
+        assert_limited_locally(limiter).await;
+    }
+    cmd("SCRIPT").arg("KILL").exec(&mut operator).unwrap();
+    for limiter in &limiters {
+        until("the server decides", async || !limiter.check("bob").await.degraded).await;
+    }
+}
