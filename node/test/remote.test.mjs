@@ -134,6 +134,15 @@ test("a store that refuses connections is counted as failed, and is not ready", 
   await assert.rejects(limiter.ready(0), { code: "not_ready", message: /"down"/ });
 });
 
+test("a server that evicts counters is reported", async (context) => {
+  const { url, server } = await startRedis();
+  context.after(() => server.kill("SIGKILL"));
+  await run("redis-cli", ["-u", url, "config", "set", "maxmemory", "1gb", "maxmemory-policy", "volatile-lru"]);
+  const warned = new Promise((resolve) => onWarning(resolve));
+  await shared("1/day", { name: "evicted", store: url }).check("ada");
+  assert.match((await warned).message, /volatile-lru, so it evicts counters and blocks/);
+});
+
 test("an address chooses the store, and equal limiters share their counts", async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "ratelimit-address-"));
   context.after(() => rmSync(folder, { recursive: true }));

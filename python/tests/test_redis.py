@@ -1,6 +1,7 @@
 """Limits that several processes share in a real Redis server."""
 
 import asyncio
+import re
 import subprocess
 import sys
 import threading
@@ -10,8 +11,9 @@ from typing import Any
 
 import pytest
 import trio
-from conftest import Redis
+from conftest import Redis, eventually
 from interpreter import said
+from redis import Redis as Client
 
 import ratelimit
 from ratelimit import SharedLimiter
@@ -116,6 +118,19 @@ def test_a_server_that_does_not_answer_is_not_waited_for(redis: Redis, caplog: p
         assert time.monotonic() - begun < 30
     assert (decision.allowed, decision.degraded) == (True, True)
     assert "no answer after 20 ms" in caplog.text
+
+
+def test_an_evicting_server_is_reported_once(redis: Redis, client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    settings = [("0", "allkeys-lru"), ("1gb", "noeviction"), ("1gb", "volatile-lru"), ("1gb", "volatile-ttl")]
+    with client.monitor() as monitor:
+        for database, (maxmemory, policy) in enumerate(settings, 1):
+            client.config_set("maxmemory", maxmemory, "maxmemory-policy", policy)
+            assert not ratelimit.shared("5/day", name="evicted", store=f"{redis.url}/{database}").check("ada").degraded
+            next(seen for seen in monitor.listen() if (seen["command"], seen["db"]) == ("INFO memory", database))
+    client.config_set("maxmemory", "0", "maxmemory-policy", "noeviction")
+    asyncio.run(eventually(lambda: "maxmemory-policy" in caplog.text))
+    time.sleep(0.1)
+    assert re.findall(r"has maxmemory-policy (\S+),", caplog.text) == ["volatile-lru"]
 
 
 def test_a_wrong_address_says_what_to_write() -> None:
