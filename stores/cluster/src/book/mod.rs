@@ -9,6 +9,7 @@ mod rule;
 mod share;
 mod slice;
 mod sum;
+mod sweep;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -26,11 +27,10 @@ pub(crate) use share::{Change, Share};
 #[cfg(test)]
 pub(crate) use share::{Part, State};
 pub(crate) use slice::Cursor;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
+#[cfg(test)]
+pub(crate) use sweep::SWEEP_ROWS;
 use table::Table;
-
-/// After this many keys, the remaining work moves to a later step, so that no step looks like a pause.
-const MAX_KEYS_PER_STEP: usize = 50_000;
 
 /// The space left in a message.
 #[derive(Debug)]
@@ -64,11 +64,14 @@ pub(crate) struct Books {
     pub(crate) is_partial: bool,
     /// Most keys of a limiter.
     max_identities: u64,
+    /// Whether a sweep is in progress, and the index of the limiter that had the last slice.
+    is_sweeping: bool,
+    swept_last: usize,
 }
 
 impl Books {
     pub(crate) fn new(max_identities: u64) -> Books {
-        Books { tables: IndexMap::new(), is_partial: false, max_identities }
+        Books { tables: IndexMap::new(), is_partial: false, max_identities, is_sweeping: false, swept_last: 0 }
     }
 
     fn table(&mut self, limit: &Limit) -> Result<&mut Table, Error> {
@@ -99,7 +102,9 @@ impl Books {
                 return Ok(Outcome::Cleared.into());
             }
         };
-        table.answer(key, Request { owner, action, view: view.as_ref(), now_ms })
+        let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms });
+        self.is_sweeping |= table.is_sweeping();
+        done
     }
 
     /// Adds what the leader granted to this process.
@@ -157,20 +162,14 @@ impl Books {
         }
     }
 
-    /// Forgets the books of some processes.
-    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
-        self.tables.values_mut().for_each(|table| table.retain(&keep));
+    /// Forgets the books of some processes. Returns the processes whose book was not empty.
+    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
+        self.tables.values_mut().flat_map(|table| table.retain(&keep)).collect()
     }
 
     /// Returns the processes that have a book.
     pub(crate) fn owners(&self) -> HashSet<NodeId> {
         self.tables.values().flat_map(Table::owners).collect()
-    }
-
-    /// Removes the keys of a limiter that have their full limit again; returns how many.
-    #[cfg(test)]
-    pub(crate) fn sweep(&mut self, limit: &Limit, now_ms: u64) -> usize {
-        self.table(limit).map_or(0, |table| table.sweep(now_ms))
     }
 
     #[cfg(test)]
@@ -183,36 +182,9 @@ impl Books {
         self.tables.values().map(Table::len).sum()
     }
 
-    /// Sweeps the limiters that are due, including idle ones. Returns the limiters that it swept.
-    pub(crate) fn sweep_all(&mut self, now_ms: u64) -> Vec<Limit> {
-        let is_due = |table: &Table| !table.has_own_time && table.next_sweep_ms <= now_ms;
-        let mut due: Vec<_> = self.tables.iter_mut().filter(|(_, table)| is_due(table)).collect();
-        due.sort_by_key(|(_, table)| table.next_sweep_ms);
-        let (mut swept, mut keys) = (Vec::new(), 0);
-        for (limit, table) in due {
-            keys += table.len();
-            table.is_partial = self.is_partial;
-            table.sweep_if_due(now_ms);
-            swept.push(limit.clone());
-            if keys >= MAX_KEYS_PER_STEP {
-                break;
-            }
-        }
-        swept
-    }
-
     /// Forgets limiters without keys.
     pub(crate) fn forget_empty(&mut self) {
         self.tables.retain(|_, table| table.has_own_time || table.len() > 0);
         self.tables.shrink_to(2 * self.tables.len());
-    }
-
-    /// Returns the keys of a limiter that sweeps removed, by the process that had a share.
-    pub(crate) fn take_removed(&mut self, limit: &Limit) -> HashMap<NodeId, Vec<StoredKey>> {
-        let mut removed = HashMap::<_, Vec<_>>::new();
-        for (key, owners) in self.tables.get_mut(limit).map(Table::take_removed).unwrap_or_default() {
-            owners.into_iter().for_each(|owner| removed.entry(owner).or_default().push(key.clone()));
-        }
-        removed
     }
 }

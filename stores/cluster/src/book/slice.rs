@@ -1,11 +1,14 @@
 //! Reads the books in chunks, while they keep changing.
 
+use super::Books;
 use super::row::Row;
-use super::{Books, MAX_KEYS_PER_STEP};
 use crate::call::{Limit, StoredKey};
 use crate::node::{Book, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// A search for backups continues in a later step after this many keys, so that no step looks like a pause.
+const MAX_KEYS_PER_STEP: usize = 50_000;
 
 /// What is left to read: the first `tables` limiters, and of the last of them the first `rows` keys.
 ///

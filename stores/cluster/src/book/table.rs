@@ -1,8 +1,9 @@
-//! The keys of one limiter, capped at `max_identities`, and the sweeps that remove idle ones.
+//! The keys of one limiter, capped at `max_identities`.
 
 use super::row::{Policies, Request, Row};
 use super::rule::Rule;
 use super::share::{Change, Share};
+use super::sweep::Sweeps;
 use super::{Done, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
@@ -10,32 +11,19 @@ use indexmap::IndexMap;
 use ratelimit_core::{Decision, Error, Kind, Policy};
 use std::collections::BTreeSet;
 
-/// Shortest and longest time between two sweeps.
-const MIN_INTERVAL_MS: u64 = 1_000;
-const MAX_INTERVAL_MS: u64 = 60_000;
-
 /// The keys of one limiter.
 #[derive(Debug)]
 pub(crate) struct Table {
     pub(super) policies: Policies,
     max_identities: u64,
     pub(super) rows: IndexMap<StoredKey, Row>,
-    /// The processes that had a share at the last sweep or since then.
+    /// The processes that had a share of a row when the last sweep visited it, or since then.
     pub(super) owners: BTreeSet<NodeId>,
     /// See `Books::is_partial`.
     pub(super) is_partial: bool,
-    /// When the next sweep is due; 0 before the first call.
-    pub(super) next_sweep_ms: u64,
-    /// The greatest time at which a sweep began. No decision is made at an earlier time.
-    swept_ms: u64,
-    /// A full table is not swept again for a new key before both times. They are the first end of a row, and one second
-    /// after the last such sweep; 0 before it.
-    full_until_ms: u64,
-    pause_until_ms: u64,
+    pub(super) sweeps: Sweeps,
     /// Whether a call supplied its own time. If so, only calls start sweeps.
     pub(crate) has_own_time: bool,
-    /// Keys that sweeps removed since `take_removed`, with the processes that had a share.
-    removed: Vec<(StoredKey, Vec<NodeId>)>,
 }
 
 impl Table {
@@ -52,12 +40,8 @@ impl Table {
             rows: IndexMap::new(),
             owners: BTreeSet::new(),
             is_partial: false,
-            next_sweep_ms: 0,
-            swept_ms: 0,
-            full_until_ms: 0,
-            pause_until_ms: 0,
+            sweeps: Sweeps::default(),
             has_own_time: false,
-            removed: Vec::new(),
         })
     }
 
@@ -78,7 +62,7 @@ impl Table {
         }
         self.owners.insert(request.owner);
         let mut new = Row::default();
-        let done = self.rows.get_mut(key).unwrap_or(&mut new).answer(&self.policies, request, self.swept_ms)?;
+        let done = self.rows.get_mut(key).unwrap_or(&mut new).answer(&self.policies, request, self.sweeps.began_ms)?;
         if !new.shares.is_empty() {
             self.rows.insert(key.clone(), new);
         }
@@ -91,9 +75,9 @@ impl Table {
 
     /// Refunds or releases permits, if the process has a share of the key.
     fn refund_or_release(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
-        self.full_until_ms = 0;
+        self.sweeps.full_until_ms = 0;
         match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
-            Some(row) => row.answer(&self.policies, request, self.swept_ms),
+            Some(row) => row.answer(&self.policies, request, self.sweeps.began_ms),
             None => Ok(Outcome::Refunded(0, Change::default()).into()),
         }
     }
@@ -108,7 +92,7 @@ impl Table {
 
     /// Subtracts a change that a process rolled back or refunded.
     pub(crate) fn subtract(&mut self, owner: NodeId, key: &StoredKey, change: &Change) {
-        self.full_until_ms = 0;
+        self.sweeps.full_until_ms = 0;
         if let Some(row) = self.rows.get_mut(key) {
             self.owners.insert(owner);
             row.share(owner, &self.policies).subtract(&self.policies.rules, change);
@@ -118,14 +102,14 @@ impl Table {
 
     /// Forgets a key; returns whether it was stored.
     pub(crate) fn reset(&mut self, key: &StoredKey) -> bool {
-        self.full_until_ms = 0;
+        self.sweeps.full_until_ms = 0;
         self.rows.swap_remove(key).is_some()
     }
 
     /// Forgets all keys and the times of sweeps.
     pub(crate) fn clear(&mut self) {
         self.rows.clear();
-        (self.next_sweep_ms, self.swept_ms, self.full_until_ms, self.pause_until_ms) = (0, 0, 0, 0);
+        self.sweeps = Sweeps::default();
     }
 
     /// Returns the shares of a process that fit in a message.
@@ -166,96 +150,36 @@ impl Table {
         }
     }
 
-    /// Forgets the shares of some processes.
-    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
+    /// Forgets the shares of some processes. Returns the processes that had any.
+    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
+        let mut forgotten = BTreeSet::new();
         if self.owners().all(&keep) {
-            return;
+            return forgotten;
         }
         self.owners.retain(|id| keep(*id));
+        self.sweeps.owners_left.retain(|id| keep(*id));
         self.rows.retain(|_, row| {
             let before = row.shares.len();
-            row.shares.retain(|(id, _)| keep(*id));
+            forgotten.extend(row.shares.extract_if(.., |(id, _)| !keep(*id)).map(|(id, _)| id));
             if row.shares.len() != before {
                 row.forget_sum();
             }
             !row.shares.is_empty()
         });
+        forgotten
     }
 
     /// Returns the processes that may have a share of any key.
     pub(crate) fn owners(&self) -> impl Iterator<Item = NodeId> {
-        self.owners.iter().copied()
-    }
-
-    /// Returns the keys that sweeps removed since the last call, with the processes that had a share.
-    pub(crate) fn take_removed(&mut self) -> Vec<(StoredKey, Vec<NodeId>)> {
-        std::mem::take(&mut self.removed)
+        self.owners.union(&self.sweeps.owners_left).copied()
     }
 
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 
-    fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.rows.len() as u64 >= self.max_identities
-    }
-
-    /// Removes the idle rows if a sweep is due.
-    pub(crate) fn sweep_if_due(&mut self, now_ms: u64) {
-        if now_ms < self.next_sweep_ms {
-            return;
-        }
-        if self.next_sweep_ms > 0 {
-            self.sweep(now_ms);
-        }
-        let (next, period) = (|interval| (now_ms / interval + 1) * interval, self.policies.records.period_ms());
-        let longest = period.max(MIN_INTERVAL_MS);
-        self.next_sweep_ms = next(longest).min(next(longest.min(MAX_INTERVAL_MS)));
-    }
-
-    /// Removes the idle rows, and returns how many.
-    pub(crate) fn sweep(&mut self, now_ms: u64) -> usize {
-        if self.is_partial {
-            return 0;
-        }
-        self.owners.clear();
-        self.swept_ms = self.swept_ms.max(now_ms);
-        let (swept_ms, policies, removed, before) = (self.swept_ms, &self.policies, &mut self.removed, self.rows.len());
-        self.rows.retain(|key, row| {
-            let stays = row.ends_at_ms(policies) > swept_ms;
-            let owners = row.shares.iter().map(|(id, _)| *id);
-            if stays {
-                self.owners.extend(owners);
-            } else {
-                removed.push((key.clone(), owners.collect()));
-            }
-            stays
-        });
-        before - self.rows.len()
-    }
-
-    /// Sweeps a full table for a new key, if a row may have ended; returns whether there is room now.
-    fn make_room(&mut self, now_ms: u64) -> bool {
-        if now_ms < self.room_at_ms() {
-            return false;
-        }
-        self.sweep(now_ms);
-        self.pause_until_ms = now_ms + MIN_INTERVAL_MS;
-        let ends = self.rows.values_mut().map(|row| row.ends_at_ms(&self.policies));
-        self.full_until_ms = ends.min().unwrap_or(0);
-        if self.is_full() {
-            return false;
-        }
-        self.full_until_ms = 0;
-        true
-    }
-
-    /// Returns the earliest time at which a new key in a full table starts a sweep.
-    fn room_at_ms(&self) -> u64 {
-        match self.pause_until_ms {
-            0 => 0,
-            pause => pause.max(self.full_until_ms),
-        }
     }
 
     fn saturated(&self, request: Request<'_>, cost: u32) -> Decision {

@@ -126,7 +126,7 @@ impl Node {
         }
     }
 
-    /// Removes idle keys, including those of limiters that are no longer called.
+    /// Removes a slice of the idle keys, including those of limiters that are no longer called.
     pub(super) fn sweep(&mut self) {
         for limit in self.books.sweep_all(self.now.unix_ms) {
             self.announce_removed(&limit);

@@ -25,6 +25,8 @@ use std::collections::BTreeMap;
 const PAUSE_MS: u64 = 500;
 /// Longest time between two steps while nothing happens.
 const TICK_MS: u64 = 200;
+/// Time between two slices of a sweep or of the backups, in which the leader serves calls and followers catch up.
+const SLICE_MS: u64 = 10;
 
 /// The time of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -184,6 +186,9 @@ impl Node {
             Input::Tick => {
                 self.drain_backlog();
                 self.spread_backups();
+                if self.books.is_sweeping() && self.decides_at_once() {
+                    self.sweep();
+                }
             }
             Input::Leave => self.leave(),
         }
@@ -196,8 +201,12 @@ impl Node {
 
     /// Returns the time in `mono_ms` at which the next [`Input::Tick`] is due.
     pub(crate) fn wake_at_ms(&self) -> u64 {
-        let has_work = !self.backlog.is_empty() && self.decides_at_once();
-        self.repeat_at_ms.min(self.now.mono_ms + if has_work { 0 } else { TICK_MS })
+        let wait_ms = match self.decides_at_once() {
+            true if !self.backlog.is_empty() => 0,
+            true if self.books.is_sweeping() || self.backups_from.is_some() => SLICE_MS,
+            _ => TICK_MS,
+        };
+        self.repeat_at_ms.min(self.now.mono_ms + wait_ms)
     }
 
     /// Returns whether calls have to wait for discovery, a leader change or the collection of counters.

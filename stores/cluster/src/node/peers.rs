@@ -44,6 +44,10 @@ impl Peer {
     fn is_lost(&self, now_ms: u64) -> bool {
         self.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
+
+    fn may_return(&self, now_ms: u64) -> bool {
+        self.is_lost(now_ms) && !self.has_ended
+    }
 }
 
 /// The other processes.
@@ -81,6 +85,11 @@ impl Peers {
         self.0.get(&id).is_some_and(|peer| peer.is_leaving && !peer.is_up)
     }
 
+    /// Returns whether a process is down and not expected to bring its book back.
+    pub(super) fn is_gone(&self, id: NodeId, now_ms: u64) -> bool {
+        self.0.get(&id).is_none_or(|peer| !peer.is_up && !peer.may_return(now_ms))
+    }
+
     pub(super) fn is_open(&self, id: NodeId) -> bool {
         self.0.get(&id).is_some_and(|peer| peer.is_open)
     }
@@ -95,7 +104,7 @@ impl Peers {
 
     /// Returns whether a process is missing that may only be paused or partitioned.
     pub(super) fn may_any_return(&self, now_ms: u64) -> bool {
-        self.0.values().any(|peer| peer.is_lost(now_ms) && !peer.has_ended)
+        self.0.values().any(|peer| peer.may_return(now_ms))
     }
 
     pub(super) fn set_closed(&mut self, id: NodeId) {

@@ -40,9 +40,15 @@ impl Node {
             self.send(follower, session, Body::End);
         }
         self.peers.start_session(self.is_leaving);
-        if !self.is_leaving {
-            let me = self.id;
-            self.books.retain(|owner| owner == me);
+        if self.is_leaving {
+            return;
+        }
+        let forgotten = self.books.retain(|owner| owner == self.id);
+        if forgotten.into_iter().any(|owner| self.peers.is_gone(owner, self.now.mono_ms)) {
+            log::warn!(
+                "ratelimit cluster: this process was paused or found an older leader, and dropped the counters of \
+                 members that have exited; their permits can be granted again"
+            );
         }
     }
 

@@ -8,6 +8,7 @@ mod rules;
 mod simulation;
 #[path = "../../../../../core/tests/subject/mod.rs"]
 mod subject;
+mod sweeps;
 mod vectors;
 
 use super::Message;

@@ -1,7 +1,7 @@
 //! Charges, blocks and views hold whoever decides, and older releases get none of their messages.
 
 use super::group::{Group, id};
-use super::rules::{key, later, limit, take};
+use super::rules::{key, later, limit, take, tick_on_time};
 use crate::book::SizeBudget;
 use crate::call::{Action, ClusterCall, Limit, Operation, Reply};
 use crate::node::{Input, Mode, Node};
@@ -204,6 +204,19 @@ fn a_backup_that_was_lost_with_its_connection_is_sent_again() {
         cut_off(&mut group, 2);
         assert!(next(&mut group, 2, &limit).1);
     }
+}
+
+#[test]
+fn a_new_process_gets_ten_thousand_blocks_in_half_a_second() {
+    let (mut group, limit) = (Group::new(1, 10_000), limit("5/hour"));
+    for number in 0..10_000 {
+        group.call(0, &limit, None, Operation::new(key(&number.to_string()), &[], BLOCK));
+    }
+    group.nodes.push(Node::new(id(1), 10_000, group.now));
+    [Input::KnowsQuotas, Input::Opened].into_iter().for_each(|input| tell(&mut group, 1, input));
+    group.run(usize::MAX);
+    tick_on_time(&mut group, 500);
+    assert_eq!(group.nodes[1].books.len(), 10_000);
 }
 
 #[test]

@@ -124,3 +124,13 @@ fn every_process_forgets_a_limiter_without_counts() {
     later(&mut group, 4_000);
     assert_eq!(limiters(&group), [0, 0]);
 }
+
+/// Runs the leader's ticks when it asks for them, for so long.
+pub(super) fn tick_on_time(group: &mut Group, ms: u64) {
+    let end_ms = group.now.mono_ms + ms;
+    while group.now.mono_ms < end_ms {
+        let wait_ms = group.nodes[0].wake_at_ms().clamp(group.now.mono_ms + 1, end_ms) - group.now.mono_ms;
+        group.now = Now { unix_ms: group.now.unix_ms + wait_ms, mono_ms: group.now.mono_ms + wait_ms };
+        (0..group.nodes.len()).for_each(|process| group.step(process, Input::Tick));
+    }
+}
