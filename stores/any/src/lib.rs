@@ -56,7 +56,7 @@ use process as system;
 pub use handle::Handle;
 pub use options::Options;
 #[cfg(feature = "cluster")]
-pub use ratelimit_cluster::{Cluster, ClusterConfig, leave_all};
+pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all};
 #[doc(inline)]
 pub use ratelimit_core::driver::CallError;
 pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};

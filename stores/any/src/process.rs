@@ -104,6 +104,19 @@ impl Handle {
         matches!(&self.0, Kind::Stored(stored) if stored.is_shared())
     }
 
+    /// Returns the status of the limiter's cluster, or `None` for another store.
+    #[cfg(feature = "cluster")]
+    #[must_use]
+    pub fn cluster_status(&self) -> Option<crate::ClusterStatus> {
+        let Kind::Stored(stored) = &self.0 else { return None };
+        let store = match stored.source.as_ref()? {
+            Source::Url(text) => crate::registry::cluster(text)?,
+            Source::Store(store) => Arc::clone(store),
+            _ => return None,
+        };
+        Some(store.as_any()?.downcast_ref::<crate::Cluster>()?.status())
+    }
+
     /// Returns why the same options would not open this limiter in another process, or `None` if they would.
     #[must_use]
     pub fn why_not_portable(&self) -> Option<&'static str> {

@@ -94,6 +94,12 @@ fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenErro
     })
 }
 
+/// Returns the cluster that this process has joined by a URL.
+#[cfg(feature = "cluster")]
+pub(crate) fn cluster(text: &str) -> Option<Arc<dyn Store>> {
+    CLUSTERS.load().get(text).cloned()
+}
+
 /// Returns the Redis or cluster store of a URL, which all its limits share.
 fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     if let StoreUrl::Cluster = address {

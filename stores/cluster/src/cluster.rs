@@ -5,9 +5,11 @@ use crate::config::ClusterConfig;
 use crate::counts::ClusterCounts;
 use crate::joined::Joined;
 use crate::net::lock;
+use crate::status::ClusterStatus;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
 use ratelimit_shared::{Counts, OpenError, PerProcess, Store, StoreError};
+use std::any::Any;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
@@ -68,6 +70,20 @@ impl Cluster {
         self.joined().map_or_else(|_| self.last_address(), |joined| joined.address)
     }
 
+    /// Returns the leader and the connected and missing members, as this process sees them now. It does no I/O.
+    ///
+    /// ```
+    /// use ratelimit_cluster::{Cluster, ClusterConfig};
+    ///
+    /// let cluster = Cluster::join(ClusterConfig::new(Vec::<String>::new()).listen("127.0.0.1:0"))?;
+    /// assert!(cluster.status().missing.is_empty());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn status(&self) -> ClusterStatus {
+        self.joined().map(|joined| joined.service.status()).unwrap_or_default()
+    }
+
     /// Leaves gracefully: hands this process's counters to its peers, then closes its connections. Later calls are
     /// store failures.
     ///
@@ -119,5 +135,9 @@ impl Store for Cluster {
 
     fn describe(&self) -> String {
         format!("cluster://{}?listen={}", self.0.config.addresses.join(","), self.last_address())
+    }
+
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
     }
 }

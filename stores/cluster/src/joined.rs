@@ -46,7 +46,7 @@ impl Joined {
             tls,
             insecure: config.insecure,
             announce,
-            port: address.port(),
+            address,
             can_be_listed: !taken && listen.port() != 0,
             taken: taken.then_some(listen),
             parent: parent_port.map(|port| SocketAddr::new(listen.ip(), port)),

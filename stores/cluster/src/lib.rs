@@ -16,7 +16,9 @@ mod node;
 mod options;
 #[cfg(test)]
 mod random;
+mod status;
 
 pub use cluster::Cluster;
 pub use config::ClusterConfig;
 pub use joined::leave_all;
+pub use status::ClusterStatus;

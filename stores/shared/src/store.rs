@@ -28,6 +28,12 @@ pub trait Store: fmt::Debug + Send + Sync {
     fn describe(&self) -> String {
         "your own store".to_owned()
     }
+
+    /// Lets a handle find the cluster behind it.
+    #[doc(hidden)]
+    fn as_any(&self) -> Option<&dyn std::any::Any> {
+        None
+    }
 }
 
 /// The counters of one limiter in a store. Each operation must be atomic across all processes.

@@ -82,3 +82,12 @@ fn a_handle_is_opened_by_an_address() -> Result<(), Box<dyn std::error::Error>> 
     handle.close();
     Ok(())
 }
+
+#[test]
+fn the_status_of_a_cluster() {
+    let _: fn(&Cluster) -> ratelimit_cluster::ClusterStatus = Cluster::status;
+    let ratelimit_any::ClusterStatus { leader, is_leader, connected, missing, .. } = Default::default();
+    let fields: (Option<String>, bool, Vec<String>, Vec<String>) = (leader, is_leader, connected, missing);
+    assert_eq!(fields, (None, false, vec![], vec![]));
+    crate::is_plain::<ratelimit_cluster::ClusterStatus>();
+}

@@ -24,6 +24,11 @@ impl Clock {
         self.advance(unix_ms(), ms(self.start.elapsed()))
     }
 
+    /// Returns the monotonic time of the last reading.
+    pub(crate) fn last_ms(&self) -> u64 {
+        self.last.mono_ms
+    }
+
     fn advance(&mut self, unix_ms: u64, awake_ms: u64) -> (Now, Option<u64>) {
         let mut now = Now { unix_ms, mono_ms: awake_ms + self.slept_ms };
         let ran_ms = now.mono_ms - self.last.mono_ms;

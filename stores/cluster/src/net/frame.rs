@@ -58,7 +58,7 @@ pub(crate) struct Relay {
 pub(crate) enum Relayed {
     /// Opens the side of the sender, and names the receiver's side as the sender knows it (0: not at all).
     Open { mine: u64, yours: u64 },
-    /// An encoded message of a node.
+    /// An encoded message of a node. Links are numbered from 1; number 0 carries the probes of `bypass.rs`.
     Message { mine: u64, bytes: Vec<u8> },
 }
 

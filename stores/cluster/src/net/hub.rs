@@ -4,9 +4,11 @@
 //! lock, and encoded and written after it is released.
 
 use crate::call::{ClusterCall, Reply};
+use crate::net::bypass::Silence;
 use crate::net::connection::{Connection, Incoming, lock};
 use crate::net::frame::{Frame, Link, Member};
 use crate::net::introduction::{Introduced, Introduction};
+use crate::net::roster::{Listener, View};
 use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
 use crate::node::{CallId, Input, NodeId, Now};
@@ -73,6 +75,22 @@ impl Hub {
     /// Returns whether the leader supports the quota messages.
     pub(crate) fn has_quotas(&self) -> bool {
         lock(&self.state).node.has_quotas()
+    }
+
+    /// Returns who leads and who can be reached.
+    pub(crate) fn view(&self) -> View {
+        let state = lock(&self.state);
+        let State { node, routes, targets, clock, .. } = &*state;
+        let listener = |(address, id)| Listener { address, id, is_expected: node.expects(id) };
+        View {
+            me: self.id,
+            now_ms: clock.last_ms(),
+            is_leaving: node.is_leaving(),
+            leader: node.leader(),
+            reached: routes.reached().filter_map(|id| Some((id, routes.address(id)?))).collect(),
+            unreached: routes.unreached().collect(),
+            listeners: targets.processes().map(listener).collect(),
+        }
     }
 
     /// Runs `f` under the lock, then performs the resulting writes and notifications.
@@ -168,7 +186,7 @@ impl Hub {
     pub(crate) fn tick(&self) -> Duration {
         let wait = self.enter(|state, now| {
             state.tick(now);
-            state.tick_ms = state.wake_at_ms();
+            state.tick_ms = state.wake_at_ms().min(state.probe_at_ms(now));
             state.tick_ms.saturating_sub(now.mono_ms)
         });
         Duration::from_millis(wait.max(1))
@@ -204,7 +222,7 @@ impl Hub {
             let before = state.targets.at(address);
             state.targets.dialled(address, answered, now.mono_ms);
             let Some(id) = before.filter(|id| *id != self.id && !state.routes.is_connected(*id)) else { return };
-            let is_lost = (refused || answered.is_some()) && !state.routes.is_seen(id);
+            let is_lost = (refused || answered.is_some()) && state.routes.bridge(id).is_none();
             if is_lost {
                 state.step(Input::Ended(id), now);
                 let events = state.members.lost(id, now.mono_ms);
@@ -241,8 +259,15 @@ impl Hub {
             }
             state.last_number += 1;
             let (number, ip, since_ms) = (state.last_number, address.ip(), now.mono_ms);
-            let attached =
-                Attached { connection: connection.clone(), ip, number, since_ms, dialled_by, pinged_ms: None, told };
+            let attached = Attached {
+                connection: connection.clone(),
+                ip,
+                number,
+                since_ms,
+                dialled_by,
+                silence: Silence::since(since_ms),
+                told,
+            };
             state.attached.insert(member.id, attached);
             let address = announce.unwrap_or(SocketAddr::new(ip, port));
             state.learn(member.id, address, now);
@@ -273,7 +298,7 @@ impl Hub {
         self.enter(|state, now| {
             for frame in frames {
                 match state.attached.get_mut(&from) {
-                    Some(attached) if attached.number == number => attached.pinged_ms = None,
+                    Some(attached) if attached.number == number => attached.silence = Silence::since(now.mono_ms),
                     _ => return,
                 }
                 state.received(from, frame, now);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -42,8 +42,10 @@ pub(crate) struct Introduction {
 #[derive(Debug)]
 pub(crate) enum HandshakeError {
     Io(io::Error),
-    /// The peer timed out or closed the connection.
-    Silent,
+    /// The peer closed the connection, as it does for a wrong secret.
+    Closed,
+    /// The peer accepted the connection and did not respond. The kernel accepts connections for a paused process.
+    TimedOut,
     WrongSecret,
     OtherCluster(String),
     OtherVersion(u8),
@@ -58,8 +60,14 @@ impl fmt::Display for HandshakeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             HandshakeError::Io(error) => error.fmt(f),
-            HandshakeError::Silent => {
+            HandshakeError::Closed => {
                 f.write_str("it closed the connection or did not answer; is its secret the same?")
+            }
+            HandshakeError::TimedOut => {
+                write!(
+                    f,
+                    "the handshake timed out after {DEADLINE:?}; a process is paused or overloaded, or packets are lost"
+                )
             }
             HandshakeError::WrongSecret => f.write_str("it has another secret"),
             HandshakeError::OtherCluster(name) => write!(f, "it belongs to the cluster {name:?}"),
@@ -77,7 +85,7 @@ impl From<io::Error> for HandshakeError {
     fn from(error: io::Error) -> HandshakeError {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Plaintext,
-            None if error.kind() == io::ErrorKind::UnexpectedEof => HandshakeError::Silent,
+            None if error.kind() == io::ErrorKind::UnexpectedEof => HandshakeError::Closed,
             _ => HandshakeError::Io(error),
         }
     }
@@ -101,7 +109,12 @@ pub(crate) async fn introduce(
     tls: Option<&Tls>,
     me: &Introduction,
 ) -> Result<Introduced, HandshakeError> {
-    timeout(DEADLINE, exchange(socket, role, tls, me)).await.unwrap_or(Err(HandshakeError::Silent))
+    let began = Instant::now();
+    match timeout(DEADLINE, exchange(socket, role, tls, me)).await {
+        // This process was paused, and the peer gave up on it.
+        Ok(Err(HandshakeError::Closed)) if began.elapsed() >= DEADLINE => Err(HandshakeError::TimedOut),
+        result => result.unwrap_or(Err(HandshakeError::TimedOut)),
+    }
 }
 
 async fn exchange(

@@ -12,7 +12,10 @@
 //! | `members` | membership and failure detection |
 //! | `clock` | the time, and pauses of this process |
 //! | `routes` | who can be reached, and through whom |
+//! | `bypass` | replaces a silent connection by a relay before calls time out |
+//! | `roster` | who is missing, for the status and the log |
 
+mod bypass;
 mod callers;
 mod clock;
 mod connection;
@@ -21,6 +24,7 @@ mod frame;
 mod hub;
 mod introduction;
 mod members;
+mod roster;
 mod routes;
 mod service;
 mod state;

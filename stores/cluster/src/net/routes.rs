@@ -7,6 +7,7 @@
 use crate::net::frame::{Link, Relay, Relayed};
 use crate::node::NodeId;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 /// The effect of a routing change.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,9 +87,26 @@ impl Routes {
         self.peers.get(&id).is_some_and(|peer| peer.direct.is_some())
     }
 
-    /// Returns whether a neighbour is connected with a process.
-    pub(crate) fn is_seen(&self, id: NodeId) -> bool {
-        self.path(id).is_some()
+    /// Returns the neighbour that would relay messages to a process.
+    pub(crate) fn bridge(&self, id: NodeId) -> Option<NodeId> {
+        self.path(id).map(|path| path.through)
+    }
+
+    /// Returns the processes that messages reach, directly or through a relay.
+    pub(crate) fn reached(&self) -> impl Iterator<Item = NodeId> {
+        self.peers.iter().filter(|(_, peer)| peer.open.is_some()).map(|(id, _)| *id)
+    }
+
+    /// Returns the processes that count as alive, but that messages do not reach.
+    pub(crate) fn unreached(&self) -> impl Iterator<Item = NodeId> {
+        self.peers.iter().filter(|(_, peer)| peer.is_up && peer.open.is_none()).map(|(id, _)| *id)
+    }
+
+    /// Returns where a process listens, according to its connection with this process or with a neighbour.
+    pub(crate) fn address(&self, id: NodeId) -> Option<SocketAddr> {
+        let direct = self.peers.values().flat_map(|peer| &peer.direct);
+        let mut links = direct.chain(self.peers.values().flat_map(|peer| &peer.links));
+        links.find(|link| link.member.id == id).map(|link| link.address)
     }
 
     /// Returns whether a process has advertised an optional feature, directly or through a neighbour.

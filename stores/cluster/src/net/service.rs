@@ -5,7 +5,9 @@ use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
 use crate::net::introduction::{HandshakeError, Introduction, QUOTAS, SLICES, introduce};
+use crate::net::roster::Roster;
 use crate::net::tls::{Role, Tls};
+use crate::status::ClusterStatus;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -48,7 +50,8 @@ pub(crate) struct Settings {
     /// Whether connections beyond this machine are allowed without TLS.
     pub(crate) insecure: bool,
     pub(crate) announce: Option<SocketAddr>,
-    pub(crate) port: u16,
+    /// The address that was bound.
+    pub(crate) address: SocketAddr,
     /// Whether the user chose this port, so that the lists of other processes can contain it.
     pub(crate) can_be_listed: bool,
     /// The configured listen address, if another process holds it.
@@ -65,6 +68,7 @@ pub(crate) struct Service {
     /// Changes when the process stops listening.
     closed: watch::Sender<bool>,
     start: Instant,
+    roster: Mutex<Roster>,
     /// The latest warnings, oldest first.
     warned: Mutex<Vec<(Instant, String)>>,
 }
@@ -73,7 +77,9 @@ impl Service {
     /// Starts the tasks. They run until `leave`.
     pub(crate) fn start(hub: Arc<Hub>, settings: Settings, listener: TcpListener, runtime: Handle) -> Arc<Service> {
         let (tasks, closed, start) = (Mutex::default(), watch::Sender::new(false), Instant::now());
-        let service = Arc::new(Service { hub, settings, runtime, tasks, closed, start, warned: Mutex::default() });
+        let roster = Mutex::new(Roster::new(&settings.addresses, settings.address, settings.announce));
+        let service =
+            Arc::new(Service { hub, settings, runtime, tasks, closed, start, roster, warned: Mutex::default() });
         service.spawn(service.clone().listen((NotInherited::new(&listener), listener)));
         service.spawn(service.clone().search());
         service.spawn(service.clone().keep_time());
@@ -104,6 +110,11 @@ impl Service {
         *self.hub.left.borrow() == Some(true)
     }
 
+    pub(crate) fn status(&self) -> ClusterStatus {
+        let view = self.hub.view();
+        lock(&self.roster).status(&view)
+    }
+
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut tasks = lock(&self.tasks);
         while tasks.try_join_next().is_some() {}
@@ -113,6 +124,9 @@ impl Service {
     async fn keep_time(self: Arc<Self>) {
         loop {
             let wait = self.hub.tick();
+            let view = self.hub.view();
+            let changes = lock(&self.roster).changes(&view);
+            changes.iter().for_each(|text| self.log(text));
             // The node may want an earlier tick after another step.
             let _ = timeout(wait, self.hub.earlier.notified()).await;
         }
@@ -171,7 +185,7 @@ impl Service {
                 }
             }
             // A port scanner, or a process that is already connected.
-            Err(HandshakeError::Silent | HandshakeError::Io(_)) => {}
+            Err(HandshakeError::Closed | HandshakeError::TimedOut | HandshakeError::Io(_)) => {}
             Err(error) => self.warn(&format!("refused a connection from {}: {error}", address.ip())),
         }
     }
@@ -228,11 +242,15 @@ impl Service {
         }
         while let Some(lookup) = lookups.join_next().await {
             match lookup {
-                Ok((_, Ok(found))) if !found.is_empty() => addresses.extend(found),
+                Ok((name, Ok(found))) if !found.is_empty() => {
+                    addresses.extend(&found);
+                    lock(&self.roster).resolved(name, found);
+                }
                 Ok((name, found)) => {
                     all = false;
                     let reason = found.err().map_or_else(|| "it has none".into(), |error| error.to_string());
                     self.warn(&format!("the name {name} has no address yet: {reason}"));
+                    lock(&self.roster).resolved(name, Vec::new());
                 }
                 Err(_) => all = false,
             }
@@ -309,11 +327,11 @@ impl Service {
     }
 
     fn me(&self) -> Introduction {
-        let Settings { cluster, port, announce, .. } = &self.settings;
+        let Settings { cluster, address, announce, .. } = &self.settings;
         Introduction {
             cluster: cluster.clone(),
             member: self.hub.member(),
-            port: *port,
+            port: address.port(),
             announce: *announce,
             knows: vec![SLICES.into(), QUOTAS.into()],
         }
@@ -326,7 +344,11 @@ impl Service {
         if warned.iter().all(|(at, said)| said != text && at.elapsed() >= Duration::from_secs(1)) {
             warned.push((Instant::now(), text.into()));
             drop(warned);
-            log::warn!("ratelimit cluster {}: {text}", self.settings.cluster);
+            self.log(text);
         }
+    }
+
+    fn log(&self, text: &str) {
+        log::warn!("ratelimit cluster {}: {text}", self.settings.cluster);
     }
 }

@@ -1,5 +1,6 @@
 //! Dispatches the events of a process: to its node, to its peers as frames, and as further events.
 
+use crate::net::bypass::Silence;
 use crate::net::callers::Callers;
 use crate::net::clock::Clock;
 use crate::net::connection::Connection;
@@ -45,8 +46,7 @@ pub(super) struct Attached {
     pub(super) number: u64,
     pub(super) since_ms: u64,
     pub(super) dialled_by: NodeId,
-    /// When foca sent a ping, if nothing has arrived since.
-    pub(super) pinged_ms: Option<u64>,
+    pub(super) silence: Silence,
     /// Notified when the first list of connections arrives.
     pub(super) told: Option<oneshot::Sender<()>>,
 }
@@ -94,10 +94,11 @@ impl State {
         let changes = self.routes.tick();
         self.changes(changes, now);
         let is_silent =
-            |attached: &Attached| attached.pinged_ms.is_some_and(|asked| now.mono_ms - asked > PING_TIMEOUT_MS);
+            |attached: &Attached| attached.silence.pinged_ms.is_some_and(|asked| now.mono_ms - asked > PING_TIMEOUT_MS);
         for attached in self.attached.values().filter(|attached| is_silent(attached)) {
             attached.connection.close();
         }
+        self.probe_silent(now);
     }
 
     pub(super) fn step(&mut self, input: Input, now: Now) {
@@ -124,7 +125,7 @@ impl State {
     }
 
     /// Sends a frame to a neighbour.
-    fn write(&mut self, to: NodeId, frame: Frame) {
+    pub(super) fn write(&mut self, to: NodeId, frame: Frame) {
         let Some(attached) = self.attached.get(&to) else { return };
         attached.connection.send(frame);
         if !self.written.iter().any(|connection| Arc::ptr_eq(connection, &attached.connection)) {
@@ -170,6 +171,7 @@ impl State {
             Frame::Links(links) => self.told(from, links, now),
             Frame::Relay(relay) if relay.to != self.id => self.write(relay.to, Frame::Relay(relay)),
             Frame::Relay(relay) => {
+                self.bypass(from, &relay, now);
                 let from = relay.from;
                 let (changes, message) = self.routes.received(relay);
                 self.changes(changes, now);
@@ -210,7 +212,7 @@ impl State {
             match event {
                 Event::Send { to, bytes, expects_reply } => {
                     if let Some(attached) = self.attached.get_mut(&to).filter(|_| expects_reply) {
-                        attached.pinged_ms.get_or_insert(now.mono_ms);
+                        attached.silence.pinged_ms.get_or_insert(now.mono_ms);
                     }
                     self.write(to, Frame::Member(bytes));
                 }

@@ -79,6 +79,11 @@ impl Targets {
         self.0.get(&address)?.id
     }
 
+    /// Returns each address at which a process is known to listen or to have listened.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = (SocketAddr, NodeId)> {
+        self.0.iter().filter_map(|(address, target)| Some((*address, target.id?)))
+    }
+
     /// Returns whether an address of a process is known.
     pub(crate) fn has(&self, id: NodeId) -> bool {
         self.0.values().any(|target| target.id == Some(id))

@@ -218,9 +218,33 @@ impl Node {
         }
     }
 
+    /// Returns whether calls of followers wait for a leader change or the collection of counters.
+    pub(crate) fn has_early_calls(&self) -> bool {
+        !self.early.is_empty()
+    }
+
     /// Returns whether another process has left gracefully.
     pub(crate) fn has_left(&self, peer: NodeId) -> bool {
         self.peers.has_left(peer)
+    }
+
+    /// Returns whether another process belongs to the cluster: it is up, or was recently lost without leaving.
+    pub(crate) fn expects(&self, peer: NodeId) -> bool {
+        self.peers.is_expected(peer, self.now.mono_ms)
+    }
+
+    /// Returns the leader, which can be this process.
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        match self.mode {
+            Mode::Leading => Some(self.id),
+            Mode::Following(leader, _) => Some(leader),
+            Mode::Waiting | Mode::Left => None,
+        }
+    }
+
+    /// Returns whether this process is leaving or has left.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.is_leaving
     }
 
     fn decides_at_once(&self) -> bool {

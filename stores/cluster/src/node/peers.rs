@@ -85,6 +85,10 @@ impl Peers {
         self.0.get(&id).is_some_and(|peer| peer.is_leaving && !peer.is_up)
     }
 
+    pub(super) fn is_expected(&self, id: NodeId, now_ms: u64) -> bool {
+        self.0.get(&id).is_some_and(|peer| (peer.is_up && !peer.is_leaving) || peer.is_lost(now_ms))
+    }
+
     /// Returns whether a process is down and not expected to bring its book back.
     pub(super) fn is_gone(&self, id: NodeId, now_ms: u64) -> bool {
         self.0.get(&id).is_none_or(|peer| !peer.is_up && !peer.may_return(now_ms))

@@ -1,6 +1,6 @@
 //! A part of the network that can stop.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,6 +28,18 @@ impl Proxy {
             }
         });
         Proxy { port, is_cut }
+    }
+
+    /// Returns a port that accepts connections and never responds.
+    pub(crate) fn dead_end() -> Proxy {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        thread::spawn(move || {
+            for mut client in listener.incoming().map(Result::unwrap) {
+                thread::spawn(move || io::copy(&mut client, &mut io::sink()));
+            }
+        });
+        Proxy { port, is_cut: Arc::default() }
     }
 
     pub(crate) fn cut(&self, is_cut: bool) {

@@ -6,10 +6,11 @@ use ratelimit_shared::{OnStoreError, Shared, SharedOptions, Store};
 use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
+use std::ops::RangeBounds;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -64,6 +65,15 @@ impl Process {
         self.answer()
     }
 
+    /// Repeats a task until its result is in the range.
+    pub(crate) fn until(&mut self, task: &str, wanted: impl RangeBounds<u64>) {
+        let began = Instant::now();
+        while !wanted.contains(&self.ask(task)) {
+            assert!(began.elapsed() < Duration::from_secs(60), "{task} stays at {}", self.ask(task));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
     /// Sends a signal, such as STOP.
     pub(crate) fn signal(&self, name: &str) {
         let status = Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status();
@@ -96,12 +106,31 @@ impl Drop for Process {
     }
 }
 
+struct Warnings(Mutex<Vec<String>>);
+
+static WARNINGS: Warnings = Warnings(Mutex::new(Vec::new()));
+
+impl log::Log for Warnings {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        self.0.lock().unwrap().push(record.args().to_string());
+    }
+
+    fn flush(&self) {}
+}
+
 /// Reads tasks and prints the result of each:
 ///
 /// - `check LIMIT CALLS`: makes calls for one key from 8 tasks; returns how many were allowed;
 /// - `load LIMIT`: does so in the background, 8 calls every 5 ms, until `stop` returns how many were allowed;
 /// - `drop LIMIT CALLS`: starts calls, but does not wait for the answers;
 /// - `fill KEYS`: asks for the only permit of so many keys; returns how many were allowed;
+/// - `burst LIMIT CALLS`: makes all calls at once, with default options; returns how many were allowed;
+/// - `leads`, `connected`, `missing`: returns that part of the status, as a number;
+/// - `logged TEXT`: returns how many warnings contain the text;
 /// - `leave`, `leave MS`: leaves the cluster; returns 1 if that was in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "other tests run it in processes of their own"]
@@ -119,6 +148,8 @@ async fn run() {
     if let Ok(address) = env::var("CLUSTER_ANNOUNCE") {
         config = config.announce(address);
     }
+    log::set_logger(&WARNINGS).unwrap();
+    log::set_max_level(log::LevelFilter::Warn);
     let cluster = Cluster::join(config).unwrap();
     // The test harness writes the name of the test without a line break.
     println!("\nresult 0");
@@ -131,6 +162,19 @@ async fn run() {
             ["check", limit, calls] => {
                 let calls = calls.parse().unwrap();
                 check(open(&cluster, limit), calls, Duration::ZERO, Arc::default()).await
+            }
+            ["burst", limit, calls] => {
+                let policies = Policy::parse_stack(limit).unwrap();
+                let limiter = Arc::new(SharedOptions::new().open(&policies, "test", &cluster).unwrap());
+                let call = |limiter: Arc<Shared>| async move { u64::from(limiter.check("ada").await.is_allowed()) };
+                let tasks: JoinSet<_> = (0..calls.parse().unwrap()).map(|_: u64| call(limiter.clone())).collect();
+                tasks.join_all().await.into_iter().sum()
+            }
+            ["leads"] => cluster.status().is_leader.into(),
+            ["connected"] => cluster.status().connected.len() as u64,
+            ["missing"] => cluster.status().missing.len() as u64,
+            ["logged", ..] => {
+                WARNINGS.0.lock().unwrap().iter().filter(|text| text.contains(&words[1..].join(" "))).count() as u64
             }
             ["drop", limit, calls] => {
                 let counts = cluster.open("test", &Policy::parse_stack(limit).unwrap()).unwrap();

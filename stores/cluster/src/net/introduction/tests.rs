@@ -59,8 +59,17 @@ async fn another_secret_gets_no_answer() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let other = secret(b"another secret with its 32 bytes");
     let (at_a, at_b) = meet((&a, Some(&other)), (&b, Some(&secret(SECRET)))).await;
-    assert!(matches!(at_a, Err(HandshakeError::Silent)), "{at_a:?}");
+    assert!(matches!(at_a, Err(HandshakeError::Closed)), "{at_a:?}");
     assert!(matches!(at_b, Err(HandshakeError::WrongSecret)), "{at_b:?}");
+}
+
+#[tokio::test]
+async fn a_paused_process_is_not_mistaken_for_one_with_another_secret() {
+    let paused = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let socket = TcpStream::connect(paused.local_addr().unwrap()).await.unwrap();
+    let error = introduce(socket, Role::Dialler, Some(&secret(SECRET)), &process("shop", 1)).await.unwrap_err();
+    let cause = "the handshake timed out after 2s; a process is paused or overloaded, or packets are lost";
+    assert_eq!(error.to_string(), cause);
 }
 
 #[tokio::test]
@@ -73,7 +82,7 @@ async fn both_ends_notice_that_only_one_uses_tls() {
     );
     let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, None)).await;
     assert!(
-        matches!((&at_a, &at_b), (Err(HandshakeError::Silent), Err(HandshakeError::Encrypted))),
+        matches!((&at_a, &at_b), (Err(HandshakeError::Closed), Err(HandshakeError::Encrypted))),
         "{at_a:?} {at_b:?}"
     );
 }
@@ -133,7 +142,7 @@ async fn a_silent_stranger_is_cut_off_and_learns_nothing() {
         stranger.write_all(&[22]).await.unwrap();
         let (socket, _) = port.accept().await.unwrap();
         let met = introduce(socket, Role::Listener, tls.as_ref(), &process("shop", 1)).await;
-        assert!(matches!(met, Err(HandshakeError::Silent)) && start.elapsed() >= DEADLINE, "{met:?}");
+        assert!(matches!(met, Err(HandshakeError::TimedOut)) && start.elapsed() >= DEADLINE, "{met:?}");
         let mut heard = Vec::new();
         let _ = stranger.read_to_end(&mut heard).await;
         assert!(heard.is_empty(), "{heard:?}");
