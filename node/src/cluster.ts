@@ -40,6 +40,18 @@ export interface ClusterOptions {
   readonly maxIdentities?: number | undefined;
 }
 
+/** The cluster as one process sees it. Members are named by address, such as `"10.0.0.7:7946"`. */
+export interface ClusterStatus {
+  /** The member that makes the decisions, which can be this process. Absent during discovery and a leader change. */
+  readonly leader?: string;
+  /** Whether this process is the leader. */
+  readonly isLeader: boolean;
+  /** The other members that this process reaches, directly or through a relay. */
+  readonly connected: readonly string[];
+  /** The listed addresses that it does not reach, and for 10 minutes any other member that was lost without leaving. */
+  readonly missing: readonly string[];
+}
+
 const STRINGS = ["listen", "name", "announce", "secretFile", "certFile", "keyFile", "caFile"] as const;
 const BYTES = ["secret", "cert", "key", "ca"] as const;
 
@@ -102,6 +114,15 @@ export class Cluster {
     for (const address of addresses) if (typeof address !== "string") wrongType("addresses", address, "a string");
     if (maxIdentities !== undefined && integer("max_identities", maxIdentities) < 0) invalid("max_identities", maxIdentities);
     return new Cluster(network().join(addresses, pack(pairs(options)), maxIdentities));
+  }
+
+  /**
+   * Returns the leader and the connected and missing members, as this process sees them now. It does no I/O.
+   *
+   * A missing member that is running grants its own permits. After `leave`, all fields are empty.
+   */
+  status(): ClusterStatus {
+    return (this.#membership as { status(): ClusterStatus }).status();
   }
 
   /**

@@ -1,6 +1,6 @@
 export { checkAll, consumeAll, type Decisions, type Part } from "./all.js";
 export { ManualClock, type Clock } from "./clock.js";
-export { Cluster, type ClusterOptions } from "./cluster.js";
+export { Cluster, type ClusterOptions, type ClusterStatus } from "./cluster.js";
 export type { Decision, Kind } from "./decision.js";
 export type { Details } from "./error.js";
 export type { Key, KeyLike } from "./key.js";

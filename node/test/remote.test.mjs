@@ -195,6 +195,18 @@ test("two processes in a cluster share a limit without a server", async () => {
   assert.ok(counts.every(({ left }) => left === true || left === false));
 });
 
+test("the status of a cluster names the leader and the connected and missing members", async () => {
+  const [leader, follower, absent] = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+  const first = Cluster.join([leader, absent], { listen: leader });
+  await shared("5/day", { name: "status", store: first }).ready(60000);
+  const second = Cluster.join([leader], { listen: follower });
+  await shared("5/day", { name: "status", store: second }).ready(60000);
+  assert.deepEqual(first.status(), { leader, isLeader: true, connected: [follower], missing: [absent] });
+  assert.deepEqual(second.status(), { leader, isLeader: false, connected: [leader], missing: [] });
+  await Promise.all([first.leave(), second.leave()]);
+  assert.deepEqual(first.status(), { isLeader: false, connected: [], missing: [] });
+});
+
 test("a process of the cluster with another secret is reported", async () => {
   const warnings = [];
   onWarning((warning) => warnings.push(warning));

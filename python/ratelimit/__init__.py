@@ -22,7 +22,7 @@ from . import _interpreter  # noqa: F401  Must precede every import of the nativ
 # Imported eagerly: a lazy import during a call could fail if the process is out of file descriptors.
 from . import _green, _process, _tasks, _trio  # noqa: F401
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
-from ._cluster import Cluster
+from ._cluster import Cluster, ClusterStatus
 from ._guard import Guard, RateLimited
 from ._limiter import KINDS, Key, Kind, Limiter, Restored, Stats, fixed_window, limit, sliding_window, token_bucket
 from ._ratelimit import (
@@ -46,6 +46,7 @@ __all__ = [
     "NEVER",
     "AllDecisions",
     "Cluster",
+    "ClusterStatus",
     "Decision",
     "DecisionArrays",
     "Decisions",
@@ -78,7 +79,18 @@ __all__ = [
 ]
 
 # Makes tracebacks and pickles use the public import path.
-for _public in (AllDecisions, Cluster, Guard, Limiter, RateLimited, RedisThrough, Restored, SharedLimiter, Stats):
+for _public in (
+    AllDecisions,
+    Cluster,
+    ClusterStatus,
+    Guard,
+    Limiter,
+    RateLimited,
+    RedisThrough,
+    Restored,
+    SharedLimiter,
+    Stats,
+):
     _public.__module__ = __name__
 
 _process.count_forks()

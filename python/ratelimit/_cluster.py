@@ -2,10 +2,24 @@
 
 import os
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from . import _ratelimit
 from ._ratelimit import DEFAULT_MAX_IDENTITIES
 from ._sleep import finish, finish_in_loop
+
+
+class ClusterStatus(NamedTuple):
+    """The cluster as one process sees it, from `Cluster.status`. Members are named by address."""
+
+    leader: str | None
+    """The member that makes the decisions, which can be this process. None during discovery and a leader change."""
+    is_leader: bool
+    """Whether this process is the leader."""
+    connected: list[str]
+    """The other members that this process reaches, directly or through a relay."""
+    missing: list[str]
+    """The listed addresses that it does not reach, and for 10 minutes any other member lost without leaving."""
 
 
 class Cluster(_ratelimit.Cluster):
@@ -78,6 +92,18 @@ class Cluster(_ratelimit.Cluster):
         files = {"secret_file": secret_file, "cert_file": cert_file, "key_file": key_file, "ca_file": ca_file}
         paths = {option: os.fspath(path) if isinstance(path, os.PathLike) else path for option, path in files.items()}
         return cls(addresses, {**strings, **credentials, **paths}, insecure, max_identities)
+
+    def status(self) -> ClusterStatus:
+        """Returns the leader and the connected and missing members, as this process sees them now. It does no I/O.
+
+        A missing member that is running grants its own permits. After `leave`, all fields are empty.
+
+        Examples:
+            >>> cluster = Cluster.join([], listen="127.0.0.1:0")
+            >>> cluster.status().missing, cluster.leave()
+            ([], True)
+        """
+        return ClusterStatus(*self._status())
 
     def leave(self, *, timeout: float = 5) -> bool:
         """Hands this process's counters over to its peers and closes its connections.

@@ -335,6 +335,8 @@ class _Handle:
         """Returns the decision counts: allowed, denied, saturated, exceeds_limit, then busy and failed among those."""
     def _size(self) -> tuple[int, int] | None:
         """Returns the current and the maximum number of keys, or None for a remote store."""
+    def _cluster_status(self) -> tuple[str | None, bool, list[str], list[str]] | None:
+        """Returns the fields of `ClusterStatus`, or None if the store is not a cluster."""
     def __getnewargs_ex__(self) -> tuple[tuple[tuple[Policy, ...]], dict[str, Any]]: ...
     @property
     def _name(self) -> str: ...
@@ -361,6 +363,8 @@ class Cluster:
         insecure: bool,
         max_identities: int,
     ) -> Self: ...
+    def _status(self) -> tuple[str | None, bool, list[str], list[str]]:
+        """Returns the fields of `ClusterStatus`."""
     def _leave(self, timeout: float) -> bool | _Call[bool]:
         """Starts leaving the cluster."""
     @staticmethod

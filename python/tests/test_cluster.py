@@ -6,12 +6,17 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 import pytest
 from interpreter import said
+from opentelemetry.sdk.metrics import MeterProvider
+from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 
 import ratelimit
-from ratelimit import Cluster
+from ratelimit import Cluster, ClusterStatus
+from ratelimit.metrics.opentelemetry import observe
+from ratelimit.metrics.prometheus import LimiterCollector
 
 PROGRAM = """
     import asyncio, sys
@@ -44,6 +49,48 @@ def test_another_secret_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     assert {vars(record)["ratelimit_warning"] for record in caplog.records} == {"store"}
     assert first.leave()
     assert second.leave()
+
+
+def test_the_status_and_the_metrics_show_the_leader_and_the_members() -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        absent = f"127.0.0.1:{closed.getsockname()[1]}"
+        first = Cluster.join([absent], listen="127.0.0.1:0")
+        leader = ratelimit.shared("5/day", name="status", store=first)
+        leader.ready(60)
+        second = Cluster.join([first.address], listen="127.0.0.1:0")
+        follower = ratelimit.shared("5/day", name="status", store=second)
+        follower.ready(60)
+        assert first.status() == ClusterStatus(first.address, True, [second.address], [absent])
+        assert second.status() == ClusterStatus(first.address, False, [first.address], [])
+
+        limiters = {"leader": leader, "follower": follower, "memory": ratelimit.Limiter("5/day")}
+        expected = {
+            "ratelimit_cluster_members": ["leader connected 1", "leader missing 1", "follower connected 1"],
+            "ratelimit_cluster_role": ["leader leader 1", "follower follower 1"],
+        }
+        families = {family.name: family.samples for family in LimiterCollector(limiters).collect()}
+        reader = InMemoryMetricReader()
+        observe(limiters, MeterProvider([reader]).get_meter("test"))
+        data: Any = reader.get_metrics_data()
+        points = {each.name: each.data.data_points for each in data.resource_metrics[0].scope_metrics[0].metrics}
+        for name, lines in expected.items():
+            assert [f"{' '.join(s.labels.values())} {s.value}" for s in families[name] if s.value] == lines
+            assert [f"{' '.join(p.attributes.values())} {p.value}" for p in points[name] if p.value] == lines
+    assert (second.leave(), first.leave()) == (True, True)
+    assert first.status() == ClusterStatus(None, False, [], [])
+
+
+def test_a_cluster_that_was_opened_by_url_has_metrics() -> None:
+    program = """
+        import ratelimit
+        from ratelimit.metrics.prometheus import LimiterCollector
+        limiter = ratelimit.shared("5/day", name="api", store="cluster://?listen=127.0.0.1:0")
+        limiter.ready(60)
+        *_, roles = LimiterCollector({"api": limiter}).collect()
+        print([sample.labels["role"] for sample in roles.samples if sample.value])
+    """
+    assert said(program) == "['leader']\n"
 
 
 def test_a_wrong_option_says_what_to_write() -> None:

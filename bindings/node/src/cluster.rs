@@ -2,7 +2,7 @@
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use napi_derive::napi;
-use ratelimit_any::ClusterConfig;
+use ratelimit_any::{ClusterConfig, ClusterStatus};
 use ratelimit_javascript::{Engine, Mailbox, Result, text, unpack};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -12,6 +12,31 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Membership {
     cluster: ratelimit_any::Cluster,
+}
+
+/// The fields of `ClusterStatus` in `node/src/cluster.ts`. A leader of `None` is left out.
+#[napi(object, object_from_js = false)]
+#[derive(Debug)]
+pub struct Status {
+    /// The address of the leader.
+    pub leader: Option<String>,
+    /// Whether this process is the leader.
+    pub is_leader: bool,
+    /// The addresses of the members that are reached.
+    pub connected: Vec<String>,
+    /// The addresses of the members that are not.
+    pub missing: Vec<String>,
+}
+
+#[napi]
+impl Membership {
+    /// Returns the leader and the connected and missing members.
+    #[napi(catch_unwind)]
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let ClusterStatus { leader, is_leader, connected, missing, .. } = self.cluster.status();
+        Status { leader, is_leader, connected, missing }
+    }
 }
 
 /// Joins a cluster. The options are a packed list of names and values.

@@ -7,12 +7,19 @@ use crate::options::{self, failed};
 use crate::warning;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString};
-use ratelimit_any::ClusterConfig;
+use ratelimit_any::{ClusterConfig, ClusterStatus};
 use ratelimit_core::driver;
 use std::time::Duration;
 
 /// Stands in for no timeout: one year, the longest that a timer supports.
 const MAX_TIMEOUT: Duration = Duration::from_secs(31_536_000);
+
+/// The fields of `ratelimit.ClusterStatus`.
+pub(crate) type StatusFields = (Option<String>, bool, Vec<String>, Vec<String>);
+
+pub(crate) fn status_fields(status: ClusterStatus) -> StatusFields {
+    (status.leader, status.is_leader, status.connected, status.missing)
+}
 
 /// The native base class of `ratelimit.Cluster`.
 #[pyclass(frozen, subclass, module = "ratelimit._ratelimit")]
@@ -49,6 +56,11 @@ impl Cluster {
         warning::forward();
         let joined = ratelimit_any::Cluster::join(config).map_err(|error| failed(addresses.py(), &error))?;
         Ok(Cluster { joined })
+    }
+
+    /// Returns the fields of `ClusterStatus`.
+    fn _status(&self) -> StatusFields {
+        status_fields(self.joined.status())
     }
 
     /// Starts leaving the cluster.

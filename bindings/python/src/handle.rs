@@ -1,6 +1,7 @@
 //! The base class of the limiters of all stores.
 
 use crate::call::PendingCall;
+use crate::cluster::{StatusFields, status_fields};
 use crate::decision::Decision;
 use crate::decisions::Decisions;
 use crate::failure::raise_call;
@@ -158,6 +159,11 @@ impl Handle {
     fn _size(&self) -> Option<(u64, u64)> {
         let max_identities = self.handle.capabilities().max_identities()?;
         Some((self.handle.start(Operation::Len, None).wait().ok()?.count(), max_identities))
+    }
+
+    /// Returns the fields of `ClusterStatus`, or None if the store is not a cluster.
+    fn _cluster_status(&self) -> Option<StatusFields> {
+        self.handle.cluster_status().map(status_fields)
     }
 
     /// The limiter's policies. `Decision.policy` is an index into this tuple.

@@ -2,12 +2,16 @@
 
 `ratelimit.metrics.prometheus` requires the extra `ratelimit-rs[prometheus]`, and `ratelimit.metrics.opentelemetry`
 requires `ratelimit-rs[opentelemetry]`. Both report each limiter's decisions by kind, and those made without the store.
-For in-memory limiters and file stores they also report the current and the maximum number of keys.
+For in-memory limiters and file stores they also report the current and the maximum number of keys. For a limiter in a
+cluster they report the connected and missing members, and the role of this process.
 
 A limiter and its views report the same numbers, so register only the limiter.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+
+from .._cluster import ClusterStatus
+from .._handle import Handle
 
 DECISIONS = "ratelimit_decisions"
 DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
@@ -18,6 +22,30 @@ IDENTITIES = "ratelimit_identities"
 IDENTITIES_SAYS = "Keys that the limiter holds."
 MAX_IDENTITIES = "ratelimit_max_identities"
 MAX_IDENTITIES_SAYS = "Keys that the limiter may hold. When it is full, new keys are saturated."
+CLUSTER_MEMBERS = "ratelimit_cluster_members"
+CLUSTER_MEMBERS_SAYS = "Other members of the limiter's cluster, by state: connected or missing."
+CLUSTER_ROLE = "ratelimit_cluster_role"
+CLUSTER_ROLE_SAYS = "1 for this process's role in the cluster: leader or follower. Both are 0 without a leader."
+
+
+def _cluster_statuses(limiters: Mapping[str, Handle]) -> Iterator[tuple[str, ClusterStatus]]:
+    for name, limiter in list(limiters.items()):
+        if fields := limiter._cluster_status():
+            yield name, ClusterStatus(*fields)
+
+
+def _cluster_members(limiters: Mapping[str, Handle]) -> Iterator[tuple[dict[str, str], int]]:
+    """Yields the labels and the value of each sample of `CLUSTER_MEMBERS`."""
+    for name, status in _cluster_statuses(limiters):
+        yield {"limiter": name, "state": "connected"}, len(status.connected)
+        yield {"limiter": name, "state": "missing"}, len(status.missing)
+
+
+def _cluster_roles(limiters: Mapping[str, Handle]) -> Iterator[tuple[dict[str, str], int]]:
+    """Yields the labels and the value of each sample of `CLUSTER_ROLE`."""
+    for name, status in _cluster_statuses(limiters):
+        yield {"limiter": name, "role": "leader"}, int(status.is_leader)
+        yield {"limiter": name, "role": "follower"}, int(status.leader is not None and not status.is_leader)
 
 
 def _validate(limiters: Mapping[str, object]) -> None:

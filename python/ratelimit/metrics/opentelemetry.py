@@ -7,6 +7,10 @@ from opentelemetry.metrics import CallbackOptions, Meter, Observation, get_meter
 from .. import _ratelimit
 from .._handle import Handle
 from . import (
+    CLUSTER_MEMBERS,
+    CLUSTER_MEMBERS_SAYS,
+    CLUSTER_ROLE,
+    CLUSTER_ROLE_SAYS,
     DECISIONS,
     DECISIONS_SAYS,
     DEGRADED,
@@ -16,6 +20,8 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
+    _cluster_members,
+    _cluster_roles,
     _validate,
 )
 
@@ -68,7 +74,15 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
             if size := limiter._size():
                 yield Observation(size[1], {"limiter": name})
 
+    def members(_: CallbackOptions) -> Iterator[Observation]:
+        return (Observation(count, labels) for labels, count in _cluster_members(limiters))
+
+    def roles(_: CallbackOptions) -> Iterator[Observation]:
+        return (Observation(count, labels) for labels, count in _cluster_roles(limiters))
+
     meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_SAYS)
     meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_SAYS)
     meter.create_observable_gauge(IDENTITIES, [identities], "{key}", IDENTITIES_SAYS)
     meter.create_observable_gauge(MAX_IDENTITIES, [max_identities], "{key}", MAX_IDENTITIES_SAYS)
+    meter.create_observable_gauge(CLUSTER_MEMBERS, [members], "{member}", CLUSTER_MEMBERS_SAYS)
+    meter.create_observable_gauge(CLUSTER_ROLE, [roles], "{process}", CLUSTER_ROLE_SAYS)

@@ -7,6 +7,10 @@ from prometheus_client.registry import Collector
 
 from .._handle import Handle
 from . import (
+    CLUSTER_MEMBERS,
+    CLUSTER_MEMBERS_SAYS,
+    CLUSTER_ROLE,
+    CLUSTER_ROLE_SAYS,
     DECISIONS,
     DECISIONS_SAYS,
     DEGRADED,
@@ -16,6 +20,8 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
+    _cluster_members,
+    _cluster_roles,
     _validate,
 )
 
@@ -63,6 +69,13 @@ class LimiterCollector(Collector):
                 identities.add_metric([name], size[0])
                 max_identities.add_metric([name], size[1])
         yield from (decisions, identities, max_identities, degraded)
+        members = GaugeMetricFamily(CLUSTER_MEMBERS, CLUSTER_MEMBERS_SAYS)
+        roles = GaugeMetricFamily(CLUSTER_ROLE, CLUSTER_ROLE_SAYS)
+        for family, samples in ((members, _cluster_members), (roles, _cluster_roles)):
+            for labels, count in samples(self._limiters):
+                family.add_sample(family.name, labels, count)
+            if family.samples:
+                yield family
 
     def describe(self) -> Iterable[Metric]:
         """Returns the metric families without samples, so that registration does not read the limiters."""
@@ -71,4 +84,6 @@ class LimiterCollector(Collector):
             GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS),
             GaugeMetricFamily(MAX_IDENTITIES, MAX_IDENTITIES_SAYS),
             CounterMetricFamily(DEGRADED, DEGRADED_SAYS),
+            GaugeMetricFamily(CLUSTER_MEMBERS, CLUSTER_MEMBERS_SAYS),
+            GaugeMetricFamily(CLUSTER_ROLE, CLUSTER_ROLE_SAYS),
         ]

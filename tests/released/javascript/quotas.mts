@@ -39,3 +39,11 @@ limiter.checkMany([7, 7n, ["ada", 7n]] satisfies KeyLike[]);
 (restored: Restored): number => restored.changedPolicies;
 ({ cert: "", key: new Uint8Array(), ca: "", insecure: false, announce: "127.0.0.1:7946" }) satisfies ClusterOptions;
 ({ secretFile: "secret", certFile: "cert.pem", keyFile: "key.pem", caFile: "ca.pem" }) satisfies ClusterOptions;
+
+// The status of a cluster.
+import type { Cluster, ClusterStatus } from "ratelimit-rs";
+
+(cluster: Cluster): [string | undefined, boolean, readonly string[], readonly string[]] => {
+  const { leader, isLeader, connected, missing }: ClusterStatus = cluster.status();
+  return [leader, isLeader, connected, missing];
+};
