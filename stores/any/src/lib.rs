@@ -60,6 +60,9 @@ pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all};
 #[doc(inline)]
 pub use ratelimit_core::driver::CallError;
 pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};
+#[cfg(all(feature = "redis", not(target_os = "unknown")))]
+#[doc(hidden)]
+pub use ratelimit_redis::set_runtime_roots;
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
 pub use ratelimit_shared::{PerProcess, RuntimeThread, process_id, run_blocking, runtime};

@@ -1,11 +1,12 @@
 //! Parses Redis URLs, in the forms that common Redis clients accept.
 
 use crate::login::{File, Login};
-use crate::tls::Tls;
+use crate::tls::{Names, Tls};
 use percent_encoding::percent_decode_str;
 use ratelimit_shared::OpenError;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
@@ -58,6 +59,8 @@ pub(crate) struct Address {
     pub(crate) tls: Option<Tls>,
     /// Whether one command may name different keys.
     pub(crate) joins_keys: bool,
+    /// The warning about TLS options that have no effect.
+    pub(crate) warning: Option<String>,
 }
 
 impl Address {
@@ -73,12 +76,11 @@ impl Address {
             "unix" | "redis+unix" | "redis+socket" => Address::unix(rest, &options)?,
             _ => Address::tcp(&scheme, rest, fragment, &options)?,
         };
-        let for_tls: Vec<_> = options.0.keys().map(String::as_str).filter(|name| name.starts_with("ssl_")).collect();
-        if address.tls.is_none() && !for_tls.is_empty() {
-            let names = for_tls.join(", ");
-            log::warn!(target: "ratelimit", "{address} does not use TLS and ignores {names}; for TLS write rediss://");
+        let warning = options.ignored(address.tls.as_ref()).map(|what| format!("{address} {what}"));
+        if let Some(warning) = &warning {
+            log::warn!(target: "ratelimit", "{warning}");
         }
-        Ok(address)
+        Ok(Address { warning, ..address })
     }
 
     fn tcp(scheme: &str, rest: &str, fragment: &str, options: &Options) -> Result<Address, OpenError> {
@@ -115,7 +117,7 @@ impl Address {
             return Err(invalid("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
         }
         let is_tls = scheme.starts_with("rediss") || options.flag("ssl")?;
-        Ok(Address { tls: is_tls.then(|| options.tls(fragment)).transpose()?, ..address })
+        Ok(Address { tls: is_tls.then(|| options.tls(fragment, &address.nodes)).transpose()?, ..address })
     }
 
     fn unix(path: &str, options: &Options) -> Result<Address, OpenError> {
@@ -139,6 +141,7 @@ impl Address {
             database: options.database(path)?,
             tls: None,
             joins_keys: options.flag("join_keys")?,
+            warning: None,
         })
     }
 }
@@ -157,6 +160,8 @@ impl fmt::Display for Address {
         }
     }
 }
+
+const FALSE: [&str; 4] = ["false", "0", "no", "off"];
 
 /// The query string. Unknown options are ignored, so that a URL written for another client works.
 struct Options(BTreeMap<String, String>);
@@ -178,7 +183,7 @@ impl Options {
     fn flag(&self, name: &str) -> Result<bool, OpenError> {
         match self.get(name) {
             Some(_) if self.is(name, &["true", "1", "yes", "on"]) => Ok(true),
-            Some(value) if !self.is(name, &["false", "0", "no", "off", "none", ""]) => {
+            Some(value) if !self.is(name, &FALSE) && !self.is(name, &["none", ""]) => {
                 Err(invalid(&format!("has {value:?} as {name}; write true or false")))
             }
             _ => Ok(false),
@@ -216,16 +221,32 @@ impl Options {
             .map_err(|_| invalid("has no valid database; write its number after the host, such as redis://host:6379/0"))
     }
 
-    fn tls(&self, fragment: &str) -> Result<Tls, OpenError> {
+    fn tls(&self, fragment: &str, seeds: &[Node]) -> Result<Tls, OpenError> {
         let (certificate, key) = (self.file("ssl_certfile")?, self.file("ssl_keyfile")?);
         if certificate.is_some() != key.is_some() {
             return Err(invalid("needs both ssl_certfile and ssl_keyfile, or none"));
         }
+        let authorities = self.file("ssl_ca_certs")?;
+        // Public CAs issue certificates to anybody, so with them the name is all that identifies the server.
+        let checks_name =
+            self.flag("ssl_check_hostname")? || !self.is("ssl_check_hostname", &FALSE) || authorities.is_none();
         Ok(Tls {
             is_insecure: fragment == "insecure" || self.is("ssl_cert_reqs", &["none", "cert_none"]),
-            authorities: self.file("ssl_ca_certs")?,
+            authorities,
+            names: checks_name.then(|| Arc::new(Names::new(seeds))),
             client: certificate.zip(key),
         })
+    }
+
+    /// Describes the TLS options that have no effect, if there are any.
+    fn ignored(&self, tls: Option<&Tls>) -> Option<String> {
+        let Some(tls) = tls else {
+            let names: Vec<_> = self.0.keys().map(String::as_str).filter(|name| name.starts_with("ssl_")).collect();
+            let text = format!("does not use TLS and ignores {}; for TLS write rediss://", names.join(", "));
+            return (!names.is_empty()).then_some(text);
+        };
+        let text = "ignores ssl_check_hostname=false and checks the name; to skip that, also set ssl_ca_certs";
+        (self.is("ssl_check_hostname", &FALSE) && tls.names.is_some() && !tls.is_insecure).then(|| text.to_owned())
     }
 }
 
@@ -301,6 +322,24 @@ mod tests {
     }
 
     #[test]
+    fn only_an_explicit_false_with_own_cas_skips_the_name() {
+        for (query, checks_name, warns) in [
+            ("ssl_check_hostname=False&ssl_ca_certs=Cargo.toml", false, false),
+            ("ssl_check_hostname=true&ssl_ca_certs=Cargo.toml", true, false),
+            ("ssl_check_hostname=&ssl_ca_certs=Cargo.toml", true, false),
+            ("ssl_ca_certs=Cargo.toml", true, false),
+            ("ssl_check_hostname=false", true, true),
+        ] {
+            let Address { tls, warning, .. } = parse(&format!("rediss://h?{query}"));
+            assert_eq!(
+                (tls.is_some_and(|tls| tls.names.is_some()), warning.is_some()),
+                (checks_name, warns),
+                "{query}"
+            );
+        }
+    }
+
+    #[test]
     fn an_address_is_shown_without_its_secrets() {
         for (url, expected) in [
             ("redis://ada:x@h/2?ssl=true", "rediss://h:6379/2"),
@@ -333,6 +372,7 @@ mod tests {
             ("redis+sentinel://:hidden@h", "has no service"),
             ("redis+cluster://:hidden@h/1", "only database 0"),
             ("redis://:hidden@h?ssl=maybe", "has \"maybe\" as ssl; write true or false"),
+            ("rediss://:hidden@h?ssl_check_hostname=maybe", "has \"maybe\" as ssl_check_hostname; write true or false"),
             ("redis+cluster://:hidden@h?join_keys=true", "has join_keys=true, but a cluster"),
             ("redis://:hidden@h?password_file=/dev/null", "has a password and password_file"),
             ("redis://ada@h?password_file=/no/file", "\"/no/file\" as password_file, which cannot be read"),

@@ -5,23 +5,19 @@
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::first_success;
-use crate::tls;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, unfold};
 use ratelimit_redis_script::errors::without_arguments;
 use ratelimit_shared::run_blocking;
 use redis::{Cmd, FromRedisValue, ServerError, Value, cmd, from_redis_value, parse_redis_value_async};
-use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 
 pub(crate) struct Connection {
     pub(crate) writer: Pin<Box<dyn AsyncWrite + Send>>,
@@ -107,10 +103,8 @@ impl Connection {
         socket.set_nodelay(true)?;
         let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(5));
         SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
-        let Some(settings) = address.tls.clone() else { return Ok(Connection::over(socket)) };
-        let config = run_blocking(move || tls::configure(&settings)).await??;
-        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        tls::handshake(TlsConnector::from(Arc::new(config)).connect(name, socket)).await.map(Connection::over)
+        let Some(tls) = &address.tls else { return Ok(Connection::over(socket)) };
+        tls.connect(host, ip.port(), socket).await.map(Connection::over)
     }
 
     fn over(socket: impl AsyncRead + AsyncWrite + Send + 'static) -> Connection {

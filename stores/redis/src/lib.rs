@@ -21,6 +21,8 @@ mod router;
 mod server;
 mod tls;
 
+pub use tls::set_runtime_roots;
+
 use address::Address;
 use counts::RedisCounts;
 use link::Link;

@@ -64,6 +64,9 @@ async fn primary(address: &Address, service: &str, mut sentinel: Connection) -> 
 
 async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io::Result<Topology> {
     let ranges: Vec<Value> = connection.query(cmd("CLUSTER").arg("SLOTS").take()).await?;
+    if let Some(names) = address.tls.as_ref().and_then(|tls| tls.names.as_ref()) {
+        names.learn(&ranges);
+    }
     let named = |entry: &Value| {
         let [host, port, rest @ ..] = entry.as_sequence()? else { return None };
         let mut host = from_redis_value_ref::<Option<String>>(host).ok()?.unwrap_or_default();

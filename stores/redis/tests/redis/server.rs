@@ -13,7 +13,7 @@ use tempfile::TempDir;
 const END: &str = "end-of-answer";
 
 /// The name of the file with the configuration.
-const FILE: &str = "server.conf";
+pub(crate) const FILE: &str = "server.conf";
 
 /// A running server. It is stopped when this value is dropped.
 pub(crate) struct Server {
@@ -69,7 +69,7 @@ impl Server {
         )
     }
 
-    fn spawn(port: u16, program: &str, file: &str, options: &[&str]) -> Server {
+    pub(crate) fn spawn(port: u16, program: &str, file: &str, options: &[&str]) -> Server {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(FILE), file).unwrap();
         let process = Command::new(program).args(options).current_dir(&folder).stdout(Stdio::null()).spawn();
