@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { addonPackages, findAddon } from "./find-addon.js";
 import type { Addon } from "./native.js";
+import { trustRootsOfNode } from "./roots.js";
 
 declare const process: {
   readonly argv: string[];
@@ -40,4 +41,5 @@ async function inWasm(): Promise<number> {
 }
 
 const native = addon();
+if (native !== undefined) trustRootsOfNode(native);
 process.exitCode = native === undefined ? await inWasm() : native.command(args);

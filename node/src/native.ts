@@ -2,6 +2,7 @@
 import { drainEvents } from "./calls.js";
 import { type Hot, type Native, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
+import { trustRootsOfNode } from "./roots.js";
 
 type WithEngine = "inFile" | "inCluster" | "leave" | "share" | "openShared";
 
@@ -14,6 +15,7 @@ export type Addon = {
   connect(engine: object): Omit<Hot, "integers"> & Pick<Native, "weigh">;
   join: Native["join"];
   listen(engine: object, onEvents: () => void): void;
+  trust(bundledRoots: string): void;
   command(args: readonly string[]): number;
 };
 
@@ -46,7 +48,9 @@ export function useAddon(addon: Addon): void {
     join: guard(addon.join),
     weigh,
     listen() {
-      if (!listens) addon.listen(engine, drainEvents);
+      if (listens) return;
+      addon.listen(engine, drainEvents);
+      trustRootsOfNode(addon);
       listens = true;
     },
   };

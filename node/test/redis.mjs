@@ -25,10 +25,10 @@ async function answers(port) {
   }
 }
 
-/** Starts a server that stores nothing on disk. Returns its address and its process. */
-export async function startRedis() {
+/** Starts a server that stores nothing on disk, with further flags. Returns its address and its process. */
+export async function startRedis(...more) {
   const port = await freePort();
-  const flags = ["--port", String(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+  const flags = ["--port", String(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", ...more];
   const server = spawn("redis-server", flags, { stdio: "ignore" });
   process.once("exit", () => server.kill("SIGKILL"));
   while (!(await answers(port))) {

@@ -13,7 +13,7 @@ use napi::threadsafe_function::ThreadsafeFunctionCallMode::NonBlocking;
 use napi_derive::napi;
 use ratelimit_javascript::{Engine, Result};
 use std::ffi::OsString;
-use std::{panic, thread};
+use std::{env, fs, panic, thread};
 
 /// The exit status after a panic, which has already printed its message.
 const PANICKED: u8 = 101;
@@ -27,6 +27,15 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub fn command(arguments: Vec<String>) -> u8 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
     panic::catch_unwind(|| ratelimit_cli::run(arguments)).unwrap_or(PANICKED)
+}
+
+/// Makes `rediss://` trust the CAs that Node.js trusts: those in `NODE_EXTRA_CA_CERTS`, and `bundled` (PEM) if the system
+/// has none.
+#[napi(catch_unwind)]
+pub fn trust(bundled: String) {
+    // Node.js has already warned if the file cannot be read.
+    let extra = env::var_os("NODE_EXTRA_CA_CERTS").and_then(|path| fs::read(path).ok());
+    ratelimit_any::set_runtime_roots(extra.unwrap_or_default(), bundled.into_bytes());
 }
 
 /// Opens a limiter in a file store.
