@@ -111,7 +111,7 @@ WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
 # Rust's test programs that start Redis, and words in the names of tests that need other servers.
-WITH_REDIS = "ratelimit-redis/redis ratelimit-testkit/stores"
+WITH_REDIS = "ratelimit-redis/redis ratelimit-testkit/stores ratelimit-cli/doctor"
 OTHER_SERVERS = ["valkey", "behind_a_proxy"]
 LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
 

@@ -57,6 +57,12 @@ test(`${name}: the exit status shows errors, and messages go to standard error`,
   assert.match(absent.stderr, /^error: absent\.log: /);
 });
 
+test(`${name}: doctor checks a store, or says which build can`, async () => {
+  const { code, stdout, stderr } = await ask("doctor", `unix://${folder}/no-server`);
+  assert.equal(code, name === "wasm" ? 2 : 1);
+  assert.match(stdout + stderr, name === "wasm" ? /has no stores; use .* cargo install/ : /failed +connection /);
+});
+
 test(`${name}: a file is found by a relative path, also with .., and by an absolute path`, async () => {
   const [[digest, limit]] = DIGESTS;
   for (const log of ["sample.log", "./sample.log", "../data/sample.log", join(data, "sample.log")]) {

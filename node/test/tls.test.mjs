@@ -99,6 +99,7 @@ test("without any CA, the warning says what to install", async () => {
 });
 
 test("the CLI trusts the same CAs", async () => {
-  const show = ["node_modules/.bin/ratelimit-rs", "key", "show", "eve", "--store", url, "--name", "tls", "--limit", "5/hour"];
-  assert.equal((await run(show, url, { extra: "ca" })).split("\n")[0], "eve in tls: 5 of 5 left");
+  const doctor = (roots) => run(["node_modules/.bin/ratelimit-rs", "doctor", url], url, roots);
+  assert.match(await doctor({ extra: "ca" }), /ok +connection +connected with TLS.*\n.*\n +ok +write /);
+  assert.match(await doctor({ extra: "other" }), /failed +connection .*UnknownIssuer/);
 });

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from conftest import Redis
 
 DATA = Path(__file__).parents[2] / "tests/data"
 ROWS = [line.split("\t") for line in (DATA / "sample.digest").read_text().splitlines() if not line.startswith("#")]
@@ -28,6 +29,12 @@ def test_a_replay_decides_as_the_command_does(digest: str, limit: str, key: str,
 def test_a_log_may_come_from_standard_input() -> None:
     done = run("replay", "--limit", "10/minute", "--digest", "-", stdin=(DATA / "sample.log").read_bytes())
     assert ROWS[0][0] in done.stdout.decode()
+
+
+def test_a_store_is_checked(redis: Redis) -> None:
+    done = run("doctor", redis.url)
+    assert done.returncode == 0, done.stdout
+    assert "a test key was written and deleted" in done.stdout.decode()
 
 
 def test_a_limit_is_explained() -> None:

@@ -87,6 +87,17 @@ class Released(unittest.TestCase):
                 self.assertIn("RATELIMIT_STORE", self.ratelimit(*line.split(), "--help"))
             self.assertRaises(AssertionError, self.ratelimit, "key", *command.split(), "--unknown", "--help")
 
+    def test_doctor_keeps_its_arguments_status_and_json(self) -> None:
+        self.assertIn("RATELIMIT_STORE", self.ratelimit("doctor", "--help"))
+        with tempfile.TemporaryDirectory() as folder:
+            command = [BUILT / "ratelimit", "doctor", "--json", f"unix://{folder}/no-server"]
+            done = subprocess.run(command, capture_output=True, text=True)
+        released, found = json.loads((FIXTURES / "doctor.json").read_text()), json.loads(done.stdout)
+        self.assertEqual((done.returncode, missing(released, found)), (1, []))
+        statuses = {check["check"]: check["status"] for check in found["checks"]}
+        for check in released["checks"]:
+            self.assertEqual(statuses.get(check["check"]), check["status"], check["check"])
+
     def test_json_keeps_its_members(self) -> None:
         log = str(FIXTURES / "log.json")
         replay = self.ratelimit(

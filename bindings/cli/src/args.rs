@@ -1,5 +1,6 @@
 //! The command line.
 
+use crate::doctor::DoctorArgs;
 use crate::key::KeySpec;
 use crate::limit::Limit;
 use crate::log::{Choice, Dates, List};
@@ -10,7 +11,7 @@ use clap_complete::Shell;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
 use std::path::PathBuf;
 
-/// Test rate limits on access logs, explain them, and manage the keys of a service
+/// Test rate limits on access logs, explain them, check a store, and manage the keys of a service
 #[derive(Debug, Parser)]
 #[command(name = "ratelimit", version, arg_required_else_help = true)]
 pub(crate) struct Cli {
@@ -24,6 +25,7 @@ pub(crate) enum Command {
     Explain(ExplainArgs),
     #[command(subcommand)]
     Key(KeyCommand),
+    Doctor(DoctorArgs),
     /// Print a completion script for a shell
     Completions {
         /// The shell

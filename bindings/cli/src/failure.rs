@@ -13,8 +13,7 @@ pub(crate) enum Failure {
     NoLog(String),
     /// Reading or writing failed. Holds the name of the file and the error. Status 1.
     Io(String, io::Error),
-    /// A store operation failed. Status 1.
-    #[allow(dead_code, reason = "the command can be built without stores")]
+    /// A store operation or a check of a store failed. Status 1.
     Store(String),
 }
 
@@ -27,6 +26,14 @@ impl Failure {
     /// Creates the error for a failed write to standard output.
     pub(crate) fn output(error: io::Error) -> Failure {
         Failure::Io("standard output".to_owned(), error)
+    }
+
+    /// Creates the error for a subcommand that needs a store.
+    #[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
+    pub(crate) fn no_stores() -> Failure {
+        let text =
+            "this build of the command has no stores; use that of the Python package, or cargo install ratelimit-cli";
+        Failure::Usage(text.to_owned())
     }
 
     /// Returns whether the output pipe was closed early, which is not reported as an error.

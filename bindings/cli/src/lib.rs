@@ -1,7 +1,7 @@
 //! The `ratelimit` CLI.
 //!
-//! It replays access logs against limits, explains policy strings, and manages keys in a store. [`ratelimit_core`]
-//! makes all decisions. [`run`] is the only entry point.
+//! It replays access logs against limits, explains policy strings, checks a store and manages its keys.
+//! [`ratelimit_core`] makes all decisions. [`run`] is the only entry point.
 
 #![forbid(unsafe_code)]
 
@@ -10,6 +10,7 @@ mod args;
 mod batch;
 mod calendar;
 mod decisions;
+mod doctor;
 mod explain;
 mod failure;
 mod field;
@@ -36,6 +37,7 @@ mod usage;
 
 use args::{Cli, Command, ExplainArgs, ReplayArgs};
 use clap::{CommandFactory, Parser};
+use doctor::DoctorArgs;
 use explain::Explanation;
 use failure::Failure;
 use report::Report;
@@ -75,6 +77,7 @@ fn execute(command: Command) -> Result<(), Failure> {
         Command::Replay(args) => print(&replay_report(&args)?),
         Command::Explain(args) => print(&explanation(&args)?),
         Command::Key(command) => print(&stored::run(&command)?),
+        Command::Doctor(args) => examine(&args),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "ratelimit", &mut script);
@@ -102,6 +105,15 @@ fn explanation(args: &ExplainArgs) -> Result<String, Failure> {
     } else {
         Ok(explanation.to_string())
     }
+}
+
+/// Checks a store and prints the report. A failed check is an error even if the output pipe is closed.
+fn examine(args: &DoctorArgs) -> Result<(), Failure> {
+    let report = doctor::examine(args)?;
+    let text =
+        if args.json { report.json().map_err(|error| Failure::output(error.into()))? } else { report.to_string() };
+    let printed = print(&text);
+    report.verdict().and(printed)
 }
 
 fn manual(subcommand: Option<&str>) -> Result<Vec<u8>, Failure> {

@@ -43,6 +43,15 @@ pub(crate) fn span(ms: u64) -> String {
     }
 }
 
+/// Returns a size in its largest unit, rounded down to a tenth.
+pub(crate) fn bytes(count: u64) -> String {
+    const UNITS: [(u64, &str); 4] = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1000, "kB")];
+    match UNITS.into_iter().find(|&(size, _)| count >= size) {
+        Some((size, unit)) => format!("{}.{} {unit}", grouped(count / size), count % size / (size / 10)),
+        None => format!("{count} bytes"),
+    }
+}
+
 /// Returns the first names of a list.
 pub(crate) fn list(names: &[String]) -> String {
     const MOST: usize = 12;

@@ -7,7 +7,10 @@ use std::sync::Arc;
 
 const EXAMPLES: &str = "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946";
 
-pub(crate) enum StoreUrl {
+/// The kind of store that a URL names.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum StoreUrl {
     Memory,
     Folder(PathBuf),
     Redis,
@@ -16,7 +19,7 @@ pub(crate) enum StoreUrl {
 
 impl StoreUrl {
     /// Error messages never include a part of the URL that could be a password.
-    pub(crate) fn parse(text: &str) -> Result<StoreUrl, OpenError> {
+    pub fn parse(text: &str) -> Result<StoreUrl, OpenError> {
         let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
             |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));

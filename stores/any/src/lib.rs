@@ -53,6 +53,9 @@ use bare as system;
 #[cfg(not(target_os = "unknown"))]
 use process as system;
 
+#[cfg(not(target_os = "unknown"))]
+#[doc(hidden)]
+pub use address::StoreUrl;
 pub use handle::Handle;
 pub use options::Options;
 #[cfg(feature = "cluster")]

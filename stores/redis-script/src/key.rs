@@ -46,7 +46,7 @@ fn crc(bytes: &[u8]) -> u16 {
 }
 
 /// Returns an alphanumeric hash tag for a slot. For any prefix, running the CRC backwards gives the last two bytes.
-fn tag_of(slot: u16) -> String {
+pub fn tag_of(slot: u16) -> String {
     let before_shifts = (0..16).fold(slot, |crc, _| ((crc ^ ((crc & 1) * POLYNOMIAL)) >> 1) | (crc << 15));
     let complete = |number: u64| {
         let mut tag = number.to_string();

@@ -22,9 +22,17 @@ pub(crate) struct RedisCounts {
 }
 
 impl RedisCounts {
-    pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+    /// A `hash_tag` such as `{a}` puts all keys into one cluster slot. Limiters have none.
+    pub(crate) fn open(
+        link: Arc<Link>,
+        name: &str,
+        policies: &[Policy],
+        hash_tag: &str,
+    ) -> Result<Arc<dyn Counts>, OpenError> {
         Records::new(policies)?;
-        let script = Arc::new(Script::binary(name, policies));
+        let mut script = Script::binary(name, policies);
+        script.prefix = format!("{}{hash_tag}", script.prefix).into();
+        let script = Arc::new(script);
         Ok(built_in(move |context| RedisCounts { link: link.clone(), script: script.clone(), context }))
     }
 

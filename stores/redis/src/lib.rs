@@ -13,6 +13,8 @@ mod connection;
 mod counts;
 mod eviction;
 mod info;
+#[doc(hidden)]
+pub mod inspect;
 mod link;
 mod login;
 mod lookup;
@@ -64,7 +66,7 @@ impl Redis {
 
 impl Store for Redis {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        RedisCounts::open(self.link.clone(), name, policies)
+        RedisCounts::open(self.link.clone(), name, policies, "")
     }
 
     fn describe(&self) -> String {

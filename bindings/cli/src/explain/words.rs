@@ -2,7 +2,7 @@
 
 use super::bound::PolicyParams;
 use super::{Explanation, PolicyExplanation};
-use crate::text::{counted, grouped, span};
+use crate::text::{bytes, counted, grouped, span};
 use std::fmt::{self, Display, Formatter};
 
 impl PolicyParams {
@@ -160,13 +160,4 @@ fn unit(ms: u64) -> String {
 
 fn line(f: &mut Formatter<'_>, name: &str, text: &str) -> fmt::Result {
     writeln!(f, "  {name:15} {text}")
-}
-
-/// Returns a size in its largest unit, rounded down to a tenth.
-fn bytes(count: u64) -> String {
-    const UNITS: [(u64, &str); 4] = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1000, "kB")];
-    match UNITS.into_iter().find(|&(size, _)| count >= size) {
-        Some((size, unit)) => format!("{}.{} {unit}", grouped(count / size), count % size / (size / 10)),
-        None => format!("{count} bytes"),
-    }
 }

@@ -65,7 +65,5 @@ fn milliseconds(text: &str) -> Result<u64, &'static str> {
 
 #[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
 pub(crate) fn run(_: &KeyCommand) -> Result<String, crate::failure::Failure> {
-    let text =
-        "this build of the command has no stores; use that of the Python package, or cargo install ratelimit-cli";
-    Err(crate::failure::Failure::Usage(text.to_owned()))
+    Err(crate::failure::Failure::no_stores())
 }

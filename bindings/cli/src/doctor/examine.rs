@@ -1,0 +1,58 @@
+//! Chooses the checks for a URL, and has those that all stores share.
+
+use super::DoctorArgs;
+use super::report::{Finding, Report};
+use crate::failure::Failure;
+use ratelimit_any::{Handle, Options, Policy, StoreUrl};
+use ratelimit_redis::inspect::{NAME, TIMEOUT};
+use std::time::Duration;
+
+/// Above this, the store is probably in another region.
+const SLOW: Duration = Duration::from_millis(20);
+
+pub(crate) fn examine(args: &DoctorArgs) -> Result<Report, Failure> {
+    let url = args.url.trim();
+    let usage = |what: &str| Failure::Usage(format!("{what}; write redis://host:6379 or file:///run/app/limits"));
+    // The parser's own examples include stores that cannot be checked.
+    let invalid = |error: String| usage(error.rsplit_once("; ").map_or(&error, |(what, _)| what));
+    match StoreUrl::parse(url).map_err(|error| invalid(error.to_string()))? {
+        StoreUrl::Memory => Err(usage("store is memory://, which exists only inside the service")),
+        StoreUrl::Cluster => Err(usage("store is cluster://, which exists only inside the service")),
+        StoreUrl::Redis => super::redis::examine(url),
+        #[cfg(target_os = "linux")]
+        StoreUrl::Folder(path) => Ok(super::directory::examine(&path)),
+        #[cfg(not(target_os = "linux"))]
+        StoreUrl::Folder(_) => Err(Failure::Store(ratelimit_any::OpenError::UnsupportedSystem.to_string())),
+    }
+}
+
+/// Opens a limiter in the store that `options` names, and runs `ready` once. The error is the cause alone.
+pub(super) fn test_write(options: Options) -> Result<Handle, String> {
+    // With a short window, the key expires within seconds if the store fails before it is deleted.
+    let policies = Policy::parse_stack("1/second").map_err(|error| error.to_string())?;
+    let handle = options.name(NAME).deadline(TIMEOUT).on_warning(|_| {}).open(&policies);
+    let handle = handle.map_err(|error| error.to_string())?;
+    match handle.ready(Duration::ZERO).wait().map_err(|error| error.to_string()) {
+        Ok(()) => Ok(handle),
+        Err(error) => Err(error.split_once("is not ready: ").map_or(&*error, |(_, cause)| cause).to_owned()),
+    }
+}
+
+pub(super) fn round_trip(time: Duration) -> Finding {
+    let detail = format!("{:.3} ms", time.as_secs_f64() * 1000.0);
+    if time <= SLOW {
+        return Finding::ok(detail);
+    }
+    Finding::warning(detail, "each check waits this long, so move the store closer to the service")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::report::Status;
+    use super::{Duration, round_trip};
+
+    #[test]
+    fn more_than_20_ms_is_a_warning() {
+        assert_eq!([20, 21].map(|ms| round_trip(Duration::from_millis(ms)).status), [Status::Ok, Status::Warning]);
+    }
+}

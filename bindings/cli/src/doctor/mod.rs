@@ -1,0 +1,36 @@
+//! `ratelimit doctor`: checks whether a Redis deployment or a directory is fit to be a store.
+
+#![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
+
+#[cfg(all(feature = "stores", target_os = "linux"))]
+mod directory;
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod examine;
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod redis;
+mod report;
+
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+pub(crate) use examine::examine;
+
+use clap::Args;
+
+/// Check whether a Redis deployment or a directory is fit to be a store
+///
+/// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence and
+/// free space. Run it where the service runs, as its user. The exit status is 1 if a check fails.
+#[derive(Args, Debug)]
+pub(crate) struct DoctorArgs {
+    /// The store, such as `redis://cache:6379` or `file:///run/app/limits`
+    #[arg(value_name = "URL", env = "RATELIMIT_STORE", hide_env_values = true)]
+    url: String,
+
+    /// Print the result as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
+pub(crate) fn examine(_: &DoctorArgs) -> Result<report::Report, crate::failure::Failure> {
+    Err(crate::failure::Failure::no_stores())
+}

@@ -1,0 +1,77 @@
+use crate::Report;
+use ratelimit_any::Handle;
+use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+fn url(path: &Path) -> String {
+    format!("file://{}", path.display())
+}
+
+fn set_mode(path: &Path, mode: u32) {
+    fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+}
+
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+/// Runs the CLI without root's right to ignore file modes.
+fn unprivileged(path: &Path) -> Report {
+    let run = || {
+        // This affects only the programs that this thread starts.
+        if rustix::process::geteuid().is_root() {
+            remove_capability_from_bounding_set(CapabilitySet::DAC_OVERRIDE).unwrap();
+        }
+        Report::of(&url(path))
+    };
+    std::thread::scope(|scope| scope.spawn(run).join().unwrap())
+}
+
+#[test]
+fn a_directory_in_use_is_fit_and_stays_as_it_is() {
+    let directory = tempfile::tempdir().unwrap();
+    set_mode(directory.path(), 0o700);
+    let service = Handle::open("5/360d", "api", &url(directory.path())).unwrap();
+    assert!(service.check("ada").wait().is_allowed());
+    let contents = || Vec::from_iter(entries(directory.path()).iter().map(|file| fs::read(file).unwrap()));
+    let before = contents();
+    let report = Report::of(&url(directory.path()));
+    report.expect("permissions", "ok", "writable").expect("write", "ok", "").expect("free_space", "ok", "B free");
+    assert!(contents() == before);
+}
+
+#[test]
+fn a_missing_directory_is_tested_in_its_parent_and_not_created() {
+    let parent = tempfile::tempdir_in("/dev/shm").unwrap();
+    let report = Report::of(&url(&parent.path().join("limits")));
+    report.expect("permissions", "ok", "can create it").expect("write", "ok", "").expect(
+        "persistence",
+        "ok",
+        "in memory",
+    );
+    Report::of(&url(&parent.path().join("app/limits"))).expect("permissions", "failed", "create the directory");
+    assert_eq!(entries(parent.path()), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn what_the_user_cannot_write_fails() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, file) = (directory.path(), directory.path().join("api.limits"));
+    set_mode(path, 0o500);
+    unprivileged(path).expect("permissions", "failed", "Permission denied").expect("write", "unknown", "not run");
+    unprivileged(&path.join("limits")).expect("permissions", "failed", "create the directory");
+    set_mode(path, 0o700);
+    fs::write(&file, "").unwrap();
+    set_mode(&file, 0o400);
+    unprivileged(path).expect("permissions", "failed", "cannot open api.limits");
+    unprivileged(&file).expect("permissions", "failed", "is not a directory");
+}
+
+#[test]
+fn a_directory_that_others_can_write_is_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    set_mode(directory.path(), 0o770);
+    Report::of(&url(directory.path())).expect("permissions", "warning", "mode 770").expect("write", "ok", "");
+}
