@@ -7,6 +7,9 @@ pub const UNEXPECTED_REPLY: &str = "the answer is none of the script";
 /// The client did not send a command, because all its connections were in use. That says nothing about the server.
 pub const NOT_SENT: &str = "the client has not answered earlier commands";
 
+/// The words with which a server at `maxclients` rejects a connection.
+pub const MAX_CLIENTS: &str = "max number of clients";
+
 /// Returns an error without the arguments that a server or client quotes: they can be a password or a key.
 pub fn without_arguments(error: &str) -> &str {
     [", with args", ", command was"].iter().fold(error, |error, quote| error.split(quote).next().unwrap_or(error))
@@ -16,7 +19,7 @@ pub fn without_arguments(error: &str) -> &str {
 pub fn is_exhausted(error: &str) -> bool {
     const SIGNS: [&str; 7] = [
         "command not allowed when used memory",
-        "max number of clients",
+        MAX_CLIENTS,
         // `BUSY`, from Redis or Valkey: another client's script or module command blocks the server.
         " is busy running ",
         // Upstash.

@@ -10,6 +10,7 @@ pub use roots::set_runtime_roots;
 use crate::address::Node;
 use crate::login::File;
 use ratelimit_core::driver::Health;
+use ratelimit_redis_script::errors::MAX_CLIENTS;
 use ratelimit_shared::run_blocking;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
@@ -17,6 +18,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{CertificateError, ClientConfig, Error};
 use std::io;
+use std::io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,6 +71,10 @@ async fn handshake<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Res
         }
     };
     result.map_err(|error| match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        None if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted | BrokenPipe) => {
+            // At `maxclients` a server with TLS cannot say why it disconnects.
+            io::Error::other(format!("TLS: {error}; the server may have reached its {MAX_CLIENTS}; {PLAIN_SERVER}"))
+        }
         None | Some(Error::InvalidMessage(_)) => io::Error::other(format!("TLS: {error}; {PLAIN_SERVER}")),
         Some(Error::InvalidCertificate(cause)) => io::Error::other(format!("TLS: {error}{}", advice(cause))),
         Some(_) => io::Error::other(format!("TLS: {error}")),

@@ -1,6 +1,7 @@
 //! Servers that are up, but out of connections or blocked by a script. The local fallback keeps the limit.
 
 use crate::server::{Server, free_port};
+use crate::tls::Certificates;
 use crate::{limiter, until};
 use ratelimit_core::DecidedBy;
 use ratelimit_shared::Shared;
@@ -12,14 +13,14 @@ use std::time::Duration;
 const LIMIT: &str = "sliding 5/day";
 
 /// Returns a connection that stays usable while the server rejects new ones.
-pub(crate) fn fill_client_slots(server: &Server) -> Connection {
+fn fill_client_slots(server: &Server) -> Connection {
     let mut operator = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
     cmd("CONFIG").arg(&["SET", "maxclients", "1"]).exec(&mut operator).unwrap();
     operator
 }
 
 /// Asserts that the fallback decides a burst, further checks and a waiting call.
-pub(crate) async fn assert_limited_locally(limiter: &Shared) {
+async fn assert_limited_locally(limiter: &Shared) {
     let mut decisions = limiter.check_many(&["ada"; 50], 1).await.unwrap();
     for _ in 0..400 {
         decisions.push(limiter.check("ada").await);
@@ -32,21 +33,26 @@ pub(crate) async fn assert_limited_locally(limiter: &Shared) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
-    let bus = free_port().to_string();
-    for (scheme, login, options) in [
-        ("redis", "", &[][..]),
-        ("redis", "limits:password@", &[]),
-        ("redis+cluster", "", &["--cluster-enabled", "yes", "--cluster-port", &bus]),
+    let (bus, certificates) = (free_port().to_string(), Certificates::new());
+    for (url, options) in [
+        ("redis://ADDRESS", &[][..]),
+        ("redis://limits:password@ADDRESS", &[]),
+        ("rediss://ADDRESS", &[]),
+        ("redis+cluster://ADDRESS", &["--cluster-enabled", "yes", "--cluster-port", &bus]),
     ] {
-        let server = Server::start("redis-server", options);
+        let (server, tls_port) = certificates.serve("redis-server", options);
         server.add_documented_user();
         server.run("CLUSTER ADDSLOTSRANGE 0 16383");
         let mut operator = fill_client_slots(&server);
-        let limiter = limiter(&format!("{scheme}://{login}127.0.0.1:{}", server.port), LIMIT);
+        let address = match url.starts_with("rediss") {
+            true => format!("127.0.0.1:{tls_port}?{}", certificates.options()),
+            false => format!("127.0.0.1:{}", server.port),
+        };
+        let limiter = limiter(&url.replace("ADDRESS", &address), LIMIT);
         assert_limited_locally(&limiter).await;
         cmd("CONFIG").arg(&["SET", "maxclients", "100"]).exec(&mut operator).unwrap();
         let rejected = server.number("rejected_connections:");
-        assert!((1..100).contains(&rejected), "{scheme}: {rejected} connections");
+        assert!((1..100).contains(&rejected), "{url}: {rejected} connections");
         until("the server decides", async || !limiter.check("bob").await.degraded).await;
     }
 }
