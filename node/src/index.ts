@@ -15,5 +15,5 @@ export {
 /** @internal */
 export * as internal from "./internal.js";
 export { shared, type SharedLimiter, type SharedOptions } from "./shared.js";
-export { redisThrough, type ClientStore, type Increment } from "./stores.js";
+export { redisThrough, type ClientStore, type Increment, type RedisThroughOptions } from "./stores.js";
 export { onWarning, type Warning } from "./warning.js";

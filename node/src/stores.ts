@@ -1,8 +1,9 @@
 // Stores that are reached through a user-supplied function. Their logic is in the engine.
-import { integer, show, wrongType } from "./error.js";
+import { checkOptions, integer, show, wrongType } from "./error.js";
 import { bytesOf, isBytes } from "./key.js";
 import { withRedis, withStores } from "./parts.js";
 import { type Sender, register } from "./senders.js";
+import { report } from "./warning.js";
 
 /**
  * A custom store: a function that atomically increments the counter of a key in a window, like Redis's `INCR`.
@@ -41,16 +42,35 @@ export class ClientStore {
   }
 }
 
-/** One store per function, even if the program opens its limiter on every request. */
-const stores = new WeakMap<object, ClientStore>();
+/** One store per function and kind, even if the program opens its limiter on every request. */
+const stores = new WeakMap<object, Record<string, ClientStore>>();
 
-function storeOf(given: object, open: Open, sender: Sender): ClientStore {
-  if (stores.get(given)?.open !== open) stores.set(given, new ClientStore(open, sender));
-  return stores.get(given) as ClientStore;
+function storeOf(given: object, kind: string, open: Open, sender: Sender): ClientStore {
+  const byKind = stores.get(given) ?? {};
+  stores.set(given, byKind);
+  return (byKind[kind] ??= new ClientStore(open, watched(String(given), sender)));
+}
+
+/** After this many consecutive stores that were each created after the previous one was used, one warning is given. */
+const MANY_IN_A_ROW = 10;
+let latest = { code: "", isUsed: false, inARow: 0 };
+let hasWarned = false;
+
+/** Detects a function that is written inside a request handler, and so makes a new store each time. */
+function watched(code: string, sender: Sender): Sender {
+  const own = { code, isUsed: false, inARow: latest.isUsed && latest.code === code ? latest.inARow + 1 : 1 };
+  latest = own;
+  if (own.inARow === MANY_IN_A_ROW && !hasWarned) {
+    hasWarned = true;
+    const effect = "a store seems to be created for each request, so it has no local fallback or circuit breaker";
+    const instead = "Create the store's function once, outside the handler";
+    report({ code: "limiter_per_request", message: `limiter_per_request: ${effect}. ${instead}` });
+  }
+  return (args) => ((own.isUsed = true), sender(args));
 }
 
 export function counterStore(increment: Increment): ClientStore {
-  return storeOf(increment, withStores().inCounter, async ([key, window, expiresAtMs]) => {
+  return storeOf(increment, "counter", withStores().inCounter, async ([key, window, expiresAtMs]) => {
     const count = await increment(key as string, Number(window), Number(expiresAtMs));
     const isCount = typeof count === "bigint" || Number.isSafeInteger(count);
     if (!isCount || count < 1) throw new Error(`store returned ${show(count)}, must return the new count`);
@@ -58,20 +78,39 @@ export function counterStore(increment: Increment): ClientStore {
   });
 }
 
+/** Options of `redisThrough`. */
+export interface RedisThroughOptions {
+  /**
+   * Sets Upstash's script flag `allow-key-locking`, so that a call locks only its own key instead of the whole database.
+   * Other Redis servers reject the flag, and then every call fails. Defaults to false.
+   */
+  readonly allowKeyLocking?: boolean | undefined;
+}
+
 /**
  * Creates a Redis store that sends commands through your own client, so it needs no native addon. It shares its keys
  * and counters with `redis://` stores.
+ *
+ * Call it once, outside any request handler: the store holds the local fallback and the circuit breaker.
  *
  * With node-redis, write `redisThrough((args) => client.sendCommand(args))`. With ioredis, write
  * `redisThrough((args) => client.call(...args))`.
  *
  * @param send - Sends a command, given as an array of strings, and returns the client's reply or a promise of it. The
  *   only Redis key of each command is `args[3]`.
+ * @param options - Settings for a particular server.
  * @returns The value to pass as the `store` option.
  */
-export function redisThrough(send: (args: [command: string, ...args: string[]]) => unknown): ClientStore {
+export function redisThrough(
+  send: (args: [command: string, ...args: string[]]) => unknown,
+  options: RedisThroughOptions = {},
+): ClientStore {
   if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
-  return storeOf(send, withRedis().inRedis, async (args) => {
+  checkOptions(options, "allowKeyLocking");
+  const { allowKeyLocking = false } = options;
+  if (typeof allowKeyLocking !== "boolean") wrongType("allowKeyLocking", allowKeyLocking, "true or false");
+  const { inRedis } = withRedis();
+  return storeOf(send, `redis ${allowKeyLocking}`, (...all) => inRedis(...all, allowKeyLocking), async (args) => {
     const reply = await send(args as [string]);
     if (typeof reply === "string") return reply;
     if (isBytes(reply)) return new TextDecoder().decode(reply as Uint8Array);

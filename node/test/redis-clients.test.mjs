@@ -58,6 +58,39 @@ for (const [build, api] of Object.entries({ native, wasm })) {
     });
   }
 
+  test(`${build}: stores that are created for each request share their script, and warn once`, async () => {
+    const [codes, commands] = [[], []];
+    api.onWarning(({ code }) => codes.push(code));
+    const create = () => api.redisThrough((args) => (commands.push(args[0]), ioredis.call(...args)));
+    const check = (store) => api.shared("sliding 99/day", { name: "each", store }).check("ada");
+    for (const store of Array.from({ length: 20 }, create)) await check(store);
+    assert.deepEqual(codes, [], "stores that are created at startup");
+    commands.length = 0;
+    for (let request = 0; request < 30; request++) await check(create());
+    assert.deepEqual([codes, commands], [["limiter_per_request"], Array(30).fill("EVALSHA")]);
+  });
+
+  test(`${build}: allowKeyLocking flags only the scripts that declare their key, and Redis rejects the flag`, async () => {
+    const [flag, scripts, warnings] = ["#!lua flags=allow-key-locking\n", [], []];
+    api.onWarning(({ message }) => warnings.push(message));
+    // Like Upstash, it knows the flag. Redis runs the rest of the script.
+    const send = async ([command, script, ...rest]) => {
+      if (command === "EVALSHA") throw new Error("NOSCRIPT");
+      scripts.push(script.startsWith(flag));
+      return ioredis.eval(script.replace(flag, ""), ...rest);
+    };
+    const open = (...given) => api.shared("sliding 5/day", { name: `${build} locks`, store: api.redisThrough(...given) });
+    const limiter = open(send, { allowKeyLocking: true });
+    assert.deepEqual([(await limiter.check("ada")).remaining, (await open(send).check("ada")).remaining], [4, 3]);
+    await limiter.check(Uint8Array.of(255));
+    await limiter.clear();
+    assert.deepEqual([scripts.slice(0, 4), warnings], [[true, false, false, false], []]);
+    assert.equal((await open(CLIENTS.ioredis, { allowKeyLocking: true }).check("ada")).degraded, true);
+    assert.match(warnings[0], /allow-key-locking/);
+    assert.throws(() => open(send, { allowKeyLocking: "yes" }), { message: 'allowKeyLocking is "yes", must be true or false' });
+    assert.throws(() => open(send, { keyLocking: true }), /unknown option keyLocking; expected one of allowKeyLocking/);
+  });
+
   for (const [fault, send, cause] of [
     ["is not connected", (args) => createClient({ url }).sendCommand(args), /client is closed/],
     ["throws at once", (args) => nodeRedis.call(...args), /not a function/],

@@ -22,6 +22,7 @@ pub mod errors;
 #[doc(hidden)]
 pub mod key;
 mod script;
+mod source;
 mod through;
 
 #[doc(hidden)]

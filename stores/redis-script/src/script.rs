@@ -1,16 +1,14 @@
-//! The Lua script: assembles its source, encodes its argument and decodes its replies.
+//! The Lua script: encodes its argument and decodes its replies.
 
 use crate::key;
+use crate::source::{BINARY, Form, PLAIN, Source};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Write;
-use ratelimit_core::driver::{Operation, Reply, hex};
+use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Decision, KeyRef, Kind, Policy, PolicyData};
-use sha1_smol::Sha1;
 
-/// The files of the algorithms, in the order of their numbers.
-const ALGORITHMS: [&str; 3] = [lua!("fixed_window"), lua!("token_bucket"), lua!("sliding_window")];
 /// Bytes of a number in binary form.
 const NUMBER_BYTES: usize = 7;
 /// Bytes of a decision in binary form.
@@ -65,29 +63,25 @@ pub struct Script {
     pub hash: Arc<str>,
     /// The Lua code.
     pub text: Arc<str>,
-    policies: Vec<PolicyData>,
+    pub(crate) policies: Vec<PolicyData>,
 }
 
 impl Script {
     /// Returns the script for a binary-safe connection.
     pub fn binary(name: &str, policies: &[Policy]) -> Script {
-        Script::new(lua!("binary"), name, policies)
+        Script::new(&BINARY, name, policies)
     }
 
     /// Returns the script for a client that only carries strings.
     pub(crate) fn plain(name: &str, policies: &[Policy]) -> Script {
-        Script::new(lua!("plain"), name, policies)
+        Script::new(&PLAIN, name, policies)
     }
 
-    /// It has only the algorithms that the policies use, because the server runs all of it at each call.
-    fn new(form: &str, name: &str, policies: &[Policy]) -> Script {
+    fn new(form: &Form, name: &str, policies: &[Policy]) -> Script {
         let prefix = key::prefix(name, policies).into();
         let policies: Vec<_> = policies.iter().map(Policy::data).collect();
-        let is_used = |number: u8| policies.iter().any(|policy| policy.number == number);
-        let used = (1..).zip(ALGORITHMS).filter(|(number, _)| is_used(*number)).map(|(_, text)| text);
-        let text: String =
-            [lua!("struct"), form, lua!("begin")].into_iter().chain(used).chain([lua!("step")]).collect();
-        Script { prefix, hash: hex(&Sha1::from(&text).digest().bytes()).into(), text: text.into(), policies }
+        let Source { hash, text, .. } = form.source(&policies);
+        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), policies }
     }
 
     /// Returns the script of a view: the same keys and source, with other limits.

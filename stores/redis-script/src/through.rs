@@ -6,6 +6,7 @@ use crate::clear::clear;
 use crate::errors::{NOT_SENT, UNEXPECTED_REPLY, is_exhausted, is_forbidden, is_unknown_script, without_arguments};
 use crate::key;
 use crate::script::{Plan, Script, ScriptRequest};
+use crate::source::{KEY_LOCKING, PLAIN, Source};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -24,6 +25,11 @@ pub trait Client: Shared {
 
     /// Runs a task in the background for at most `at_most_ms`.
     fn spawn(&self, task: Task<()>, at_most_ms: u64);
+
+    /// Returns whether scripts get Upstash's flag `allow-key-locking`.
+    fn allows_key_locking(&self) -> bool {
+        false
+    }
 }
 
 /// Returns a backend that shares its counters with `redis://` for the same name and policies. Does no I/O.
@@ -32,46 +38,43 @@ pub trait Client: Shared {
 /// If a policy is out of range.
 pub fn through(client: Arc<dyn Client>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Backend>, Error> {
     Records::new(policies)?;
-    Ok(Arc::new(Through { client, script: Arc::new(Script::plain(name, policies)), server: Arc::default() }))
+    Ok(Arc::new(Through { client, script: Arc::new(Script::plain(name, policies)), forbids_hashes: Arc::default() }))
 }
 
 #[derive(Clone)]
 struct Through {
     client: Arc<dyn Client>,
     script: Arc<Script>,
-    server: Arc<Server>,
-}
-
-/// What is known of the server.
-#[derive(Default)]
-struct Server {
-    has_text: AtomicBool,
-    forbids_hashes: AtomicBool,
+    /// Whether the server has rejected `EVALSHA`.
+    forbids_hashes: Arc<AtomicBool>,
 }
 
 impl Through {
     fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
+        // The alias of a key that is not UTF-8 makes the script use an undeclared key, which key locking forbids.
+        let form = if self.client.allows_key_locking() && key.ends_with('}') { &KEY_LOCKING } else { &PLAIN };
+        let source = form.source(&self.script.policies);
         // The first call carries the source, so that a burst behind it need not be retried.
-        let with_text = !self.server.has_text.swap(true, Relaxed) || self.server.forbids_hashes.load(Relaxed);
-        let response = self.run(with_text, &key, request);
+        let with_text = !source.was_sent.swap(true, Relaxed) || self.forbids_hashes.load(Relaxed);
+        let response = self.run(source, with_text, &key, request);
         Box::pin(async move {
             let mut response = response.await.map_err(failure);
             if response.as_ref().is_err_and(|failure| !with_text && self.needs_text(failure.cause())) {
-                response = self.run(true, &key, request).await.map_err(failure);
+                response = self.run(source, true, &key, request).await.map_err(failure);
             }
             self.script.plain_reply(request, &response?).ok_or_else(|| failure(UNEXPECTED_REPLY.into()))
         })
     }
 
-    fn run(&self, with_text: bool, key: &str, request: ScriptRequest) -> Task<Result<String, String>> {
-        let (name, script) = if with_text { ("EVAL", &self.script.text) } else { ("EVALSHA", &self.script.hash) };
+    fn run(&self, source: &Source, with_text: bool, key: &str, request: ScriptRequest) -> Task<Result<String, String>> {
+        let (name, script) = if with_text { ("EVAL", &source.text) } else { ("EVALSHA", &source.hash) };
         self.client.send(command(name, script, key, &self.script.plain_argument(request)))
     }
 
     /// Returns whether an error shows that the script did not run. After any other one the call may have been counted.
     fn needs_text(&self, error: &str) -> bool {
         let is_forbidden = is_forbidden(error, "'evalsha'");
-        self.server.forbids_hashes.fetch_or(is_forbidden, Relaxed);
+        self.forbids_hashes.fetch_or(is_forbidden, Relaxed);
         is_forbidden || is_unknown_script(error)
     }
 }

@@ -1,5 +1,6 @@
 // The released interface of limits in Durable Objects, and of views and lockouts in middlewares.
 import { Limiter, shared } from "ratelimit-rs";
+import { type RedisThroughOptions, redisThrough } from "ratelimit-rs";
 import { RateLimitStore } from "ratelimit-rs/cloudflare";
 import { rateLimit } from "ratelimit-rs/fetch";
 
@@ -24,3 +25,6 @@ Limits.prototype satisfies { fetch(request: Request): Promise<Response>; alarm()
 /** Cloudflare's `DurableObjectNamespace` accepts only a class with its brand. */
 type NamespaceOf<_Class extends { __DURABLE_OBJECT_BRAND: never }> = Namespace;
 export const limiterInTyped = (store: NamespaceOf<RateLimitStore>) => shared("5/minute", { name: "api", store });
+
+const forUpstash: RedisThroughOptions = { allowKeyLocking: true };
+shared("5/minute", { name: "api", store: redisThrough(() => "", forUpstash) });

@@ -64,11 +64,12 @@ impl Exchange {
 pub(super) struct Channel {
     exchange: Weak<Exchange>,
     sender: u64,
+    pub(super) allows_key_locking: bool,
 }
 
 impl Channel {
     pub(super) fn new(exchange: &Arc<Exchange>, sender: u64) -> Channel {
-        Channel { exchange: Arc::downgrade(exchange), sender }
+        Channel { exchange: Arc::downgrade(exchange), sender, allows_key_locking: false }
     }
 }
 
@@ -93,6 +94,10 @@ impl Client for Channel {
         while remove_old().is_some() {}
         let number = exchange.tasks.lock().add((now_ms + at_most_ms, Some(task)));
         exchange.woken.lock().push_back(number);
+    }
+
+    fn allows_key_locking(&self) -> bool {
+        self.allows_key_locking
     }
 }
 

@@ -61,8 +61,9 @@ impl Engine {
 
     /// Opens a limiter whose callback sends commands to Redis.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn in_redis(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
-        self.behind(policies, options, sender, |channel, name, policies| {
+    pub fn in_redis(&self, policies: &[f64], options: &[u8], sender: f64, allows_key_locking: bool) -> Result<u32> {
+        self.behind(policies, options, sender, move |mut channel, name, policies| {
+            channel.allows_key_locking = allows_key_locking;
             Ok(ratelimit_redis_script::through(Arc::new(channel), name, policies)?)
         })
     }

@@ -36,7 +36,9 @@ impl TextClient {
             if command[0] == "EVAL" {
                 *text = command[1].replace("struct", "missing");
             }
-            (command[0], command[1]) = ("EVAL".into(), text.clone());
+            if !text.is_empty() {
+                (command[0], command[1]) = ("EVAL".into(), text.clone());
+            }
         };
         TextClient { change: Box::new(change), ..self }
     }
