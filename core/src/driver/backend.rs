@@ -155,6 +155,12 @@ pub trait Backend: Shared {
 
     /// Runs a task in the background and drops it after `at_most_ms`. Only a store that returns [`Sent::Later`] needs it.
     fn spawn(&self, _task: Task<()>, _at_most_ms: u64) {}
+
+    /// Returns whether a reply is lost once its caller has left, as in an edge worker without `waitUntil`. A slow store
+    /// then looks like a dead one, so a timeout counts as busy and does not open the circuit breaker.
+    fn loses_late_replies(&self) -> bool {
+        false
+    }
 }
 
 /// Runs an operation on a limiter in memory.

@@ -15,6 +15,7 @@ use super::supervisor::Supervisor;
 use crate::clock::Clock;
 use crate::key::{AsKey, KeyRef};
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::sync::{Arc, Weak};
 use core::future::poll_fn;
 use core::task::Poll;
@@ -117,6 +118,12 @@ impl Breaker {
             self.health.key_failed(self.key_hash.unwrap_or(0), began_ms, now_ms);
         }
         failure
+    }
+
+    /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker.
+    pub(super) fn assume_slow(&self, deadline_ms: u64, now_ms: u64) -> Failure {
+        self.health.answered(now_ms, false);
+        Failure::Busy(format!("no answer after {deadline_ms} ms"))
     }
 
     /// Returns why there is no reply for a caller that stops waiting before the deadline.

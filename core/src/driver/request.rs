@@ -229,7 +229,10 @@ impl Work<Outcome> for Request {
             _ => {}
         }
         if now_ms >= self.began_ms + deadline_ms {
-            let failure = breaker.timed_out(self.began_ms, deadline_ms, now_ms);
+            let failure = match supervisor.backend.loses_late_replies() {
+                true => breaker.assume_slow(deadline_ms, now_ms),
+                false => breaker.timed_out(self.began_ms, deadline_ms, now_ms),
+            };
             if !(failure.is_busy() && will_end) || now_ms >= self.ends_ms {
                 return Ok(in_flight.finish(Err(failure)));
             }

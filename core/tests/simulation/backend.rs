@@ -69,6 +69,10 @@ impl Backend for SimulatedStore {
         self.scenario.has_quotas()
     }
 
+    fn loses_late_replies(&self) -> bool {
+        self.scenario.loses_late_replies
+    }
+
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         let shard = self.scenario.shard(key.and_then(key_index));
         Arc::clone(&self.network.lock().connections[self.process][shard].health)

@@ -165,6 +165,8 @@ pub(crate) struct Outage {
 #[derive(Debug)]
 pub(crate) struct Scenario {
     pub(crate) store: StoreKind,
+    /// Whether the store says that it cannot rely on late replies, as in an edge worker without `waitUntil`.
+    pub(crate) loses_late_replies: bool,
     pub(crate) shards: usize,
     pub(crate) processes: usize,
     pub(crate) keys: usize,
@@ -193,6 +195,7 @@ impl Scenario {
             random.pick(&[Connections, Connections, Connections, Objects, Client, Client, Counts, Function, File]);
         let mut scenario = Scenario {
             store,
+            loses_late_replies: matches!(store, Objects | Client) && random.one_in(4),
             shards: if matches!(store, Connections | Objects | Client) { 1 + random.index(3) } else { 1 },
             processes: 1 + random.index(3),
             keys: 1 + random.index(4),

@@ -119,6 +119,6 @@ fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
         let is_about_key = scenario.store != StoreKind::Client
             || since.iter().any(|request| request.key == Some(made.slot.key))
             || (since.iter().any(|request| request.key != since[0].key) && now.ms >= alive.ms + 1_000);
-        (is_silent || failures >= 5) && is_about_key
+        ((is_silent && !scenario.loses_late_replies) || failures >= 5) && is_about_key
     })
 }
