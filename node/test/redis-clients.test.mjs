@@ -1,14 +1,18 @@
 // Redis through the program's own client, with each client and both builds.
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, test } from "node:test";
 import { Redis as Upstash } from "@upstash/redis";
 import { Redis } from "ioredis";
 import * as native from "ratelimit-rs";
 import { rateLimit } from "ratelimit-rs/fetch";
 import * as wasm from "ratelimit-rs/wasm";
-import { createClient } from "redis";
+import { createClient, createCluster } from "redis";
+import { until } from "./programs.mjs";
 import { startFront } from "./redis-front.mjs";
-import { startRedis } from "./redis.mjs";
+import { freePort, startRedis } from "./redis.mjs";
 import { LIMITS, answersOf } from "./store-calls.mjs";
 
 const { url, server } = await startRedis();
@@ -115,4 +119,23 @@ test("a middleware takes it as store, with costs and refunds", async () => {
   const statuses = [];
   for (const status of [200, 200, 401, 401, 200]) statuses.push((await handler(new Request("http://site/"), status)).status);
   assert.deepEqual(statuses, [200, 200, 401, 401, 429]);
+});
+
+test("the cluster client of node-redis answers every operation as memory does", async (context) => {
+  const directory = mkdtempSync(join(tmpdir(), "ratelimit-node-redis-"));
+  const flags = ["--cluster-enabled", "yes", "--dir", directory, "--cluster-announce-ip", "127.0.0.1"];
+  const node = await startRedis(...flags, "--cluster-port", String(await freePort()));
+  const [admin, cluster] = [new Redis(node.url), createCluster({ rootNodes: [{ url: node.url }] })];
+  context.after(() => {
+    admin.disconnect();
+    cluster.destroy();
+    node.server.kill("SIGKILL");
+    rmSync(directory, { recursive: true });
+  });
+  await admin.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383);
+  await until(() => admin.cluster("INFO"), (info) => info.includes("cluster_state:ok"));
+  await cluster.connect();
+  const store = native.redisThrough((args) => cluster.sendCommand(args[3], false, args));
+  const [limit, name] = [LIMITS[0], "cluster"];
+  assert.deepEqual(await answersOf(native, limit, { name, store }), await answersOf(native, limit, { name, store: "memory://" }));
 });
