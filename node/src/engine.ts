@@ -37,6 +37,12 @@ export interface Native {
   weigh(): void;
 }
 
+/** What an edge platform offers for the current request. */
+export interface RequestContext {
+  /** Keeps the request running after its response, until the promise settles. */
+  waitUntil?(promise: Promise<unknown>): void;
+}
+
 // Each entry point fills these in at load. The JavaScript engine treats properties that never change afterwards as
 // constants.
 export const engine = {} as Engine;
@@ -47,6 +53,8 @@ export const platform: {
   advice?: string;
   /** Loads a part of the WebAssembly module, unless it is already loaded. */
   loadPart?(part: WebAssembly.Module | string): void;
+  /** Set only where the end of a request cancels its I/O. */
+  requestContext?(): RequestContext | undefined;
 } = {};
 
 export function camelCased(name: string): string {

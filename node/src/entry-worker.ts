@@ -1,5 +1,6 @@
 // The entry point for edge workers. They cannot compile WebAssembly, so they import a precompiled module.
 import module from "../dist/ratelimit.wasm";
+import { type RequestContext, platform } from "./engine.js";
 import { useRequestCalls } from "./request-calls.js";
 import { useWasm } from "./wasm.js";
 
@@ -9,3 +10,8 @@ export { default } from "./index.js";
 // Next compiles the module in another realm, and wasm-bindgen would mistake it for bytes.
 useWasm(Object.setPrototypeOf(module, WebAssembly.Module.prototype));
 useRequestCalls();
+
+// Next and Vercel publish the current request under these symbols.
+const globals = globalThis as unknown as Record<symbol, { get(): RequestContext | undefined } | undefined>;
+platform.requestContext = () =>
+  ["next", "vercel"].map((name) => globals[Symbol.for(`@${name}/request-context`)]?.get()).find((found) => found?.waitUntil);

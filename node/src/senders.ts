@@ -1,6 +1,6 @@
 // Runs the JavaScript callbacks of stores on behalf of the engine.
 import { hooks, drainEvents } from "./calls.js";
-import { engine } from "./engine.js";
+import { engine, platform } from "./engine.js";
 import { type Weak, finalizer, weak } from "./weak.js";
 
 /** Sends a request, given as its arguments, and returns the reply. */
@@ -21,7 +21,30 @@ export function register(sender: Sender): number {
 
 function sendRequest(): void {
   const [request, sender, ...args] = engine.nextRequest();
-  if (request !== undefined) void send(Number(request), senders.get(Number(sender))?.deref(), args);
+  if (request === undefined) return;
+  const sent = send(Number(request), senders.get(Number(sender))?.deref(), args);
+  if (platform.requestContext !== undefined) engine.expectLateReplies(keepAlive(sent));
+}
+
+/** How long a worker's request is kept alive for a reply. The engine reads a late one for as long. */
+const LATE_MS = 10_000;
+
+/**
+ * Keeps a worker's request alive until the store replies, and returns whether the platform allows that. Only a late
+ * reply shows that a store is slow and has not failed.
+ */
+function keepAlive(sent: Promise<void>): boolean {
+  try {
+    const context = platform.requestContext?.();
+    context?.waitUntil?.(new Promise((resolve) => {
+      const timer = setTimeout(resolve, LATE_MS);
+      void sent.finally(() => resolve(clearTimeout(timer)));
+    }));
+    return context?.waitUntil !== undefined;
+  } catch {
+    // The platform rejects it once the request has ended.
+    return false;
+  }
 }
 
 /** Keeps a callback alive while its request is in flight, because a late grant has to be rolled back. */

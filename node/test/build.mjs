@@ -111,7 +111,7 @@ async function code() {
   await bundle("entry-node.ts", "node.cjs", "cjs");
   await bundle("entry-wasm.ts", "wasm.mjs", "esm");
   await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
-  await bundle("entry-worker.ts", "workerd.mjs", "esm", imported("workerd", ""));
+  await bundle("entry-workerd.ts", "workerd.mjs", "esm", imported("workerd", ""));
   // Vercel's edge runtime compiles a module if its path ends so.
   await bundle("entry-worker.ts", "edge.mjs", "esm", imported("edge", "?module"));
   ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(slimForBundlers);

@@ -118,3 +118,28 @@ test("Vercel's edge runtime limits by the key that is given, and asks for one", 
   }
   assert.deepEqual(statuses, [200, 429, 200]);
 });
+
+for (const [platform, decidedBy, kept] of [["next", "nobody", 1], ["vercel", "nobody", 1], ["another", "local", 0]]) {
+  const what = kept ? "keeps a request alive for its store" : "has no waitUntil, so a timeout counts as busy";
+  test(`the edge runtime under ${platform} ${what}`, { timeout: 60_000 }, async () => {
+    const text = await bundled(`
+      import { onWarning, shared } from "ratelimit-rs";
+      onWarning(() => {});
+      let reply;
+      const promises = [];
+      globalThis[Symbol.for("@${platform}/request-context")] = { get: () => ({ waitUntil: (promise) => promises.push(promise) }) };
+      const limiter = shared("1/day", { name: "slow", store: () => new Promise((resolve) => (reply = resolve)) });
+      globalThis.run = async () => {
+        const { decidedBy } = await limiter.check("ada");
+        const early = await Promise.race([...promises, "pending"]);
+        reply(1);
+        await Promise.all(promises);
+        return JSON.stringify([decidedBy, promises.length, early]);
+      };
+    `, ["edge-light", "import"], [compiled]);
+    const runtime = new EdgeRuntime();
+    compileFor(runtime);
+    runtime.evaluate(`(() => {${text}})()`);
+    assert.deepEqual(JSON.parse(await runtime.evaluate("run()")), [decidedBy, kept, "pending"]);
+  });
+}

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { until } from "./programs.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
@@ -12,8 +13,8 @@ for (const [name, mostBytes, program, conditions] of [
   ["one limit", 75_000, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 105_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 156_000, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 105_200, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware in Durable Objects", 156_500, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
@@ -107,4 +108,41 @@ test("requests that end before their answers do not make a healthy store count a
   await sleep(1100); // Longer than the deadline.
   const decisions = await Promise.all([1, 2, 3, 4].map(() => worker.json("/stay")));
   assert.deepEqual(decisions.map(({ allowed, degraded }) => degraded ?? allowed).toSorted(), [false, false, true, true]);
+});
+
+test("a reply that comes after its request has ended is read, so a slow store does not stay failed", async (context) => {
+  const worker = await startWorker(context, `
+    import { env } from "cloudflare:workers";
+    import { Hono } from "hono";
+    import { onWarning, shared } from "ratelimit-rs";
+    import { RateLimitStore } from "ratelimit-rs/cloudflare";
+    import { rateLimit } from "ratelimit-rs/fetch";
+    import { rateLimit as onHono } from "ratelimit-rs/hono";
+    onWarning(() => {});
+    let [isHeld, messages] = [true, []];
+    export class Slow extends RateLimitStore {
+      async fetch(request) {
+        messages.push((await request.clone().json()).message.split("\\n")[0]);
+        while (isHeld) await scheduler.wait(10);
+        return super.fetch(request);
+      }
+    }
+    // Under "deny" a late grant is rolled back, which the store sees.
+    const options = (name) => ({ name, store: env.LIMITS, onStoreError: "deny" });
+    const direct = shared("sliding 1/day", options("direct"));
+    const plain = rateLimit("sliding 1/day", options("fetch"))(() => new Response());
+    export default new Hono()
+      .get("/direct", async (context) => context.body(null, (await direct.check("ada")).allowed ? 200 : 429))
+      .get("/fetch", ({ req }) => plain(req.raw))
+      .get("/hono", onHono("sliding 1/day", options("hono")), (context) => context.body(null))
+      .get("/release", (context) => ((isHeld = false), context.json(messages)));
+  `, { durableObjects: { LIMITS: { className: "Slow", useSQLite: true } } });
+  const statuses = () => Promise.all(["/direct", "/fetch", "/hono"].map(async (path) => {
+    const response = await worker.fetch(path);
+    await response.text();
+    return response.status;
+  }));
+  assert.deepEqual(await statuses(), [429, 429, 429]);
+  await until(() => worker.json("/release"), (messages) => messages.filter((name) => name === "release").length === 3);
+  assert.deepEqual(await statuses(), [200, 200, 200]);
 });

@@ -26,6 +26,11 @@ pub trait Client: Shared {
     /// Runs a task in the background for at most `at_most_ms`.
     fn spawn(&self, task: Task<()>, at_most_ms: u64);
 
+    /// Returns whether a reply is lost once its caller has left. See [`Backend::loses_late_replies`].
+    fn loses_late_replies(&self) -> bool {
+        false
+    }
+
     /// Returns whether scripts get Upstash's flag `allow-key-locking`.
     fn allows_key_locking(&self) -> bool {
         false
@@ -107,6 +112,10 @@ impl Backend for Through {
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         self.client.spawn(task, at_most_ms);
+    }
+
+    fn loses_late_replies(&self) -> bool {
+        self.client.loses_late_replies()
     }
 }
 

@@ -10,6 +10,7 @@ use alloc::sync::{Arc, Weak};
 use alloc::task::Wake;
 use alloc::vec::Vec;
 use core::pin::Pin;
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use core::task::{Context, Poll, Waker};
 use ratelimit_core::driver::Task;
 use ratelimit_redis_script::Client;
@@ -25,6 +26,7 @@ pub(super) struct Exchange {
     /// Each task with its expiry time. A task is taken out while it is polled.
     tasks: Mutex<Recent<(u64, Option<Task<()>>)>>,
     woken: Arc<Woken>,
+    pub(super) loses_late_replies: AtomicBool,
 }
 
 impl Exchange {
@@ -94,6 +96,10 @@ impl Client for Channel {
         while remove_old().is_some() {}
         let number = exchange.tasks.lock().add((now_ms + at_most_ms, Some(task)));
         exchange.woken.lock().push_back(number);
+    }
+
+    fn loses_late_replies(&self) -> bool {
+        self.exchange.upgrade().is_some_and(|exchange| exchange.loses_late_replies.load(Relaxed))
     }
 
     fn allows_key_locking(&self) -> bool {

@@ -49,4 +49,8 @@ impl Backend for Counter {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         self.channel.spawn(task, at_most_ms);
     }
+
+    fn loses_late_replies(&self) -> bool {
+        self.channel.loses_late_replies()
+    }
 }

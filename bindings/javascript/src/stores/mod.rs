@@ -89,6 +89,12 @@ impl Engine {
         self.stores().exchange.next_request()
     }
 
+    /// Tells the stores whether a reply still arrives after its caller has left. In an edge worker it may not.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn expect_late_replies(&self, is_expected: bool) {
+        self.stores().exchange.loses_late_replies.store(!is_expected, Relaxed);
+    }
+
     /// Delivers the reply to a request, or its error message.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn reply(&self, request: f64, text: String, is_error: bool) {

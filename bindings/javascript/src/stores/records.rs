@@ -95,6 +95,10 @@ impl Backend for RemoteRecords {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         self.channel.spawn(task, at_most_ms);
     }
+
+    fn loses_late_replies(&self) -> bool {
+        self.channel.loses_late_replies()
+    }
 }
 
 /// Names a key as in Redis, with escapes for the bytes that are not printable.

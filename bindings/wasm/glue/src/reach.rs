@@ -13,7 +13,7 @@ pub const PARTS: [(&str, &str); 5] = [
     ("ratelimit", ""),
     ("all", "check_all"),
     ("http", "make_client client header_key make_terms free_terms respond missing_key refunds"),
-    ("stores", "at_url in_counter in_records apply_to_record next_request reply warnings ready"),
+    ("stores", "at_url in_counter in_records apply_to_record next_request expect_late_replies reply warnings ready"),
     // The engine is never freed.
     ("redis", "in_redis __wbg_engine_free"),
 ];
