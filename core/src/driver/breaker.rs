@@ -120,10 +120,11 @@ impl Breaker {
         failure
     }
 
-    /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker.
+    /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker. The
+    /// store may be dead after all, so waiting calls must not wait for it.
     pub(super) fn assume_slow(&self, deadline_ms: u64, now_ms: u64) -> Failure {
         self.health.answered(now_ms, false);
-        Failure::Busy(format!("no answer after {deadline_ms} ms"))
+        Failure::Exhausted(format!("no answer after {deadline_ms} ms"))
     }
 
     /// Returns why there is no reply for a caller that stops waiting before the deadline.
