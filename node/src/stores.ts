@@ -143,8 +143,9 @@ export function recordStore(description: string, send: (request: RecordRequest) 
       return String(await send({ limit, key, message, shard: Number(shard) }));
     } catch (error) {
       const { overloaded, message: cause } = Object(error);
-      if (overloaded !== true && !EXHAUSTED.test(cause)) throw error;
-      return `busy: ${cause}`;
+      if (EXHAUSTED.test(cause)) return `exhausted: ${cause}`;
+      if (overloaded === true) return `busy: ${cause}`;
+      throw error;
     }
   });
 }

@@ -168,7 +168,8 @@ for (const error of [
   "string or blob too big: SQLITE_TOOBIG",
 ]) {
   test(`the error "${error}" does not turn the limit off`, async () => {
-    const ask = async () => (await call({ limit: "sliding 1/day", store: "Exhausted" }, "check", error)).allowed;
-    assert.deepEqual([await ask(), await ask()], [true, false]);
+    const limiter = { limit: "sliding 1/day", store: "Exhausted" };
+    assert.equal((await call(limiter, "consume", error, { timeoutMs: 5000 })).decidedBy, "local");
+    assert.equal((await call(limiter, "check", error)).allowed, false);
   });
 }

@@ -119,9 +119,14 @@ test("Vercel's edge runtime limits by the key that is given, and asks for one", 
   assert.deepEqual(statuses, [200, 429, 200]);
 });
 
-for (const [platform, decidedBy, kept] of [["next", "nobody", 1], ["vercel", "nobody", 1], ["another", "local", 0]]) {
+for (const [platform, call, decidedBy, kept] of [
+  ["next", 'check("ada")', "nobody", 1],
+  ["vercel", 'check("ada")', "nobody", 1],
+  ["another", 'check("ada")', "local", 0],
+  ["another", 'consume("ada", { timeoutMs: 5000 })', "local", 0],
+]) {
   const what = kept ? "keeps a request alive for its store" : "has no waitUntil, so a timeout counts as busy";
-  test(`the edge runtime under ${platform} ${what}`, { timeout: 60_000 }, async () => {
+  test(`the edge runtime under ${platform} ${what}: ${call}`, { timeout: 60_000 }, async () => {
     const text = await bundled(`
       import { onWarning, shared } from "ratelimit-rs";
       onWarning(() => {});
@@ -130,7 +135,7 @@ for (const [platform, decidedBy, kept] of [["next", "nobody", 1], ["vercel", "no
       globalThis[Symbol.for("@${platform}/request-context")] = { get: () => ({ waitUntil: (promise) => promises.push(promise) }) };
       const limiter = shared("1/day", { name: "slow", store: () => new Promise((resolve) => (reply = resolve)) });
       globalThis.run = async () => {
-        const { decidedBy } = await limiter.check("ada");
+        const { decidedBy } = await limiter.${call};
         const early = await Promise.race([...promises, "pending"]);
         reply(1);
         await Promise.all(promises);

@@ -79,6 +79,9 @@ impl Backend for RemoteRecords {
             if let Some(cause) = response.strip_prefix("busy: ") {
                 return Err(driver::Failure::Busy(cause.into()));
             }
+            if let Some(cause) = response.strip_prefix("exhausted: ") {
+                return Err(driver::Failure::Exhausted(cause.into()));
+            }
             let reply = match name {
                 "check" | "peek" | "charge" | "block" => read_decision(&response).map(Reply::Decision),
                 "clear" => Some(Reply::Done),
