@@ -81,14 +81,15 @@ impl Breaker {
     }
 
     pub(super) fn sending(&mut self, now_ms: u64) {
+        self.sent_ms = now_ms;
         if !self.transport.reports_health() {
             self.health.asked(now_ms);
-            (self.sent_ms, self.sent_epoch) = (now_ms, self.health.epoch());
+            self.sent_epoch = self.health.epoch();
         }
     }
 
     /// Records the result of a request whose caller is still waiting.
-    pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
+    pub(super) fn observe(&self, result: &Result<Reply, Failure>, deadline_ms: u64, now_ms: u64) {
         match result {
             Err(Failure::Error(cause)) if !self.transport.reports_health() => {
                 self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
@@ -98,6 +99,9 @@ impl Breaker {
                 }
             }
             _ => self.observe_late(result, now_ms),
+        }
+        if result.is_ok() && now_ms < self.sent_ms + deadline_ms {
+            self.health.answered_in_time();
         }
     }
 

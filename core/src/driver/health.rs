@@ -17,6 +17,8 @@ const MAX_FAILED_KEYS: usize = 16;
 const FAILED_KEY_MS: u64 = 5_000;
 /// A timer that is later than this shows that the process itself had no time.
 const LATE_MS: u64 = 100;
+/// A slow server has failed after so many deadlines without a reply.
+const SLOW_DEADLINES: u64 = 3;
 
 /// The state behind the circuit breaker of one server or shard. A store with connections of its own reports to it.
 /// For other stores the driver does.
@@ -27,6 +29,9 @@ pub struct Health {
     state: Lock<State>,
     /// 1 if something has failed since the last reply. It is read without the lock.
     is_troubled: AtomicU64,
+    /// 1 from a reply that follows a timeout until one that comes in time. Without it, a slow server would look dead to
+    /// calls that do not overlap.
+    is_slow: AtomicU64,
 }
 
 #[derive(Default)]
@@ -37,6 +42,8 @@ struct State {
     /// The longest deadline that has expired since then. The time alone does not show a failure, because this
     /// process may have been stopped.
     missed_ms: Option<u64>,
+    /// Whether a call has timed out since the last reply.
+    has_timed_out: bool,
     /// Consecutive failures.
     failures: u32,
     /// All failures so far. Requests that were sent at the same count were in flight together.
@@ -63,9 +70,19 @@ impl Health {
         let mut state = self.state.lock();
         (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
         (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
+        if mem::take(&mut state.has_timed_out) {
+            self.is_slow.store(1, Ordering::Relaxed);
+        }
         (state.fails_all_keys, state.other_key_probe_at_ms) = (false, 0);
         state.failed_keys.clear();
         self.is_troubled.store(0, Ordering::Relaxed);
+    }
+
+    /// Reports that a call has received its reply within the deadline.
+    pub(super) fn answered_in_time(&self) {
+        if self.is_slow.load(Ordering::Relaxed) != 0 {
+            self.is_slow.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
@@ -103,7 +120,7 @@ impl Health {
 
     /// Returns why a call that started at `began_ms` has no reply at its deadline. Unless the server is busy, that is a timeout.
     pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
         // A request is written a moment after its call starts.
         let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
         let busy = if state.is_busy {
@@ -115,6 +132,14 @@ impl Health {
         } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
             "the call waited in this process"
         } else {
+            state.has_timed_out = true;
+            let silence_ms = now_ms.saturating_sub(state.silent_since_ms.unwrap_or(0));
+            if self.is_slow.load(Ordering::Relaxed) != 0
+                && state.failures == 0
+                && silence_ms / SLOW_DEADLINES < deadline_ms
+            {
+                return Failure::Exhausted(state.cause(deadline_ms));
+            }
             let failure = Failure::Silence(state.cause(deadline_ms));
             drop(state);
             self.missed(now_ms, deadline_ms);

@@ -208,7 +208,7 @@ impl Work<Outcome> for Request {
         };
         if let Some(result) = result {
             self.sent = None;
-            breaker.observe(&result, now_ms);
+            breaker.observe(&result, deadline_ms, now_ms);
             match result {
                 // The request was never sent. A store that reports its health shows at the deadline whether its server
                 // was to blame. For any other store, only this process was.

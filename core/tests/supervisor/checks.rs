@@ -67,6 +67,28 @@ fn a_silent_store_is_skipped_until_a_late_answer() {
 }
 
 #[test]
+fn a_slow_store_is_busy_for_calls_that_do_not_overlap_until_it_stops_replying() {
+    let world = World::new(LIMIT, Allow);
+    let timed_out = |key| {
+        let mut call = world.check(key, 1);
+        world.advance(1_000);
+        done(&mut call).decided_by
+    };
+    let answered_late = |key| {
+        let decided_by = timed_out(key);
+        world.advance(300);
+        world.answer_all();
+        world.advance(60_000);
+        decided_by
+    };
+    assert_eq!(["a", "b", "c"].map(answered_late), [Nobody, Local, Local]);
+    assert_eq!(["d", "e", "f"].map(timed_out), [Local, Local, Nobody]);
+    world.answer_all();
+    world.checked("g", 1);
+    assert_eq!(timed_out("h"), Nobody, "a reply in time has ended the slow phase");
+}
+
+#[test]
 fn five_lost_connections_start_the_skipping_but_no_error_that_is_answered() {
     let world = World::new(LIMIT, Allow);
     for _ in 0..10 {

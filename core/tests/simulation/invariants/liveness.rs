@@ -104,7 +104,7 @@ fn check_waiter(history: &History<'_>, call: &CallRecord, violations: &mut Viola
         });
         let is_paced = made.decision.decided_by != DecidedBy::Nobody || made.options.on_failure == OnFailure::Deny;
         violations.require(
-            is_paced || !is_alone,
+            is_paced || !is_alone || call.paused_ms > 0,
             call,
             "8 liveness: the fallback paces waiters while the store is exhausted",
         );
