@@ -6,6 +6,10 @@ use std::ffi::OsString;
 /// Returns what to write instead, if clap's own message does not help.
 pub(crate) fn hint(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
     let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidArg) else { return None };
+    if error.kind() == ErrorKind::TooManyValues && unknown == "--json" {
+        // Clap would quote the value, which can be a URL with a password.
+        return Some("--json takes no value; write a space after it".to_owned());
+    }
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }

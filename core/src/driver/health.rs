@@ -78,6 +78,11 @@ impl Health {
         self.is_troubled.store(0, Ordering::Relaxed);
     }
 
+    /// Reports a new connection while no request is in flight. Unlike a reply, it does not close the circuit breaker.
+    pub fn connected(&self) {
+        self.state.lock().forget_silence();
+    }
+
     /// Reports that a call has received its reply within the deadline.
     pub(super) fn answered_in_time(&self) {
         if self.is_slow.load(Ordering::Relaxed) != 0 {
@@ -91,9 +96,7 @@ impl Health {
         let mut state = self.state.lock();
         (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
         (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
-        if state.missed_ms.is_none() {
-            state.silent_since_ms = None;
-        }
+        state.forget_silence();
         self.is_troubled.store(1, Ordering::Relaxed);
     }
 
@@ -227,6 +230,11 @@ impl Drop for Probing {
 }
 
 impl State {
+    /// Notes that nothing waits for the server any more. A timeout stays on record.
+    fn forget_silence(&mut self) {
+        self.silent_since_ms.take_if(|_| self.missed_ms.is_none());
+    }
+
     fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
         self.failed_keys.iter().any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
     }

@@ -71,6 +71,11 @@ impl Address {
         let scheme = scheme.to_ascii_lowercase().replace("valkeys", "rediss").replace("valkey", "redis");
         let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        // An unescaped ? or # ends the URL's host early, so that the start of a password could pass for a port.
+        let is_misplaced = |part: &str| part.split('=').next().is_some_and(|name| name.contains('@'));
+        if !rest.contains('@') && (is_misplaced(query) || (query.is_empty() && is_misplaced(fragment))) {
+            return Err(invalid("has @ after ? or #; in a password write ? as %3F and # as %23"));
+        }
         let options = Options::parse(query)?;
         let address = match scheme.as_str() {
             "unix" | "redis+unix" | "redis+socket" => Address::unix(rest, &options)?,
@@ -366,6 +371,8 @@ mod tests {
             ("sentinel://:hidden@h", "redis+sentinel://host:26379"),
             ("redis://:hidden", "write / as %2F"),
             ("redis://:hid/den@h", "write / as %2F"),
+            ("redis://:123?hidden@h", "write ? as %3F"),
+            ("redis://ada:123#hidden@h?db=1", "# as %23"),
             ("redis://hidden@h", "write user:password@host"),
             ("redis://:hidden@h/first", "has no valid database"),
             ("redis://:hidden@h,i", "write redis+cluster://"),

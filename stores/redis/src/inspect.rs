@@ -121,7 +121,7 @@ impl Store for SlotStore {
 /// Queries every primary of a deployment, on connections of its own.
 pub async fn inspect(redis: &Redis) -> Inspection {
     let address = &redis.link.address;
-    let query = |nodes| within_timeout(look_up(address.clone(), nodes));
+    let query = |nodes| within_timeout(look_up(address.clone(), nodes, None));
     let query_seed = async |node: &Node| match query(vec![node.clone()]).await.err()? {
         error if error.kind() == io::ErrorKind::TimedOut => Some(io::Error::other(format!("{node}: {error}"))),
         error => Some(error),

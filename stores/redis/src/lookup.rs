@@ -28,16 +28,18 @@ impl Topology {
     }
 }
 
-/// Returns the topology from the first node that reports it.
-pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>) -> io::Result<Topology> {
-    first_success(nodes.iter().map(|node| query(&address, node)).collect()).await
+/// Returns the topology from the first node that reports it. If a Sentinel names the `working` primary, that server need
+/// not confirm its role.
+pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>, working: Option<Node>) -> io::Result<Topology> {
+    first_success(nodes.iter().map(|node| query(&address, node, working.as_ref())).collect()).await
 }
 
-async fn query(address: &Address, node: &Node) -> io::Result<Topology> {
+async fn query(address: &Address, node: &Node, working: Option<&Node>) -> io::Result<Topology> {
     match &address.kind {
         Kind::Server => Ok(Topology::of_one(address, node.clone())),
         Kind::Sentinel(service) => {
-            let topology = Connection::query_sentinel(address, node, |sentinel| primary(address, service, sentinel));
+            let topology =
+                Connection::query_sentinel(address, node, |sentinel| primary(address, service, sentinel, working));
             topology.await.map_err(|error| prefixed(&format_args!("Sentinel {node}"), &error))
         }
         Kind::Cluster => {
@@ -52,13 +54,20 @@ fn prefixed(source: &dyn Display, error: &io::Error) -> io::Error {
 }
 
 /// Returns the primary that a Sentinel names, once that server has confirmed its role. The Sentinel may be stale.
-async fn primary(address: &Address, service: &str, mut sentinel: Connection) -> io::Result<Topology> {
+async fn primary(
+    address: &Address,
+    service: &str,
+    mut sentinel: Connection,
+    working: Option<&Node>,
+) -> io::Result<Topology> {
     let request = cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(service).take();
     let primary: Option<(String, u16)> = sentinel.query(request).await?;
     let (host, port) = primary.ok_or_else(|| io::Error::other(format!("the Sentinel knows no service {service:?}")))?;
     let primary = Node::Tcp(host, port);
-    let confirmed = Connection::to_server(address, &primary).await;
-    confirmed.map_err(|error| prefixed(&format_args!("primary {primary}"), &error))?;
+    if working != Some(&primary) {
+        let confirmed = Connection::to_server(address, &primary).await;
+        confirmed.map_err(|error| prefixed(&format_args!("primary {primary}"), &error))?;
+    }
     Ok(Topology::of_one(address, primary))
 }
 

@@ -271,6 +271,12 @@ impl Pipeline {
                 return self.end_with_error(calls, &format!("{error}: {advice}"));
             }
             let is_known = !matches!(&redirect.node, Node::Tcp(host, _) if host == UNKNOWN_HOST);
+            if redirect.is_asking && !is_known {
+                return fail(
+                    calls,
+                    &StoreError::exhausted(format!("{error}: set cluster-announce-hostname on every node")),
+                );
+            }
             let redirect = is_known.then(|| Box::new(redirect));
             return redirected.extend(calls.into_iter().map(|call| call.returned(redirect.clone())));
         } else if is_unknown_script(error) {

@@ -209,16 +209,18 @@ impl Router {
             let mut nodes = routes.discovery_nodes.clone();
             nodes.rotate_left(self.discovery_index % routes.discovery_nodes.len());
             routes.search.asked(now_ms());
-            self.lookups.start(deadline_ms, HEALTH.scope(routes.search.clone(), look_up(self.address.clone(), nodes)));
+            let working = routes.find(|| 0).filter(|peer| !peer.health.is_troubled()).map(|peer| peer.node.clone());
+            self.lookups
+                .start(deadline_ms, HEALTH.scope(routes.search.clone(), look_up(self.address.clone(), nodes, working)));
             self.needs_lookup = false;
         }
     }
 
     fn adopt(&mut self, Topology { primaries, discovery_nodes }: Topology) {
-        let search = self.routes.load().search.clone();
-        search.answered(now_ms(), false);
+        self.routes.load().search.answered(now_ms(), false);
         let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
-        self.routes.store(Arc::new(Routes { ranges, discovery_nodes, search }));
+        // No call uses the health of discovery from now on. Dropping it shows that its failure is over.
+        self.routes.store(Arc::new(Routes { ranges, discovery_nodes, search: Arc::default() }));
         let mut calls = mem::take(&mut self.hints.unrouted);
         self.servers.retain_mut(|server| {
             calls.append(&mut server.waiting);

@@ -80,7 +80,7 @@ impl Server {
             let _ = pipeline.write(context, &mut self.waiting);
         }
         if pipeline.is_accepted() && !mem::replace(&mut self.has_checked_eviction, true) {
-            tokio::spawn(warn_if_evicting(self.peer.clone()));
+            tokio::spawn(warn_if_evicting(Arc::downgrade(&self.peer)));
         }
         let Some(mut pipeline) = self.current.take_if(|pipeline| result.is_err() || pipeline.is_stale()) else {
             return;
@@ -127,7 +127,12 @@ impl Server {
         }
         while let Some(result) = self.connecting.poll(context) {
             match result {
-                Ok(connection) => self.current = Some(Pipeline::new(self.peer.clone(), connection)),
+                Ok(connection) => {
+                    self.current = Some(Pipeline::new(self.peer.clone(), connection));
+                    if self.waiting.is_empty() && self.retired.is_empty() {
+                        self.peer.health.connected();
+                    }
+                }
                 Err(error) => drop(self.not_connected(&error, hints)),
             }
         }
@@ -143,10 +148,11 @@ impl Server {
         // After a timeout, the waiting calls are younger than the attempt and have their own deadlines.
         if cause.kind() != io::ErrorKind::TimedOut {
             for call in self.waiting.drain(..) {
-                if self.peer.address.kind != Kind::Server && call.retries == 0 {
-                    hints.unrouted.push_back(call.returned(None));
-                } else {
-                    call.end(Err(error.clone()));
+                match &call.redirect {
+                    // The slot's owner works. A new node's TLS name, for one, is unknown until it owns a slot.
+                    Some(redirect) if redirect.is_asking => call.end(Err(StoreError::exhausted(&error))),
+                    None if self.peer.address.kind == Kind::Server || call.retries > 0 => call.end(Err(error.clone())),
+                    _ => hints.unrouted.push_back(call.returned(None)),
                 }
             }
         }

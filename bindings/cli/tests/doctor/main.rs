@@ -81,6 +81,7 @@ fn a_url_that_cannot_be_checked_is_a_usage_error() {
         (&["file://limits"], "needs its whole path"),
         (&["redis://:hidden/1@127.0.0.1"], "write / as %2F"),
         (&["redis://:a", "hidden@127.0.0.1"], "doctor takes one URL"),
+        (&["--json=redis://:hidden@127.0.0.1"], "--json takes no value"),
         (&[], "<URL>"),
     ] {
         let (status, out, err) = run(command().args(arguments));

@@ -3,9 +3,9 @@
 use crate::server::{Server, free_port, valkey};
 use crate::tls::Certificates;
 use crate::{limiter, open, policies, take, until};
-use ratelimit_core::AsKey;
+use ratelimit_core::{AsKey, DecidedBy};
 use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, Store};
+use ratelimit_shared::{Counts, Store, StoreError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -103,6 +103,15 @@ async fn an_idle_client_learns_that_a_slot_has_moved() {
 }
 
 #[tokio::test]
+async fn a_migration_to_an_unreachable_node_does_not_fail_open() {
+    let mut nodes = start_cluster("redis-server", 3).await;
+    let limiter = limiter(&url(&nodes[0]), "100/360d");
+    nodes[0].run(&format!("CLUSTER SETSLOT {SLOT} MIGRATING {}", last_line(&nodes[1], "CLUSTER MYID")));
+    drop(nodes.remove(1));
+    assert_eq!(limiter.check(FIRST).await.decided_by, DecidedBy::Local);
+}
+
+#[tokio::test]
 async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
     let nodes = start_cluster("redis-server", 3).await;
     for node in &nodes {
@@ -110,6 +119,9 @@ async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
     }
     let counts = open(&url(&nodes[0]), "unnamed", "100/360d");
     assert_eq!(take(&counts, THIRD).await, Ok(99));
+    nodes[0].run(&format!("CLUSTER SETSLOT {SLOT} MIGRATING {}", last_line(&nodes[1], "CLUSTER MYID")));
+    let error = counts.decide(FIRST.as_key(), None, 1, true).await.unwrap_err();
+    assert_eq!(error, StoreError::exhausted(&error), "ASK has no other source for the host");
     move_slot(&nodes);
     assert!(nodes[0].run(&format!("GET {FIRST}")).contains(" ?:"));
     assert_eq!((take(&counts, FIRST).await, nodes[1].number("db0:keys=")), (Ok(99), 1));

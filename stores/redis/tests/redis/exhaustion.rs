@@ -58,6 +58,17 @@ async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_rejection_is_read_although_the_login_cannot_be_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("redis.sock").display().to_string();
+    let server = Server::start("redis-server", &["--unixsocket", &socket]);
+    let _operator = fill_client_slots(&server);
+    for _ in 0..100 {
+        assert_eq!(limiter(&format!("unix://{socket}?db=1"), LIMIT).check("ada").await.decided_by, DecidedBy::Local);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_runs_an_endless_script_is_busy() {
     let server = Server::start("redis-server", &["--lua-time-limit", "1"]);
     // With a database, the login is rejected instead of the calls.

@@ -1,16 +1,21 @@
 //! An address whose server can change, as a name in DNS does.
 
 use crate::server::Server;
-use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::io;
+use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use tokio::io::{AsyncReadExt, copy_bidirectional};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
+use tokio::time::sleep;
 
 pub(crate) struct Network {
     port: u16,
     to: AtomicU16,
     connections: AtomicUsize,
+    delay_ms: AtomicU64,
     silenced: Notify,
     lost: Mutex<Vec<u8>>,
 }
@@ -23,6 +28,7 @@ impl Network {
             port,
             to: to.port.into(),
             connections: 0.into(),
+            delay_ms: 0.into(),
             silenced: Notify::new(),
             lost: Mutex::default(),
         });
@@ -37,8 +43,10 @@ impl Network {
             let network = self.clone();
             tokio::spawn(async move {
                 let mut server = TcpStream::connect(to).await?;
+                let ((mut commands, to_client), (replies, mut to_server)) = (client.split(), server.split());
                 tokio::select! {
-                    result = copy_bidirectional(&mut client, &mut server) => return result.map(drop),
+                    result = copy(&mut commands, &mut to_server) => return result.map(drop),
+                    result = network.copy_replies(replies, to_client) => return result,
                     () = network.silenced.notified() => {}
                 }
                 loop {
@@ -47,6 +55,21 @@ impl Network {
                 }
             });
         }
+    }
+
+    async fn copy_replies(&self, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) -> io::Result<()> {
+        let mut bytes = vec![0; 65_536];
+        while let length @ 1.. = from.read(&mut bytes).await? {
+            if let delay_ms @ 1.. = self.delay_ms.load(Ordering::SeqCst) {
+                sleep(Duration::from_millis(delay_ms)).await;
+            }
+            to.write_all(&bytes[..length]).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn delay_replies(&self, delay_ms: u64) {
+        self.delay_ms.store(delay_ms, Ordering::SeqCst);
     }
 
     pub(crate) fn url(&self) -> String {

@@ -66,6 +66,18 @@ async fn sentinels_that_name_a_replica_or_a_hung_server_are_passed_over() {
 }
 
 #[tokio::test]
+async fn polling_a_sentinel_does_not_reconnect_to_the_primary() {
+    let primary = Server::start("redis-server", &[]);
+    let sentinel = Server::start_sentinel("redis-server", &primary);
+    sentinel.run("ACL SETUSER default -subscribe");
+    let counts = open(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port), "n", "100/360d");
+    assert_eq!(take(&counts, "ada").await, Ok(99));
+    tokio::time::sleep(std::time::Duration::from_millis(3_500)).await;
+    let connections = primary.number("cmdstat_role:calls=");
+    assert!(connections <= 4, "{connections}: only the first lookups, the calls and the eviction policy need one");
+}
+
+#[tokio::test]
 async fn an_unknown_service_is_named() {
     let primary = Server::start("redis-server", &[]);
     let sentinel = Server::start_sentinel("redis-server", &primary);

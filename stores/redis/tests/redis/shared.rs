@@ -68,3 +68,37 @@ async fn only_a_write_shows_that_a_read_only_server_works_again() {
     assert!(!limiter.check("ada").await.degraded);
     assert_eq!(Vec::from_iter(warnings.try_iter()), [true]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sparse_calls_to_a_slow_server_with_a_login_fail_open_only_once() {
+    let server = Server::start("redis-server", &[]);
+    let network = Network::start(&server).await;
+    let limiter = limiter(&(network.url() + "/1"), "1000000/360d");
+    assert!(!limiter.check("ada").await.degraded);
+    network.delay_replies(1_300);
+    for pause_ms in [0, 4_000, 2_500, 2_500, 2_500] {
+        tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+        assert!(limiter.check("ada").await.degraded);
+    }
+    assert!(limiter.stats().failed <= 1, "{:?}", limiter.stats());
+}
+
+#[tokio::test]
+async fn recovery_is_reported_if_no_sentinel_was_reachable_at_the_start() {
+    let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
+    let (sentinel, network) = (Server::start_sentinel("redis-server", &server), Network::start(&server).await);
+    let url = network.url().replace("redis:", "redis+sentinel:") + "/main";
+    let options = SharedOptions::new().on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
+    let limiter = options.open(&policies("1000/360d"), "test", &Redis::new(&url).unwrap()).unwrap();
+    // The circuit breaker opens, so a probe finds the primary.
+    for _ in 0..6 {
+        assert!(limiter.check("ada").await.degraded);
+    }
+    network.lead_to(&sentinel);
+    server.wait_for("INFO commandstats", "cmdstat_role").await;
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    until("the recovery is reported", async || {
+        !limiter.check("ada").await.degraded && warnings.try_iter().any(|is_recovery| is_recovery)
+    })
+    .await;
+}
