@@ -34,9 +34,13 @@ writeFileSync(path("names"), "subjectAltName=IP:127.0.0.1");
 
 /** Starts a server with a certificate for 127.0.0.1 from `ca.pem`, and returns its URL. */
 async function serve(days) {
+  openssl(`x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days ${days} -extfile names -out ${days}.pem`);
+  return serveWith(`${days}.pem`, "server.key");
+}
+
+async function serveWith(certificate, key) {
   const port = await freePort();
-  openssl(`x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days ${days} -extfile names -out ${port}.pem`);
-  const files = ["--tls-cert-file", path(`${port}.pem`), "--tls-key-file", path("server.key")];
+  const files = ["--tls-cert-file", path(certificate), "--tls-key-file", path(key)];
   const { server } = await startRedis("--tls-port", String(port), "--tls-auth-clients", "no", ...files);
   after(() => server.kill("SIGKILL"));
   return `rediss://127.0.0.1:${port}`;
@@ -67,6 +71,14 @@ test("NODE_EXTRA_CA_CERTS adds to the CAs of the system", async () => {
   assert.equal(await check(url, { extra: "ca", system: "other" }), "accepted\n");
   assert.equal(await check(url, { extra: "other", system: "ca" }), "accepted\n");
   assert.match(await check(url, { extra: "other" }), /UnknownIssuer/);
+});
+
+test("a server may present a self-signed certificate from NODE_EXTRA_CA_CERTS", async () => {
+  openssl(`${NEW} -x509 -days 2 -subj /CN=own -addext subjectAltName=IP:127.0.0.1 -keyout own.key -out own.pem`);
+  const own = await serveWith("own.pem", "own.key");
+  assert.equal(await check(own, { extra: "own" }), "accepted\n");
+  assert.match(await check(own, { extra: "other" }), /^rejected$/m);
+  assert.match(await check(own.replace("127.0.0.1", "localhost"), { extra: "own" }), /not valid for name "localhost"/);
 });
 
 test("the CAs bundled with Node.js are used only if the system has none", async () => {

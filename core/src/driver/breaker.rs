@@ -11,6 +11,7 @@
 use super::backend::{Backend, Sent, Times, Transport};
 use super::health::{Health, Probing};
 use super::operation::{Failure, Operation, OwnedKey, Reply};
+use super::request::LATE_MS;
 use super::supervisor::Supervisor;
 use crate::clock::Clock;
 use crate::key::{AsKey, KeyRef};
@@ -98,15 +99,16 @@ impl Breaker {
                     self.health.failed(now_ms, cause);
                 }
             }
-            _ => self.observe_late(result, now_ms),
-        }
-        if result.is_ok() && now_ms < self.sent_ms + deadline_ms {
-            self.health.answered_in_time();
+            _ => self.observe_late(result, deadline_ms, now_ms),
         }
     }
 
     /// Records a result that arrives after its caller has left. An error is not counted: its timeout may have been.
-    pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
+    pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, deadline_ms: u64, now_ms: u64) {
+        // `clear` takes longer than other requests.
+        if result.is_ok() && self.key_hash.is_some() {
+            self.health.measured(now_ms.saturating_sub(self.sent_ms), deadline_ms, now_ms);
+        }
         match result {
             _ if self.transport.reports_health() => {}
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_)) => self.health.answered(now_ms, false),
@@ -122,6 +124,11 @@ impl Breaker {
             self.health.key_failed(self.key_hash.unwrap_or(0), began_ms, now_ms);
         }
         failure
+    }
+
+    /// Returns whether a reply is still to be expected after the deadline, because the server is slow.
+    pub(super) fn expects_late_reply(&self, deadline_ms: u64, now_ms: u64) -> bool {
+        self.health.is_slow(deadline_ms) && now_ms < self.sent_ms + LATE_MS
     }
 
     /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker. The

@@ -17,8 +17,8 @@ const MAX_FAILED_KEYS: usize = 16;
 const FAILED_KEY_MS: u64 = 5_000;
 /// A timer that is later than this shows that the process itself had no time.
 const LATE_MS: u64 = 100;
-/// A slow server has failed after so many deadlines without a reply.
-const SLOW_DEADLINES: u64 = 3;
+/// A server stays slow for this long after a late reply. A slow one has failed after this long without any reply.
+const SLOW_MS: u64 = 10_000;
 
 /// The state behind the circuit breaker of one server or shard. A store with connections of its own reports to it.
 /// For other stores the driver does.
@@ -29,9 +29,9 @@ pub struct Health {
     state: Lock<State>,
     /// 1 if something has failed since the last reply. It is read without the lock.
     is_troubled: AtomicU64,
-    /// 1 from a reply that follows a timeout until one that comes in time. Without it, a slow server would look dead to
-    /// calls that do not overlap.
-    is_slow: AtomicU64,
+    /// The latency of the last reply that missed its deadline, or 0 once replies are in time again. Without it, a slow
+    /// server would look dead to calls that do not overlap. It is read without the lock.
+    late_latency_ms: AtomicU64,
 }
 
 #[derive(Default)]
@@ -42,8 +42,8 @@ struct State {
     /// The longest deadline that has expired since then. The time alone does not show a failure, because this
     /// process may have been stopped.
     missed_ms: Option<u64>,
-    /// Whether a call has timed out since the last reply.
-    has_timed_out: bool,
+    /// When the last late reply arrived.
+    late_reply_ms: u64,
     /// Consecutive failures.
     failures: u32,
     /// All failures so far. Requests that were sent at the same count were in flight together.
@@ -70,24 +70,24 @@ impl Health {
         let mut state = self.state.lock();
         (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
         (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
-        if mem::take(&mut state.has_timed_out) {
-            self.is_slow.store(1, Ordering::Relaxed);
-        }
         (state.fails_all_keys, state.other_key_probe_at_ms) = (false, 0);
         state.failed_keys.clear();
         self.is_troubled.store(0, Ordering::Relaxed);
     }
 
-    /// Reports a new connection while no request is in flight. Unlike a reply, it does not close the circuit breaker.
-    pub fn connected(&self) {
-        self.state.lock().forget_silence();
+    /// Reports how long a successful request took, to tell whether the server is slow.
+    pub fn measured(&self, latency_ms: u64, deadline_ms: u64, now_ms: u64) {
+        if latency_ms >= deadline_ms {
+            self.state.lock().late_reply_ms = now_ms;
+            self.late_latency_ms.store(latency_ms, Ordering::Relaxed);
+        } else if self.is_slow(1) && now_ms >= self.state.lock().late_reply_ms + SLOW_MS {
+            self.late_latency_ms.store(0, Ordering::Relaxed);
+        }
     }
 
-    /// Reports that a call has received its reply within the deadline.
-    pub(super) fn answered_in_time(&self) {
-        if self.is_slow.load(Ordering::Relaxed) != 0 {
-            self.is_slow.store(0, Ordering::Relaxed);
-        }
+    /// Returns whether the server works, but is too slow for this deadline.
+    pub fn is_slow(&self, deadline_ms: u64) -> bool {
+        self.late_latency_ms.load(Ordering::Relaxed) >= deadline_ms.max(1)
     }
 
     /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
@@ -96,7 +96,10 @@ impl Health {
         let mut state = self.state.lock();
         (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
         (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
-        state.forget_silence();
+        if state.missed_ms.is_none() {
+            state.silent_since_ms = None;
+        }
+        self.late_latency_ms.store(0, Ordering::Relaxed);
         self.is_troubled.store(1, Ordering::Relaxed);
     }
 
@@ -123,7 +126,7 @@ impl Health {
 
     /// Returns why a call that started at `began_ms` has no reply at its deadline. Unless the server is busy, that is a timeout.
     pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
-        let mut state = self.state.lock();
+        let state = self.state.lock();
         // A request is written a moment after its call starts.
         let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
         let busy = if state.is_busy {
@@ -134,15 +137,10 @@ impl Health {
             "this process had no time"
         } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
             "the call waited in this process"
+        } else if self.is_slow(deadline_ms) && state.silent_since_ms.is_some_and(|since_ms| now_ms < since_ms + SLOW_MS)
+        {
+            "earlier calls were answered late"
         } else {
-            state.has_timed_out = true;
-            let silence_ms = now_ms.saturating_sub(state.silent_since_ms.unwrap_or(0));
-            if self.is_slow.load(Ordering::Relaxed) != 0
-                && state.failures == 0
-                && silence_ms / SLOW_DEADLINES < deadline_ms
-            {
-                return Failure::Exhausted(state.cause(deadline_ms));
-            }
             let failure = Failure::Silence(state.cause(deadline_ms));
             drop(state);
             self.missed(now_ms, deadline_ms);
@@ -230,11 +228,6 @@ impl Drop for Probing {
 }
 
 impl State {
-    /// Notes that nothing waits for the server any more. A timeout stays on record.
-    fn forget_silence(&mut self) {
-        self.silent_since_ms.take_if(|_| self.missed_ms.is_none());
-    }
-
     fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
         self.failed_keys.iter().any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
     }

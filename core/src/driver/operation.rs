@@ -187,8 +187,8 @@ impl Reply {
 pub enum Failure {
     /// The store works, but it had no time for this call. That passes, so a waiting call keeps waiting for it.
     Busy(String),
-    /// The store is out of memory, connections or quota, or is slower than the deadline. It counts as busy, but can last,
-    /// so the local fallback also paces waiting calls.
+    /// The store is out of memory, connections or quota. It counts as busy, but can last, so the local fallback also
+    /// paces waiting calls.
     Exhausted(String),
     /// The store returned an error, or is unreachable.
     Error(String),

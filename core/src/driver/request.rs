@@ -24,7 +24,7 @@ use core::mem;
 use core::task::Waker;
 
 /// How long a background task waits for a reply.
-const LATE_MS: u64 = 10_000;
+pub(super) const LATE_MS: u64 = 10_000;
 const TIMED_OUT: &str = "no answer before the timeout";
 
 /// A reply, and the failure that made it degraded.
@@ -233,7 +233,8 @@ impl Work<Outcome> for Request {
                 true => breaker.assume_slow(deadline_ms, now_ms),
                 false => breaker.timed_out(self.began_ms, deadline_ms, now_ms),
             };
-            if !(failure.is_busy() && will_end) || now_ms >= self.ends_ms {
+            let is_late = matches!(self.sent, Some(Sent::Later(_))) && breaker.expects_late_reply(deadline_ms, now_ms);
+            if !(matches!(failure, Failure::Busy(_)) && (will_end || is_late)) || now_ms >= self.ends_ms {
                 return Ok(in_flight.finish(Err(failure)));
             }
             // The store is only busy and the caller has time left, so it waits for the same reply.
@@ -297,7 +298,7 @@ impl InFlight {
 
     /// Handles a result that has no caller any more. This may run on a thread of the store, so it calls no user code.
     fn finish_late(mut self, result: Result<Reply, Failure>) {
-        self.breaker.observe_late(&result, self.supervisor.limit.clock.now_ms());
+        self.breaker.observe_late(&result, self.supervisor.settings.deadline_ms, self.supervisor.limit.clock.now_ms());
         let reply = match result {
             Ok(reply) => reply,
             Err(failure) => return self.abandon(&failure),

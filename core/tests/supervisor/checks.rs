@@ -82,10 +82,12 @@ fn a_slow_store_is_busy_for_calls_that_do_not_overlap_until_it_stops_replying() 
         decided_by
     };
     assert_eq!(["a", "b", "c"].map(answered_late), [Nobody, Local, Local]);
-    assert_eq!(["d", "e", "f"].map(timed_out), [Local, Local, Nobody]);
+    assert_eq!((["d"; 9].map(timed_out), timed_out("e")), ([Local; 9], Nobody));
     world.answer_all();
-    world.checked("g", 1);
-    assert_eq!(timed_out("h"), Nobody, "a reply in time has ended the slow phase");
+    world.checked("f", 1);
+    assert_eq!(answered_late("g"), Local, "one reply in time does not end the slow phase");
+    world.checked("h", 1);
+    assert_eq!(timed_out("i"), Nobody, "a minute without a late reply does");
 }
 
 #[test]

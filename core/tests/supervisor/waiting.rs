@@ -2,8 +2,8 @@
 
 use crate::world::{World, done, sleeps};
 use ratelimit_core::DecidedBy::Store;
-use ratelimit_core::driver::Failure;
 use ratelimit_core::driver::OnFailure::Allow;
+use ratelimit_core::driver::{Failure, Transport};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -17,6 +17,20 @@ fn a_call_goes_on_waiting_while_the_store_is_busy() {
     world.answer(0, Some(Failure::Busy("out of memory".into())));
     world.advance(sleeps(&mut call));
     sleeps(&mut call);
+    world.answer_all();
+    assert_eq!(done(&mut call).decided_by, Store);
+}
+
+#[test]
+fn a_call_waits_for_the_late_reply_of_a_slow_store() {
+    let world = World::over(Transport::UnknownShards, "sliding 2/hour", Allow);
+    let mut first = world.check("eve", 1);
+    world.advance(1_300);
+    done(&mut first);
+    world.answer_all();
+    let mut call = world.wait(1, HOUR_MS);
+    (0..4).for_each(|_| world.advance(sleeps(&mut call)));
+    assert_eq!(world.open(), 1, "a retry would time out too");
     world.answer_all();
     assert_eq!(done(&mut call).decided_by, Store);
 }

@@ -17,7 +17,7 @@ pub fn without_arguments(error: &str) -> &str {
 
 /// Returns whether the server is up, but rejected a command or a connection for lack of a resource.
 pub fn is_exhausted(error: &str) -> bool {
-    const SIGNS: [&str; 7] = [
+    const SIGNS: [&str; 10] = [
         "command not allowed when used memory",
         MAX_CLIENTS,
         // `BUSY`, from Redis or Valkey: another client's script or module command blocks the server.
@@ -27,6 +27,10 @@ pub fn is_exhausted(error: &str) -> bool {
         "max requests limit exceeded",
         "request limit exceeded",
         "max concurrent connections exceeded",
+        "budget limit",
+        "temporarily rate-limited",
+        // A Cloudflare worker, whose client uses `fetch`.
+        "Too many subrequests",
     ];
     SIGNS.iter().any(|sign| error.contains(sign)) || error.starts_with("BUSY ")
 }

@@ -3,14 +3,17 @@
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_shared::now_ms;
 use std::io;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 /// How long one of several addresses is tried alone.
 const HEAD_START: Duration = Duration::from_millis(200);
+/// How many times longer than a rejection a success can take, with TLS and a login.
+const SUCCESS_PER_REJECTION: u32 = 3;
 
 /// Returns how long a connection may stall before it is replaced. The floor keeps a very short deadline from causing a
 /// reconnect for each call.
@@ -33,15 +36,29 @@ pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Resul
 
 /// Starts each attempt when the previous one has failed or is slow. Returns the first success, or the most informative
 /// error.
+///
+/// Once a server has said that it is exhausted, the others get only as long as a working one would need. Waiting for a
+/// hung one would turn that reply into a timeout, which fails open.
 pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<T>>>) -> io::Result<T> {
-    let (mut tries, mut running, mut cause) = (tries.into_iter(), FuturesUnordered::new(), None);
+    let mut tries = tries.into_iter().map(|attempt| async { (Instant::now(), attempt.await) });
+    let mut running = FuturesUnordered::new();
+    let (mut cause, mut grace) = (None, None);
     loop {
-        running.extend(tries.next());
-        match timeout(HEAD_START, running.next()).await {
-            Ok(Some(Ok(value))) => return Ok(value),
-            Ok(Some(Err(error))) if cause.is_none() || error.kind() == io::ErrorKind::Other => cause = Some(error),
-            Ok(None) => return Err(cause.unwrap_or_else(|| io::Error::other("the host has no address"))),
-            Ok(Some(Err(_))) | Err(_) => {}
+        let next = tries.next();
+        let grace_now = grace.filter(|_| next.is_none());
+        running.extend(next);
+        match timeout(grace_now.unwrap_or(HEAD_START), running.next()).await {
+            Ok(Some((_, Ok(value)))) => return Ok(value),
+            Ok(Some((began, Err(error)))) if is_exhausted(&error.to_string()) => {
+                (cause, grace) = (Some(error), Some(HEAD_START + SUCCESS_PER_REJECTION * began.elapsed()));
+            }
+            Ok(Some((_, Err(error)))) => {
+                if grace.is_none() && (cause.is_none() || error.kind() == io::ErrorKind::Other) {
+                    cause = Some(error);
+                }
+            }
+            Err(_) if grace_now.is_none() => {}
+            Ok(None) | Err(_) => return Err(cause.unwrap_or_else(|| io::Error::other("the host has no address"))),
         }
     }
 }

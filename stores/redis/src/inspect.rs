@@ -49,6 +49,8 @@ pub struct Inspection {
     pub ignored_options: Option<String>,
     /// Why Sentinels or seed nodes in the URL cannot be queried. Each error names its node.
     pub seed_errors: Vec<io::Error>,
+    /// How many slots of a cluster have no primary.
+    pub unassigned_slots: u16,
     /// The primaries, or why they are unknown.
     pub primaries: io::Result<Vec<Primary>>,
 }
@@ -133,6 +135,7 @@ pub async fn inspect(redis: &Redis) -> Inspection {
         store: SlotStore { redis: redis.clone(), slot },
         facts: facts(address, &node, slot).await,
     };
+    let unassigned_slots = topology.as_ref().map_or(0, |topology| topology.unassigned_slots);
     let primaries = match topology {
         Ok(topology) => {
             let slots: BTreeMap<_, _> = topology.primaries.into_iter().map(|(slot, node)| (node, slot)).collect();
@@ -147,7 +150,7 @@ pub async fn inspect(redis: &Redis) -> Inspection {
         Some(_) => Security::Verified,
     };
     let seed_errors = seed_errors.into_iter().flatten().collect();
-    Inspection { security, ignored_options: address.warning.clone(), seed_errors, primaries }
+    Inspection { security, ignored_options: address.warning.clone(), seed_errors, unassigned_slots, primaries }
 }
 
 async fn facts(address: &Address, node: &Node, slot: u16) -> io::Result<Facts> {

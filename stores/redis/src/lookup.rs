@@ -14,17 +14,20 @@ use tokio::time::sleep;
 
 /// How a cluster that prefers host names refers to a node without one. Only `CLUSTER SLOTS` also has its IP address.
 pub(crate) const UNKNOWN_HOST: &str = "?";
+const SLOTS: u16 = 16_384;
 
 pub(crate) struct Topology {
     /// The first slot of each range, ascending, and its primary. Never empty.
     pub(crate) primaries: Vec<(u16, Node)>,
     /// The nodes to query next time.
     pub(crate) discovery_nodes: Vec<Node>,
+    /// How many slots have no primary.
+    pub(crate) unassigned_slots: u16,
 }
 
 impl Topology {
     fn of_one(address: &Address, primary: Node) -> Topology {
-        Topology { primaries: vec![(0, primary)], discovery_nodes: address.nodes.clone() }
+        Topology { primaries: vec![(0, primary)], discovery_nodes: address.nodes.clone(), unassigned_slots: 0 }
     }
 }
 
@@ -84,10 +87,14 @@ async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io
         }
         Some(node.neighbor(&host, from_redis_value_ref(port).ok()?))
     };
-    let mut topology = Topology { primaries: Vec::new(), discovery_nodes: address.nodes.clone() };
+    let mut topology =
+        Topology { primaries: Vec::new(), discovery_nodes: address.nodes.clone(), unassigned_slots: SLOTS };
     for range in &ranges {
-        let Some([first, _, servers @ ..]) = range.as_sequence() else { continue };
-        topology.primaries.extend(from_redis_value_ref(first).ok().zip(servers.first().and_then(named)));
+        let Some([first, last, servers @ ..]) = range.as_sequence() else { continue };
+        let (Ok(first), Ok(last)) = (from_redis_value_ref::<u16>(first), from_redis_value_ref(last)) else { continue };
+        topology.unassigned_slots -=
+            u16::try_from((first..=last).len()).unwrap_or(SLOTS).min(topology.unassigned_slots);
+        topology.primaries.extend(servers.first().and_then(named).map(|primary| (first, primary)));
         topology.discovery_nodes.extend(servers.iter().filter_map(named));
     }
     topology.primaries.sort();

@@ -3,7 +3,7 @@
 //! A call is retried only if it was not written, or the server reported that it did not execute it.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::reconnect_after_ms;
+use crate::attempts::{lifetime_ms, reconnect_after_ms};
 use crate::call::{Redirect, RedisCall, fail};
 use crate::connection::{Connection, error_text};
 use crate::lookup::UNKNOWN_HOST;
@@ -107,7 +107,11 @@ impl Pipeline {
 
     pub(crate) fn is_stalled(&self, now_ms: u64) -> bool {
         let stalled_ms = now_ms.saturating_sub(self.stalled_since_ms);
-        self.deadlines().any(|deadline_ms| stalled_ms >= reconnect_after_ms(deadline_ms))
+        // A new connection would only add handshakes to a slow server.
+        self.deadlines().any(|deadline_ms| match self.peer.health.is_slow(deadline_ms) {
+            true => stalled_ms >= lifetime_ms(deadline_ms),
+            false => stalled_ms >= reconnect_after_ms(deadline_ms),
+        })
     }
 
     /// Returns whether a loss now means that the server did not accept the connection.

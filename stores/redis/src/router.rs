@@ -216,7 +216,7 @@ impl Router {
         }
     }
 
-    fn adopt(&mut self, Topology { primaries, discovery_nodes }: Topology) {
+    fn adopt(&mut self, Topology { primaries, discovery_nodes, .. }: Topology) {
         self.routes.load().search.answered(now_ms(), false);
         let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
         // No call uses the health of discovery from now on. Dropping it shows that its failure is over.

@@ -121,18 +121,12 @@ impl Server {
         if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
             hints.has_connection_fault |= self.connecting.is_running();
             self.peer.health.asked(now_ms());
-            let peer = self.peer.clone();
-            let connect = async move { Connection::to_server(&peer.address, &peer.node).await };
+            let connect = connect(self.peer.clone(), call.deadline_ms);
             self.connecting.start(call.deadline_ms, HEALTH.scope(self.peer.health.clone(), connect));
         }
         while let Some(result) = self.connecting.poll(context) {
             match result {
-                Ok(connection) => {
-                    self.current = Some(Pipeline::new(self.peer.clone(), connection));
-                    if self.waiting.is_empty() && self.retired.is_empty() {
-                        self.peer.health.connected();
-                    }
-                }
+                Ok(connection) => self.current = Some(Pipeline::new(self.peer.clone(), connection)),
                 Err(error) => drop(self.not_connected(&error, hints)),
             }
         }
@@ -172,4 +166,16 @@ impl Server {
             Kind::Sentinel(_) | Kind::Cluster => format!("{}: {cause}", self.peer.node),
         }
     }
+}
+
+/// Connects to a server. If that outlasts the deadline, no call was sent that could show that the server is only slow.
+async fn connect(peer: Arc<Peer>, deadline_ms: u64) -> io::Result<Connection> {
+    let began_ms = now_ms();
+    let connection = Connection::to_server(&peer.address, &peer.node).await?;
+    let now_ms = now_ms();
+    if now_ms >= began_ms + deadline_ms {
+        peer.health.answered(now_ms, false);
+        peer.health.measured(now_ms - began_ms, deadline_ms, now_ms);
+    }
+    Ok(connection)
 }

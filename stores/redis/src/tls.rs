@@ -104,7 +104,7 @@ fn configure(tls: &Tls, node: &Node) -> io::Result<ClientConfig> {
     } else {
         let (roots, pinned) = match tls.authorities.as_ref().map(certificates).transpose()? {
             Some(given) => (roots::store(given.iter().cloned()), given),
-            None => (roots::default_store()?, Vec::new()),
+            None => roots::default_store()?,
         };
         let aliases = tls.names.as_ref().map(|names| names.aliases(node));
         Arc::new(Verifier { roots, pinned, aliases, algorithms })

@@ -4,6 +4,7 @@ use super::DoctorArgs;
 use super::report::{Finding, Report};
 use crate::failure::Failure;
 use ratelimit_any::{Handle, Options, Policy, StoreUrl};
+use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use ratelimit_redis::inspect::{NAME, TIMEOUT};
 use std::time::Duration;
 
@@ -43,6 +44,12 @@ pub(super) fn round_trip(time: Duration) -> Finding {
     if time <= SLOW {
         return Finding::ok(detail);
     }
+    if time >= Duration::from_millis(DEFAULT_DEADLINE_MS) {
+        return Finding::failed(
+            detail,
+            "calls time out at the default deadline, so move the store closer, or raise deadline_ms",
+        );
+    }
     Finding::warning(detail, "each check waits this long, so move the store closer to the service")
 }
 
@@ -52,7 +59,10 @@ mod tests {
     use super::{Duration, round_trip};
 
     #[test]
-    fn more_than_20_ms_is_a_warning() {
-        assert_eq!([20, 21].map(|ms| round_trip(Duration::from_millis(ms)).status), [Status::Ok, Status::Warning]);
+    fn more_than_20_ms_is_a_warning_and_the_default_deadline_fails() {
+        assert_eq!(
+            [20, 21, 1_000].map(|ms| round_trip(Duration::from_millis(ms)).status),
+            [Status::Ok, Status::Warning, Status::Failed]
+        );
     }
 }

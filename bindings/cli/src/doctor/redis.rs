@@ -23,12 +23,12 @@ const REMEDIES: &[(&str, &str)] = &[
     ("DB index", "choose a database that the server has"),
     ("MOVED", "the server is part of a cluster, so write redis+cluster://, or rediss+cluster:// for TLS"),
     ("cluster support disabled", "the server is not part of a cluster, so write redis:// or rediss://"),
-    ("CLUSTERDOWN", "assign every slot to a running primary"),
-    ("has slots", "assign every slot to a running primary"),
+    ("CLUSTERDOWN", ASSIGN_SLOTS),
+    ("has slots", ASSIGN_SLOTS),
     ("knows no service", "write the name from `sentinel monitor` after the hosts in the URL"),
     (
         "unknown command",
-        "use a server with Lua scripting; write redis+sentinel:// if, and only if, the host is a Sentinel",
+        "write redis+sentinel:// if, and only if, the host is a Sentinel; other servers need Lua scripting",
     ),
     ("READONLY", "connect to the primary instead of a replica"),
     ("when used memory", "raise maxmemory, or delete other data"),
@@ -42,16 +42,18 @@ const REMEDIES: &[(&str, &str)] = &[
     ("the connection was lost", "if the server requires TLS, write rediss://; otherwise see its log"),
     (
         "no answer after",
-        "check the firewall, that the server is not hung, and that rediss:// is used only for a TLS port",
+        "check the firewall, that the server is not hung or paused, and that rediss:// is used only for a TLS port",
     ),
     ("ERR ", "see the server's log"),
 ];
+const ASSIGN_SLOTS: &str = "assign every slot to a running primary";
 const UNREACHABLE: &str = "check the host and port, the firewall, and that the server is running";
 
 pub(super) fn examine(url: &str) -> Result<Report, Failure> {
     let redis = Redis::new(url).map_err(|error| Failure::Usage(error.to_string()))?;
     let runtime = runtime().map_err(|error| Failure::Store(error.to_string()))?;
-    let Inspection { security, ignored_options, seed_errors, primaries } = runtime.block_on(inspect(&redis));
+    let Inspection { security, ignored_options, seed_errors, unassigned_slots, primaries } =
+        runtime.block_on(inspect(&redis));
     let store = redis.describe();
     let mut findings = Vec::from_iter(ignored_options.map(|warning| {
         let (detail, remedy) = warning.split_once("; ").unwrap_or((&warning, "remove the option"));
@@ -63,6 +65,10 @@ pub(super) fn examine(url: &str) -> Result<Report, Failure> {
         Ok(primaries) => {
             let remedy = "repair this node, or remove it from the URL";
             findings.extend(seed_errors.iter().map(|error| ("discovery", Finding::warning(error, remedy))));
+            if unassigned_slots > 0 {
+                let detail = format!("{unassigned_slots} slots have no primary, so calls for their keys fail");
+                findings.push(("discovery", Finding::failed(&detail, ASSIGN_SLOTS)));
+            }
             sections.extend(primaries.into_iter().map(|primary| Section {
                 target: primary.discovered.clone().unwrap_or_else(|| store.clone()),
                 findings: check_primary(primary, security),

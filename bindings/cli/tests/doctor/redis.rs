@@ -196,6 +196,15 @@ fn the_primary_of_a_sentinel_is_checked() {
 }
 
 #[tokio::test]
+async fn unassigned_slots_fail_although_the_cluster_is_up() {
+    let bus = free_port().to_string();
+    let node = redis(&["--cluster-enabled", "yes", "--cluster-port", &bus, "--cluster-require-full-coverage", "no"]);
+    node.run("CLUSTER ADDSLOTSRANGE 0 99 200 16383");
+    node.wait_for("CLUSTER INFO", "cluster_state:ok").await;
+    Report::of(&format!("redis+cluster://127.0.0.1:{}", node.port)).expect("discovery", "failed", "100 slots have no");
+}
+
+#[tokio::test]
 async fn every_primary_of_a_cluster_is_written_to() {
     let buses = [(); 3].map(|()| free_port().to_string());
     let nodes = buses.each_ref().map(|bus| redis(&["--cluster-enabled", "yes", "--cluster-port", bus]));

@@ -30,15 +30,17 @@ pub(super) fn store<'a>(certificates: impl IntoIterator<Item = CertificateDer<'a
     roots
 }
 
-/// Returns the CAs of the system and the runtime. It reads files, so it blocks.
-pub(super) fn default_store() -> io::Result<RootCertStore> {
-    let mut roots = store(rustls_native_certs::load_native_certs().certs);
+/// Returns the CAs of the system and the runtime, and the runtime's extra certificates, which a server may also present
+/// as its own. It reads files, so it blocks.
+pub(super) fn default_store() -> io::Result<(RootCertStore, Vec<CertificateDer<'static>>)> {
+    let (mut roots, mut pinned) = (store(rustls_native_certs::load_native_certs().certs), Vec::new());
     if let Some(RuntimeRoots { extra, bundled }) = RUNTIME.get() {
         let parse = |pem| CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
         if roots.is_empty() {
             roots.add_parsable_certificates(parse(bundled));
         }
-        roots.add_parsable_certificates(parse(extra));
+        pinned.extend(parse(extra));
+        roots.add_parsable_certificates(pinned.iter().cloned());
     }
-    if roots.is_empty() { Err(io::Error::other(NO_ROOTS)) } else { Ok(roots) }
+    if roots.is_empty() { Err(io::Error::other(NO_ROOTS)) } else { Ok((roots, pinned)) }
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(super) struct Verifier {
     pub(super) roots: RootCertStore,
-    /// The certificates in `ssl_ca_certs`. A server that presents one of them needs no issuer.
+    /// The certificates in `ssl_ca_certs` or `NODE_EXTRA_CA_CERTS`. A server that presents one of them needs no issuer.
     pub(super) pinned: Vec<CertificateDer<'static>>,
     /// The names that are accepted besides the host. `None` accepts every name.
     pub(super) aliases: Option<Vec<ServerName<'static>>>,

@@ -7,7 +7,7 @@ use ratelimit_core::DecidedBy;
 use ratelimit_shared::Shared;
 use redis::{Connection, cmd};
 use std::io::Write;
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 const LIMIT: &str = "sliding 5/day";
@@ -55,6 +55,15 @@ async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
         assert!((1..100).contains(&rejected), "{url}: {rejected} connections");
         until("the server decides", async || !limiter.check("bob").await.degraded).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hung_sentinel_does_not_hide_that_the_primary_is_full() {
+    let (primary, hung) = (Server::start("redis-server", &[]), TcpListener::bind("127.0.0.1:0").unwrap());
+    let sentinel = Server::start_sentinel("redis-server", &primary);
+    let _operator = fill_client_slots(&primary);
+    let url = format!("redis+sentinel://{},127.0.0.1:{}/main", hung.local_addr().unwrap(), sentinel.port);
+    assert_limited_locally(&limiter(&url, LIMIT)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

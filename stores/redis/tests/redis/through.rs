@@ -89,6 +89,9 @@ async fn the_capacity_and_quota_errors_of_upstash_are_exhaustion() {
         ("max requests limit exceeded. Limit: 500000, Usage: 500000", true),
         ("max daily request limit exceeded", true),
         ("max concurrent connections exceeded", true),
+        ("This database has been suspended for exceeding the defined budget limit", true),
+        ("Your database has been temporarily rate-limited", true),
+        ("Too many subrequests.", true),
         ("max key size exceeded", false),
     ] {
         let mut client = TextClient::new([&server]);
