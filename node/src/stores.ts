@@ -51,22 +51,30 @@ function storeOf(given: object, kind: string, open: Open, sender: Sender): Clien
   return (byKind[kind] ??= new ClientStore(open, watched(String(given), sender)));
 }
 
-/** After this many consecutive stores that were each created after the previous one was used, one warning is given. */
-const MANY_IN_A_ROW = 10;
-let latest = { code: "", isUsed: false, inARow: 0 };
+/** One warning is given after this many rounds of creating and then using stores with the same source text. */
+const MANY_ROUNDS = 10;
+/** The bound on `usages`, for programs that generate functions. */
+const MAX_SOURCES = 100;
+const usages = new Map<string, { rounds: number; isUsed: boolean }>();
 let hasWarned = false;
 
-/** Detects a function that is written inside a request handler, and so makes a new store each time. */
-function watched(code: string, sender: Sender): Sender {
-  const own = { code, isUsed: false, inARow: latest.isUsed && latest.code === code ? latest.inARow + 1 : 1 };
-  latest = own;
-  if (own.inARow === MANY_IN_A_ROW && !hasWarned) {
+/**
+ * Detects a function that is written inside a request handler, and so creates a new store each time. Stores that are
+ * created together, as at startup, count as one round.
+ */
+function watched(source: string, sender: Sender): Sender {
+  const usage = usages.get(source) ?? { rounds: 1, isUsed: false };
+  if (usages.size > MAX_SOURCES) usages.clear();
+  usages.set(source, usage);
+  if (usage.isUsed) usage.rounds++;
+  usage.isUsed = false;
+  if (usage.rounds === MANY_ROUNDS && !hasWarned) {
     hasWarned = true;
     const effect = "a store seems to be created for each request, so it has no local fallback or circuit breaker";
     const instead = "Create the store's function once, outside the handler";
     report({ code: "limiter_per_request", message: `limiter_per_request: ${effect}. ${instead}` });
   }
-  return (args) => ((own.isUsed = true), sender(args));
+  return (args) => ((usage.isUsed = true), sender(args));
 }
 
 export function counterStore(increment: Increment): ClientStore {

@@ -139,3 +139,26 @@ test("the cluster client of node-redis answers every operation as memory does", 
   const [limit, name] = [LIMITS[0], "cluster"];
   assert.deepEqual(await answersOf(native, limit, { name, store }), await answersOf(native, limit, { name, store: "memory://" }));
 });
+
+for (const [name, handle] of Object.entries({
+  "two stores": async (open) => {
+    await open((args) => ioredis.call(...args)).check("ada");
+    await open((words) => ioredis.call(...words)).check("ada");
+  },
+  "a store while another request does": async (open) => {
+    const limiters = [1, 2].map(() => open((args) => ioredis.call(...args)));
+    await Promise.all(limiters.map((limiter) => limiter.check("ada")));
+  },
+})) {
+  test(`a handler that creates ${name} gets one warning, but not in its first few calls`, async () => {
+    // A copy of the package that has not warned yet.
+    const { onWarning, redisThrough, shared } = await import(`${import.meta.resolve("ratelimit-rs/wasm")}?${name}`);
+    const codes = [];
+    onWarning(({ code }) => codes.push(code));
+    const open = (send) => shared("sliding 99/day", { name, store: redisThrough(send) });
+    for (let request = 0; request < 5; request++) await handle(open);
+    assert.deepEqual(codes, []);
+    for (let request = 0; request < 25; request++) await handle(open);
+    assert.deepEqual(codes, ["limiter_per_request"]);
+  });
+}
