@@ -4,9 +4,10 @@ import { type RequestContext, platform } from "./engine.js";
 export * from "./entry-worker.js";
 export { default } from "./entry-worker.js";
 
-// The name is not a literal, so that bundlers need no setting for it. The import settles before the first request.
-const name = "cloudflare:workers";
-import(/* @vite-ignore */ /* webpackIgnore: true */ name).then(
+// Miniflare's `modules: true` requires a literal name. The second argument keeps esbuild from resolving that name, which
+// Wrangler would reject in a service worker. The import settles before the first request.
+// @ts-expect-error Only workerd has this module.
+import(/* @vite-ignore */ /* webpackIgnore: true */ "cloudflare:workers", undefined).then(
   (workers: RequestContext) => (platform.requestContext = () => workers),
   () => {},
 );

@@ -25,6 +25,9 @@ const bundle = (entry, file, format, ...plugins) =>
     bundle: true,
     format,
     target: "es2022",
+    // Keeps the second argument of the `import()` in entry-workerd.ts.
+    supported: { "import-attributes": true },
+    logOverride: { "unsupported-dynamic-import": "silent" },
     platform: "neutral",
     charset: "utf8",
     logLevel: "warning",

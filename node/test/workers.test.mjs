@@ -1,8 +1,13 @@
 // What is special about workers: their size counts, and their timers and connections end with each request.
 import assert from "node:assert/strict";
+import { build } from "esbuild";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { Miniflare } from "miniflare";
 import { until } from "./programs.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
@@ -33,6 +38,26 @@ test("under the condition ratelimit-memory a middleware limits, and one with a s
     try { rateLimit("1/day", { name: "own", store: () => 1 }); } catch (error) { message = error.message; }
     if (!/without the condition/.test(message)) throw new Error("the store gave " + message);`, { conditions });
   assert.deepEqual([(await worker.fetch("/")).status, (await worker.fetch("/")).status], [200, 429]);
+});
+
+test("a bundle has no import that Wrangler rejects in a service worker, or Miniflare under modules: true", async (context) => {
+  const outdir = mkdtempSync(join(tmpdir(), "ratelimit-worker-"));
+  context.after(() => rmSync(outdir, { recursive: true }));
+  const resolved = [];
+  // Wrangler finds the imports in this way.
+  const setup = ({ onResolve }) => onResolve({ filter: /^cloudflare:/ }, ({ path }) => void resolved.push(path));
+  await build({
+    stdin: { contents: withMiddleware("{}"), resolveDir: import.meta.dirname }, outdir, bundle: true, format: "esm",
+    conditions: ["workerd"], loader: { ".wasm": "copy" },
+    plugins: [{ name: "imports", setup }],
+  });
+  assert.deepEqual(resolved, []);
+  const miniflare = new Miniflare({
+    modules: true, modulesRoot: outdir, modulesRules: [{ type: "CompiledWasm", include: ["**/*.wasm"] }],
+    scriptPath: join(outdir, "stdin.js"), compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
+  });
+  context.after(() => miniflare.dispose());
+  assert.equal((await miniflare.dispatchFetch("http://worker/")).status, 200);
 });
 
 const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
