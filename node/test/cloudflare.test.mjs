@@ -69,6 +69,9 @@ const worker = await startWorker({ after }, PROGRAM, { durableObjects: Object.fr
 const call = (limiter, method, ...args) => worker.json(`/${method}`, { method: "POST", body: JSON.stringify([limiter, ...args]) });
 const inObject = (name, query) => worker.json(`/object?${new URLSearchParams(query)}`, { method: "POST", body: name });
 
+/** The time of an alarm is rounded up, to hold the size of the table. */
+const isFor = (alarm, endsAtMs) => alarm >= endsAtMs && alarm < endsAtMs + 64;
+
 test("every operation is answered as in memory", async () => {
   for (const limit of LIMITS) {
     assert.deepEqual(await call({ limit }, "all"), await answersOf(native, limit, { name: "api", store: "memory://" }));
@@ -98,8 +101,8 @@ test("a key is deleted after its end, and the database with the last key", async
   await sleep(20);
   const before = await inObject(object, { sql: keys, ring: true });
   assert.equal(before.rows.length, 2);
-  assert.ok(before.alarm <= Date.now() + 60_000, "the long block does not delay the sweep");
-  await until(() => inObject(object, { sql: keys }), ({ rows, alarm }) => rows.length === 1 && alarm === blocked.atMs);
+  assert.ok(before.alarm <= Date.now() + 61_000, "the long block does not delay the sweep");
+  await until(() => inObject(object, { sql: keys }), ({ rows, alarm }) => rows.length === 1 && isFor(alarm, blocked.atMs));
   await call(limiter, "reset", "ada");
   await inObject(object, { sql: keys, ring: true });
   await until(() => inObject(object, { sql: tables }), ({ rows, alarm }) => rows.length === 0 && alarm === null);
@@ -110,14 +113,14 @@ test("after a sweep the next is due when the last key ends, and no peek, refund 
   const object = "11 api:sliding 5/day"; // It has both keys.
   const query = { sql: "SELECT min(ends_at_ms) AS firstMs, max(ends_at_ms) AS lastMs FROM records" };
   const first = await call(limiter, "check", "ada");
-  await sleep(5);
+  await sleep(64);
   await call(limiter, "check", "dan");
   const { alarm, rows: [{ firstMs, lastMs }] } = await inObject(object, { ...query, ring: true });
-  assert.ok(alarm === firstMs && firstMs < lastMs);
-  await until(() => inObject(object, query), ({ alarm }) => alarm === lastMs);
+  assert.ok(isFor(alarm, firstMs) && alarm < lastMs);
+  await until(() => inObject(object, query), ({ alarm }) => isFor(alarm, lastMs));
   for (const [method, ...rest] of [["refund", first], ["reset"], ["peek"]]) {
     await call(limiter, method, "ada", ...rest);
-    assert.equal((await inObject(object, query)).alarm, lastMs, method);
+    assert.ok(isFor((await inObject(object, query)).alarm, lastMs), method);
   }
 });
 

@@ -28,7 +28,7 @@ interface Storage {
 
 /**
  * There is no index on `ends_at_ms`, because it would double the row writes that Cloudflare bills. A sweep therefore
- * reads every row, so sweeps are about one lifetime of a key apart.
+ * reads every row, so it must be rare in proportion to the rows that it keeps.
  */
 const TABLE = `CREATE TABLE IF NOT EXISTS records (
   key TEXT PRIMARY KEY, record BLOB NOT NULL, ends_at_ms INTEGER NOT NULL
@@ -36,6 +36,17 @@ const TABLE = `CREATE TABLE IF NOT EXISTS records (
 
 /** The minimum interval between sweeps. */
 const SWEEP_MS = 60_000;
+
+/**
+ * The alarm's time modulo this number is the table's scale: log2 of the number of rows that the last sweep kept. There
+ * it survives the object's eviction without a billed write.
+ */
+const SCALES = 32;
+
+/** Returns the time of an alarm for keys that expire at `endsAtMs`. */
+function alarmFor(endsAtMs: number, scale: number): number {
+  return Math.ceil(Math.max(endsAtMs, Date.now() + SWEEP_MS) / SCALES) * SCALES + scale;
+}
 
 /**
  * A Durable Object that stores the counters of any number of limits. Export it from your worker, bind it with SQLite
@@ -82,8 +93,9 @@ export class RateLimitStore {
   async alarm(): Promise<void> {
     const sql = this.#open();
     sql.exec("DELETE FROM records WHERE ends_at_ms <= ?", Date.now());
-    const [last] = sql.exec("SELECT max(ends_at_ms) AS ms FROM records");
-    await (typeof last?.ms === "number" ? this.#sweepBy(last.ms) : this.#storage.deleteAll());
+    const [kept] = sql.exec("SELECT count(*) AS rows, max(ends_at_ms) AS lastMs FROM records");
+    if (!kept?.rows) return this.#storage.deleteAll();
+    await this.#storage.setAlarm(alarmFor(Number(kept.lastMs), Math.ceil(Math.log2(Number(kept.rows)))));
   }
 
   /** Awaits nothing between the read and the write, so the update is atomic. */
@@ -108,10 +120,16 @@ export class RateLimitStore {
     return sql;
   }
 
-  /** Sets the alarm, unless an earlier one is set. Without a time, any alarm will do. */
+  /**
+   * Sets the alarm if there is none. With a time, it may also bring the alarm forward, so that short-lived keys do not
+   * pile up behind a long block. About one call in `2 ** scale` does so, which spreads the reads of a sweep over as many
+   * writes as there were rows.
+   */
   async #sweepBy(endsAtMs: number | undefined): Promise<void> {
-    const atMs = Math.max(endsAtMs ?? 0, Date.now() + SWEEP_MS);
     const alarmMs = await this.#storage.getAlarm();
-    if (alarmMs === null || (endsAtMs !== undefined && atMs < alarmMs)) await this.#storage.setAlarm(atMs);
+    const scale = (alarmMs ?? 0) % SCALES;
+    const atMs = alarmFor(endsAtMs ?? 0, scale);
+    const isSooner = endsAtMs !== undefined && atMs < Number(alarmMs) && Math.random() < 2 ** -scale;
+    if (alarmMs === null || isSooner) await this.#storage.setAlarm(atMs);
   }
 }
