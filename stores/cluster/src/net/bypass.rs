@@ -1,8 +1,8 @@
 //! Replaces a silent connection by a relay, well within the default deadline of a call.
 //!
 //! A timeout cannot be that short, because a peer that is merely slow would lose its connections. So while calls wait, a
-//! quiet peer is probed directly, and then through a neighbour. If only the second probe returns, the peer runs and the
-//! connection is at fault.
+//! quiet peer is probed directly, and then through every neighbour, because their links may be silent too. If only a
+//! relayed probe returns, the peer runs and the connection is at fault. The neighbour that delivered it becomes the relay.
 //!
 //! Probes are relayed messages of link 0, which never exists. Older releases pass them on and do not respond.
 
@@ -54,10 +54,13 @@ impl State {
         }
         let mut probes = Vec::new();
         for (&peer, attached) in &mut self.attached {
-            let (Some(bridge), silence) = (self.routes.bridge(peer), &mut attached.silence) else { continue };
+            let (mut bridges, silence) = (self.routes.bridges(peer), &mut attached.silence);
             if silence.is_suspect(now.mono_ms) {
-                probes.push((bridge, peer));
-            } else if silence.probed_ms.is_none() && now.mono_ms - silence.since_ms >= QUIET_MS {
+                probes.extend(bridges.map(|bridge| (bridge, peer)));
+            } else if silence.probed_ms.is_none()
+                && now.mono_ms - silence.since_ms >= QUIET_MS
+                && bridges.next().is_some()
+            {
                 silence.probed_ms = Some(now.mono_ms);
                 probes.push((peer, peer));
             }
@@ -76,6 +79,7 @@ impl State {
             Relayed::Open { .. } => attached.is_some_and(|direct| now.mono_ms - direct.since_ms >= 2 * QUIET_MS),
         };
         if is_broken {
+            self.routes.prefer(peer, neighbour);
             self.detach(peer, now);
             let changes = self.routes.unreachable(peer);
             self.changes(changes, now);

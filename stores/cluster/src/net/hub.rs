@@ -222,7 +222,7 @@ impl Hub {
             let before = state.targets.at(address);
             state.targets.dialled(address, answered, now.mono_ms);
             let Some(id) = before.filter(|id| *id != self.id && !state.routes.is_connected(*id)) else { return };
-            let is_lost = (refused || answered.is_some()) && state.routes.bridge(id).is_none();
+            let is_lost = (refused || answered.is_some()) && state.routes.bridges(id).next().is_none();
             if is_lost {
                 state.step(Input::Ended(id), now);
                 let events = state.members.lost(id, now.mono_ms);

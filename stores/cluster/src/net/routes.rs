@@ -45,6 +45,8 @@ struct Peer {
     is_member: bool,
     /// Whether dialling it failed, so that a relay is needed.
     needs_relay: bool,
+    /// The neighbour that delivered its frames when the direct connection went silent.
+    proven_bridge: Option<NodeId>,
     relay: Option<Side>,
     /// The state last reported to the node.
     is_up: bool,
@@ -87,9 +89,16 @@ impl Routes {
         self.peers.get(&id).is_some_and(|peer| peer.direct.is_some())
     }
 
-    /// Returns the neighbour that would relay messages to a process.
-    pub(crate) fn bridge(&self, id: NodeId) -> Option<NodeId> {
-        self.path(id).map(|path| path.through)
+    /// Returns the neighbours that advertise a connection with a process.
+    pub(crate) fn bridges(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
+        self.paths(id).map(|path| path.through)
+    }
+
+    /// Makes `bridge` the first choice for a relay to a process, until there is a new direct connection.
+    pub(crate) fn prefer(&mut self, id: NodeId, bridge: NodeId) {
+        if let Some(peer) = self.peers.get_mut(&id) {
+            peer.proven_bridge = Some(bridge);
+        }
     }
 
     /// Returns the processes that messages reach, directly or through a relay.
@@ -127,7 +136,7 @@ impl Routes {
     pub(crate) fn connected(&mut self, link: Link) -> Vec<Change> {
         let id = link.member.id;
         let peer = self.peers.entry(id).or_default();
-        (peer.direct, peer.links, peer.needs_relay) = (Some(link), Vec::new(), false);
+        (peer.direct, peer.links, peer.needs_relay, peer.proven_bridge) = (Some(link), Vec::new(), false, None);
         self.settle()
     }
 
@@ -193,9 +202,15 @@ impl Routes {
         (changes, None)
     }
 
-    /// Finds a neighbour that is connected with a process. Both ends prefer the oldest one.
+    /// Chooses the path to a process: through the proven bridge, or else through the oldest one.
     fn path(&self, to: NodeId) -> Option<Path> {
-        self.peers.iter().filter(|(id, _)| **id != to).find_map(|(through, peer)| {
+        let proven = self.peers.get(&to)?.proven_bridge;
+        self.paths(to).find(|path| Some(path.through) == proven).or_else(|| self.paths(to).next())
+    }
+
+    /// Returns a path through each neighbour that is connected with a process, oldest first.
+    fn paths(&self, to: NodeId) -> impl Iterator<Item = Path> {
+        self.peers.iter().filter(move |(id, _)| **id != to).filter_map(move |(through, peer)| {
             let first = peer.direct.as_ref()?.number;
             let second = peer.links.iter().find(|link| link.member.id == to)?.number;
             Some(Path { through: *through, numbers: (first, second) })

@@ -34,6 +34,19 @@ fn a_silent_link_to_the_leader_adds_no_permits_with_default_options() {
 }
 
 #[test]
+fn two_silent_links_add_no_permits_while_one_member_reaches_all() {
+    // The oldest neighbour cannot relay: it is cut off from the caller, or from the leader.
+    for (later, earlier) in [(3, 1), (1, 0)] {
+        let (mut processes, links) = linked::<4>();
+        assert_eq!(processes[2].ask("check 100/day 100"), 100);
+        assert_eq!(processes[3].ask("check 100/day 1"), 0);
+        links[3][0].cut(true);
+        links[later][earlier].cut(true);
+        assert_eq!(processes[3].ask("burst 100/day 300"), 0, "without the link from {later} to {earlier}");
+    }
+}
+
+#[test]
 fn both_sides_report_a_partition_and_its_end() {
     let (mut processes, links) = linked::<2>();
     links[1][0].cut(true);
