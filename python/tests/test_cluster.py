@@ -168,6 +168,20 @@ print(decision.remaining, decision.degraded)
     assert said(DECIDER + program, "-Wignore").split() == ["2", "True", "1", "0", "False"]
 
 
+def test_a_child_does_not_join_for_the_status_or_the_metrics() -> None:
+    program = """
+from ratelimit.metrics.prometheus import LimiterCollector
+if os.fork() == 0:
+    list(LimiterCollector({"api": limiter}).collect())
+    print(tuple(cluster.status()), flush=True)
+    # A member would have started a thread.
+    print(len(os.listdir("/proc/self/task")) if sys.platform == "linux" else 1, flush=True)
+    os._exit(0)
+os.wait()
+"""
+    assert said(DECIDER + program, "-Wignore") == "(None, False, [], [])\n1\n"
+
+
 def test_a_child_does_not_hold_the_port_of_its_parent() -> None:
     program = """
 port, parent = int(cluster.address.split(":")[1]), os.getpid()

@@ -72,6 +72,8 @@ impl Cluster {
 
     /// Returns the leader and the connected and missing members, as this process sees them now. It does no I/O.
     ///
+    /// In the child of a fork, all fields are empty until its first call joins the cluster.
+    ///
     /// ```
     /// use ratelimit_cluster::{Cluster, ClusterConfig};
     ///
@@ -81,7 +83,7 @@ impl Cluster {
     /// ```
     #[must_use]
     pub fn status(&self) -> ClusterStatus {
-        self.joined().map(|joined| joined.service.status()).unwrap_or_default()
+        self.member().map(|joined| joined.service.status()).unwrap_or_default()
     }
 
     /// Leaves gracefully: hands this process's counters to its peers, then closes its connections. Later calls are
@@ -91,12 +93,16 @@ impl Cluster {
     /// per key may be granted again.
     pub async fn leave(&self, deadline: Duration) -> bool {
         self.0.has_left.store(true, Ordering::Relaxed);
-        let joined = lock(&self.0.own.get(Own::default).joined).clone();
-        match joined {
+        match self.member() {
             // On the cluster's runtime, so the caller needs none.
             Some(joined) => joined.service.runtime.spawn(joined.service.clone().leave(deadline)).await.unwrap_or(false),
             None => true,
         }
+    }
+
+    /// Returns this process as a member, or `None` in the child of a fork that has not joined.
+    fn member(&self) -> Option<Arc<Joined>> {
+        lock(&self.0.own.get(Own::default).joined).clone()
     }
 
     /// Returns this process as a member. The child of a fork joins now.
