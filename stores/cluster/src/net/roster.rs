@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 
 /// How long a member may be unreachable before a warning. It covers a restart.
 const GRACE_MS: u64 = 10_000;
-/// A member that comes and goes is reported at most this often.
-const REPEAT_MS: u64 = 60_000;
+/// A member's recovery is reported at most this often. That bounds the log of a flapping link without delaying a loss.
+const REPEAT_MS: u64 = 10_000;
 
 /// A snapshot of the hub.
 #[derive(Debug)]
@@ -53,8 +53,8 @@ pub(crate) struct Roster {
     announce: Option<SocketAddr>,
     has_warned_of_loopback: bool,
     absences: BTreeMap<String, Absence>,
-    /// When each member was last reported as missing.
-    reported_ms: BTreeMap<String, u64>,
+    /// When each member was last reported as reachable again.
+    recovered_ms: BTreeMap<String, u64>,
     distant: BTreeMap<NodeId, Distant>,
 }
 
@@ -77,8 +77,8 @@ struct Distant {
 impl Roster {
     pub(crate) fn new(names: &[String], listen: SocketAddr, announce: Option<SocketAddr>) -> Roster {
         let listed = names.iter().map(|name| (name.clone(), Vec::new())).collect();
-        let (absences, reported_ms, distant) = Default::default();
-        Roster { listed, listen, announce, has_warned_of_loopback: false, absences, reported_ms, distant }
+        let (absences, recovered_ms, distant) = Default::default();
+        Roster { listed, listen, announce, has_warned_of_loopback: false, absences, recovered_ms, distant }
     }
 
     /// Replaces the addresses of a listed name.
@@ -159,27 +159,29 @@ impl Roster {
 
     fn member_warnings(&mut self, view: &View) -> Vec<String> {
         let (missing, mut warnings) = (self.missing(view), Vec::new());
-        let ended = self.absences.iter().filter(|(member, _)| !missing.contains_key(*member));
-        for (member, absence) in ended {
+        self.recovered_ms.retain(|_, recovered_ms| view.now_ms - *recovered_ms < REPEAT_MS);
+        self.absences.retain(|member, absence| {
+            if missing.contains_key(member) || (absence.is_reported && self.recovered_ms.contains_key(member)) {
+                return true;
+            }
             // It is also no longer missing if it was dropped from a name, or is no longer expected.
             let successor = member.parse().ok().and_then(|address| view.at(address)).map(|listener| listener.id);
             if absence.is_reported && successor.into_iter().chain(absence.id).any(|id| view.reaches(id)) {
                 warnings.push(format!("the member at {member} is reachable again"));
+                self.recovered_ms.insert(member.clone(), view.now_ms);
             }
-        }
-        self.absences.retain(|member, _| missing.contains_key(member));
-        self.reported_ms.retain(|_, reported_ms| view.now_ms - *reported_ms < REPEAT_MS);
+            false
+        });
         for (member, listener) in missing {
             let new = Absence { since_ms: view.now_ms, is_reported: false, id: listener.map(|listener| listener.id) };
             let absence = self.absences.entry(member.clone()).or_insert(new);
             let is_lost =
                 listener.is_some_and(|listener| listener.is_expected && !view.unreached.contains(&listener.id));
             let is_due = is_lost || view.now_ms - absence.since_ms >= GRACE_MS;
-            if is_due && !absence.is_reported && !self.reported_ms.contains_key(&member) {
+            if is_due && !absence.is_reported {
                 let event = if is_lost { "was lost without leaving" } else { "has not been reached for 10 s" };
                 warnings.push(format!("the member at {member} {event}; if it is running, it grants its own permits"));
                 absence.is_reported = true;
-                self.reported_ms.insert(member, view.now_ms);
             }
         }
         warnings

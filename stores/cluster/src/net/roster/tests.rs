@@ -80,13 +80,15 @@ fn a_loopback_listen_address_is_reported_once_if_a_member_is_remote() {
 }
 
 #[test]
-fn a_member_that_comes_and_goes_is_reported_once_a_minute() {
+fn a_member_that_comes_and_goes_is_reported_as_lost_at_once_and_as_reachable_every_ten_seconds() {
     let mut roster = roster("0.0.0.0:7946", &[at(1)]);
     let flap = |second: u64| {
         if second.is_multiple_of(2) { view(second * 1_000, &[], &[2]) } else { view(second * 1_000, &[2], &[]) }
     };
-    let seconds: Vec<_> = (0..100).filter(|second| !roster.changes(&flap(*second)).is_empty()).collect();
-    assert_eq!(seconds, [0, 1, 60, 61]);
+    let seconds: Vec<_> = (0..20).filter(|second| !roster.changes(&flap(*second)).is_empty()).collect();
+    assert_eq!(seconds, [0, 1, 2, 11, 12]);
+    assert_eq!(roster.changes(&view(20_999, &[2], &[])), NONE);
+    assert_eq!(roster.changes(&view(21_000, &[2], &[])), ["the member at 10.0.0.2:7946 is reachable again"]);
 }
 
 #[test]
