@@ -39,7 +39,7 @@ impl Joined {
         let runtime = runtime.map_or_else(ratelimit_shared::runtime, Ok).map_err(failed)?;
         let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        let hub = Arc::new(Hub::new(new_id().map_err(failed)?, config.max_identities, health));
+        let hub = Arc::new(Hub::new(new_id().map_err(failed)?, &config.name, config.max_identities, health));
         let settings = Settings {
             cluster: config.name.clone(),
             addresses: config.addresses.clone(),

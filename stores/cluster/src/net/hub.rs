@@ -49,12 +49,12 @@ pub(crate) struct Joined {
 }
 
 impl Hub {
-    pub(crate) fn new(id: NodeId, max_identities: u64, health: Arc<Health>) -> Hub {
+    pub(crate) fn new(id: NodeId, cluster: &str, max_identities: u64, health: Arc<Health>) -> Hub {
         let (search, freed, earlier) = (Notify::new(), Notify::new(), Notify::new());
         Hub {
             id,
             process: process_id(),
-            state: Mutex::new(State::new(id, max_identities, health)),
+            state: Mutex::new(State::new(id, cluster, max_identities, health)),
             search,
             freed,
             earlier,

@@ -52,11 +52,11 @@ pub(super) struct Attached {
 }
 
 impl State {
-    pub(super) fn new(id: NodeId, max_identities: u64, health: Arc<Health>) -> State {
+    pub(super) fn new(id: NodeId, cluster: &str, max_identities: u64, health: Arc<Health>) -> State {
         let mut clock = Clock::start();
         State {
             id,
-            node: Node::new(id, max_identities, clock.read().0),
+            node: Node::new(id, max_identities, clock.read().0).in_cluster(cluster),
             members: Members::new(id),
             routes: Routes::new(id),
             targets: Targets::default(),

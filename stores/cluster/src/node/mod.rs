@@ -100,6 +100,8 @@ enum Mode {
 #[derive(Debug)]
 pub(crate) struct Node {
     id: NodeId,
+    /// The name of the cluster, for the log.
+    cluster: String,
     mode: Mode,
     session: Session,
     is_leaving: bool,
@@ -130,6 +132,7 @@ impl Node {
     pub(crate) fn new(id: NodeId, max_identities: u64, now: Now) -> Node {
         Node {
             id,
+            cluster: String::new(),
             mode: Mode::Waiting,
             session: 1,
             is_leaving: false,
@@ -147,6 +150,11 @@ impl Node {
             repeat_at_ms: now.mono_ms,
             outputs: Vec::new(),
         }
+    }
+
+    /// Sets the name of the cluster.
+    pub(crate) fn in_cluster(self, name: &str) -> Node {
+        Node { cluster: name.into(), ..self }
     }
 
     /// Advances the state machine by one input, and returns the resulting actions.

@@ -46,8 +46,9 @@ impl Node {
         let forgotten = self.books.retain(|owner| owner == self.id);
         if forgotten.into_iter().any(|owner| self.peers.is_gone(owner, self.now.mono_ms)) {
             log::warn!(
-                "ratelimit cluster: this process was paused or found an older leader, and dropped the counters of \
-                 members that have exited; their permits can be granted again"
+                "ratelimit cluster {}: this process was paused or found an older leader, and dropped the counters of \
+                 members that have exited; their permits can be granted again",
+                self.cluster
             );
         }
     }

@@ -87,6 +87,7 @@ fn a_merge_warns_that_it_drops_the_counters_of_a_member_that_left_the_younger_si
     assert_eq!(processes[1].ask("logged dropped the counters"), 0);
     cut(false);
     processes[1].until("logged dropped the counters of members that have exited", 1..);
+    assert_eq!(processes[1].ask("logged ratelimit cluster default: this process was paused or found"), 1);
 }
 
 #[test]
