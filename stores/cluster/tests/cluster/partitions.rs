@@ -76,6 +76,22 @@ fn a_listed_member_that_never_connects_is_reported_and_one_that_left_is_not_lost
 }
 
 #[test]
+fn a_replacement_on_another_port_restores_connected_but_not_missing() {
+    let [port] = free_ports();
+    // The freed port is redialled, and a process of another test may get it. The name keeps that one out.
+    let start = |listen| Process::start_with(listen, &[port], &[("CLUSTER_NAME", "replacement")]);
+    let mut stays = start(port);
+    let mut killed = start(0);
+    killed.until("check 100/day 1", 1..);
+    killed.kill();
+    stays.until("missing", 1..);
+    let mut replacement = start(0);
+    replacement.until("check 100/day 1", 1..);
+    stays.until("connected", 1..=1);
+    stays.until("missing", 1..=1);
+}
+
+#[test]
 fn a_merge_warns_that_it_drops_the_counters_of_a_member_that_left_the_younger_side() {
     let (mut processes, links) = linked::<3>();
     let cut = |is_cut| [1, 2].map(|younger| links[younger][0].cut(is_cut));
