@@ -17,6 +17,9 @@ const [LIMITED, UNLIMITED, FAILED, ONE] = [[200, 200, 429], [200, 200, 200], [50
 const fail = () => { throw new Error("no session"); };
 const inTurn = (...results) => () => results.shift();
 const counter = (count = 0) => () => (count += 1);
+let stores = 0;
+/** A new function store. Its source text is its own, or the stores of all frameworks would look like one per request. */
+const freshStore = (source = `store ${stores++}`) => Object.assign(counter(), { toString: () => source });
 const unable = (refund, own = new Limiter(TWO)) => ({ policies: own.policies, check: (key) => own.check(key), refund });
 
 /** A title, the limit, its options, the statuses of three requests, and the warnings. */
@@ -64,8 +67,8 @@ const ignored = () => [
   [TWO, { skipSuccessfulRequests: "true" }, LIMITED, /it is "true"/],
   [TWO, { skipSuccessfulRequests: true, skipFailedRequests: true }, UNLIMITED, /no request counts/],
   [TWO, { requestWasSuccessful: key }, LIMITED, /requestWasSuccessful/],
-  [shared("2/366d", { name: "a", store: counter() }), { cost: 2, refundIf: () => true }, LIMITED, /: cost/, /: refundIf/],
-  [() => "2/366d", { name: "a", store: counter(), cost: () => 2 }, LIMITED, /^ignored_option: cost/],
+  [shared("2/366d", { name: "a", store: freshStore() }), { cost: 2, refundIf: () => true }, LIMITED, /: cost/, /: refundIf/],
+  [() => "2/366d", { name: "a", store: freshStore(), cost: () => 2 }, LIMITED, /^ignored_option: cost/],
 ];
 
 const WRONG = [
