@@ -90,7 +90,7 @@ impl Breaker {
     }
 
     /// Records the result of a request whose caller is still waiting.
-    pub(super) fn observe(&self, result: &Result<Reply, Failure>, deadline_ms: u64, now_ms: u64) {
+    pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             Err(Failure::Error(cause)) if !self.transport.reports_health() => {
                 self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
@@ -99,16 +99,12 @@ impl Breaker {
                     self.health.failed(now_ms, cause);
                 }
             }
-            _ => self.observe_late(result, deadline_ms, now_ms),
+            _ => self.observe_late(result, now_ms),
         }
     }
 
     /// Records a result that arrives after its caller has left. An error is not counted: its timeout may have been.
-    pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, deadline_ms: u64, now_ms: u64) {
-        // `clear` takes longer than other requests.
-        if result.is_ok() && self.key_hash.is_some() {
-            self.health.measured(now_ms.saturating_sub(self.sent_ms), deadline_ms, now_ms);
-        }
+    pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             _ if self.transport.reports_health() => {}
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_)) => self.health.answered(now_ms, false),
@@ -126,9 +122,16 @@ impl Breaker {
         failure
     }
 
+    /// Records the latency of a reply that has just arrived. `clear` takes longer than other requests, so it is left out.
+    pub(super) fn measure(&self, deadline_ms: u64, now_ms: u64) {
+        if self.key_hash.is_some() {
+            self.health.measured(now_ms.saturating_sub(self.sent_ms), deadline_ms, now_ms);
+        }
+    }
+
     /// Returns whether a reply is still to be expected after the deadline, because the server is slow.
     pub(super) fn expects_late_reply(&self, deadline_ms: u64, now_ms: u64) -> bool {
-        self.health.is_slow(deadline_ms) && now_ms < self.sent_ms + LATE_MS
+        self.health.slow_latency_ms(deadline_ms, now_ms).is_some() && now_ms < self.sent_ms + LATE_MS
     }
 
     /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker. The

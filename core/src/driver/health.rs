@@ -42,8 +42,9 @@ struct State {
     /// The longest deadline that has expired since then. The time alone does not show a failure, because this
     /// process may have been stopped.
     missed_ms: Option<u64>,
-    /// When the last late reply arrived.
+    /// When the last late reply arrived, and whether one has come in time since.
     late_reply_ms: u64,
+    has_caught_up: bool,
     /// Consecutive failures.
     failures: u32,
     /// All failures so far. Requests that were sent at the same count were in flight together.
@@ -78,16 +79,23 @@ impl Health {
     /// Reports how long a successful request took, to tell whether the server is slow.
     pub fn measured(&self, latency_ms: u64, deadline_ms: u64, now_ms: u64) {
         if latency_ms >= deadline_ms {
-            self.state.lock().late_reply_ms = now_ms;
+            let mut state = self.state.lock();
+            (state.late_reply_ms, state.has_caught_up) = (now_ms, false);
             self.late_latency_ms.store(latency_ms, Ordering::Relaxed);
-        } else if self.is_slow(1) && now_ms >= self.state.lock().late_reply_ms + SLOW_MS {
-            self.late_latency_ms.store(0, Ordering::Relaxed);
+        } else if self.slow_latency_ms(1, now_ms).is_some() {
+            self.state.lock().has_caught_up = true;
         }
     }
 
-    /// Returns whether the server works, but is too slow for this deadline.
-    pub fn is_slow(&self, deadline_ms: u64) -> bool {
-        self.late_latency_ms.load(Ordering::Relaxed) >= deadline_ms.max(1)
+    /// Returns the latency of the last late reply, if the server counts as too slow for this deadline.
+    pub fn slow_latency_ms(&self, deadline_ms: u64, now_ms: u64) -> Option<u64> {
+        let latency_ms = Some(self.late_latency_ms.load(Ordering::Relaxed)).filter(|ms| *ms >= deadline_ms.max(1))?;
+        let state = self.state.lock();
+        if state.has_caught_up && now_ms >= state.late_reply_ms + SLOW_MS {
+            self.late_latency_ms.store(0, Ordering::Relaxed);
+            return None;
+        }
+        Some(latency_ms)
     }
 
     /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
@@ -126,6 +134,7 @@ impl Health {
 
     /// Returns why a call that started at `began_ms` has no reply at its deadline. Unless the server is busy, that is a timeout.
     pub fn explain(&self, began_ms: u64, deadline_ms: u64, now_ms: u64) -> Failure {
+        let is_slow = self.slow_latency_ms(deadline_ms, now_ms).is_some();
         let state = self.state.lock();
         // A request is written a moment after its call starts.
         let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
@@ -137,8 +146,7 @@ impl Health {
             "this process had no time"
         } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
             "the call waited in this process"
-        } else if self.is_slow(deadline_ms) && state.silent_since_ms.is_some_and(|since_ms| now_ms < since_ms + SLOW_MS)
-        {
+        } else if is_slow && state.silent_since_ms.is_some_and(|since_ms| now_ms < since_ms + SLOW_MS) {
             "earlier calls were answered late"
         } else {
             let failure = Failure::Silence(state.cause(deadline_ms));

@@ -208,7 +208,11 @@ impl Work<Outcome> for Request {
         };
         if let Some(result) = result {
             self.sent = None;
-            breaker.observe(&result, deadline_ms, now_ms);
+            breaker.observe(&result, now_ms);
+            // A caller that polls after its deadline was stalled, and does not know when the reply arrived.
+            if result.is_ok() && now_ms < self.began_ms + deadline_ms {
+                breaker.measure(deadline_ms, now_ms);
+            }
             match result {
                 // The request was never sent. A store that reports its health shows at the deadline whether its server
                 // was to blame. For any other store, only this process was.
@@ -298,11 +302,13 @@ impl InFlight {
 
     /// Handles a result that has no caller any more. This may run on a thread of the store, so it calls no user code.
     fn finish_late(mut self, result: Result<Reply, Failure>) {
-        self.breaker.observe_late(&result, self.supervisor.settings.deadline_ms, self.supervisor.limit.clock.now_ms());
+        let arrived_ms = self.supervisor.limit.clock.now_ms();
+        self.breaker.observe_late(&result, arrived_ms);
         let reply = match result {
             Ok(reply) => reply,
             Err(failure) => return self.abandon(&failure),
         };
+        self.breaker.measure(self.supervisor.settings.deadline_ms, arrived_ms);
         self.is_settled = true;
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());

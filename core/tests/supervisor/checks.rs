@@ -85,9 +85,21 @@ fn a_slow_store_is_busy_for_calls_that_do_not_overlap_until_it_stops_replying() 
     assert_eq!((["d"; 9].map(timed_out), timed_out("e")), ([Local; 9], Nobody));
     world.answer_all();
     world.checked("f", 1);
-    assert_eq!(answered_late("g"), Local, "one reply in time does not end the slow phase");
+    assert_eq!(timed_out("g"), Local, "one reply in time does not end the slow phase");
+    world.answer_all();
     world.checked("h", 1);
-    assert_eq!(timed_out("i"), Nobody, "a minute without a late reply does");
+    world.advance(10_000);
+    assert_eq!(timed_out("i"), Nobody, "10 seconds without a late reply do");
+}
+
+#[test]
+fn a_stalled_caller_does_not_make_the_store_slow() {
+    let world = World::new(LIMIT, Allow);
+    let mut stalled = world.check("ada", 1);
+    world.answer_all();
+    world.advance(1_200);
+    assert_eq!(done(&mut stalled).decided_by, Store);
+    assert_eq!(world.server.health.slow_latency_ms(1_000, 1_200), None);
 }
 
 #[test]

@@ -127,7 +127,8 @@ export class RateLimitStore {
    */
   async #sweepBy(endsAtMs: number | undefined): Promise<void> {
     const alarmMs = await this.#storage.getAlarm();
-    const scale = (alarmMs ?? 0) % SCALES;
+    // An alarm that an older version has set holds any number.
+    const scale = Math.min((alarmMs ?? 0) % SCALES, 20);
     const atMs = alarmFor(endsAtMs ?? 0, scale);
     const isSooner = endsAtMs !== undefined && atMs < Number(alarmMs) && Math.random() < 2 ** -scale;
     if (alarmMs === null || isSooner) await this.#storage.setAlarm(atMs);

@@ -72,8 +72,8 @@ impl Address {
         let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         // An unescaped ? or # ends the URL's host early, so that the start of a password could pass for a port.
-        let is_misplaced = |part: &str| part.split('=').next().is_some_and(|name| name.contains('@'));
-        if !rest.contains('@') && (is_misplaced(query) || (query.is_empty() && is_misplaced(fragment))) {
+        let first_name = query.split('=').next().unwrap_or_default();
+        if !rest.contains('@') && (fragment.contains('@') || first_name.contains('@')) {
             return Err(invalid("has @ after ? or #; in a password write ? as %3F and # as %23"));
         }
         let options = Options::parse(query)?;
@@ -372,7 +372,7 @@ mod tests {
             ("redis://:hidden", "write / as %2F"),
             ("redis://:hid/den@h", "write / as %2F"),
             ("redis://:123?hidden@h", "write ? as %3F"),
-            ("redis://ada:123#hidden@h?db=1", "# as %23"),
+            ("redis://ada:123#hidden=@h?db=1", "# as %23"),
             ("redis://hidden@h", "write user:password@host"),
             ("redis://:hidden@h/first", "has no valid database"),
             ("redis://:hidden@h,i", "write redis+cluster://"),

@@ -1,5 +1,6 @@
 //! Overlapping attempts, so that one unresponsive server does not delay the next attempt.
 
+use crate::tls::HEALTH;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -37,8 +38,8 @@ pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Resul
 /// Starts each attempt when the previous one has failed or is slow. Returns the first success, or the most informative
 /// error.
 ///
-/// Once a server has said that it is exhausted, the others get only as long as a working one would need. Waiting for a
-/// hung one would turn that reply into a timeout, which fails open.
+/// Once a server has said that it is exhausted, the others get only as long as a working one would need, so that calls
+/// do not wait for a hung one.
 pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<T>>>) -> io::Result<T> {
     let mut tries = tries.into_iter().map(|attempt| async { (Instant::now(), attempt.await) });
     let mut running = FuturesUnordered::new();
@@ -50,6 +51,8 @@ pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<
         match timeout(grace_now.unwrap_or(HEAD_START), running.next()).await {
             Ok(Some((_, Ok(value)))) => return Ok(value),
             Ok(Some((began, Err(error)))) if is_exhausted(&error.to_string()) => {
+                // Calls whose deadline expires meanwhile count as busy too.
+                HEALTH.try_with(|health| health.answered(now_ms(), false)).unwrap_or_default();
                 (cause, grace) = (Some(error), Some(HEAD_START + SUCCESS_PER_REJECTION * began.elapsed()));
             }
             Ok(Some((_, Err(error)))) => {

@@ -24,6 +24,8 @@ pub(crate) struct Connection {
     responses: BoxStream<'static, io::Result<Value>>,
     /// The last `AUTH` that was sent to a data node.
     pub(crate) auth: Option<Cmd>,
+    /// Whether the server has taken part in TLS or the login. A hung one still accepts connections.
+    pub(crate) has_replied: bool,
 }
 
 impl Connection {
@@ -52,7 +54,8 @@ impl Connection {
             {
                 return Err(io::Error::other("the server that the Sentinels name is no primary"));
             }
-            query(Connection { auth: auth.clone(), ..connection }).await
+            let has_replied = address.tls.is_some() || !commands.is_empty();
+            query(Connection { auth: auth.clone(), has_replied, ..connection }).await
         })
         .await
     }
@@ -114,7 +117,7 @@ impl Connection {
             let lost = |error| io::Error::other(format!("the connection was lost: {error}"));
             Some((response.map_err(lost), (decoder, reader)))
         });
-        Connection { writer: Box::pin(writer), responses: responses.boxed(), auth: None }
+        Connection { writer: Box::pin(writer), responses: responses.boxed(), auth: None, has_replied: false }
     }
 
     pub(crate) fn poll_response(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Value>> {

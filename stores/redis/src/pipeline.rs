@@ -107,10 +107,10 @@ impl Pipeline {
 
     pub(crate) fn is_stalled(&self, now_ms: u64) -> bool {
         let stalled_ms = now_ms.saturating_sub(self.stalled_since_ms);
-        // A new connection would only add handshakes to a slow server.
-        self.deadlines().any(|deadline_ms| match self.peer.health.is_slow(deadline_ms) {
-            true => stalled_ms >= lifetime_ms(deadline_ms),
-            false => stalled_ms >= reconnect_after_ms(deadline_ms),
+        self.deadlines().any(|deadline_ms| {
+            // A new connection would only add handshakes to a slow server.
+            let latency_ms = || self.peer.health.slow_latency_ms(deadline_ms, now_ms).unwrap_or(0);
+            stalled_ms >= reconnect_after_ms(deadline_ms) && stalled_ms >= (2 * latency_ms()).min(lifetime_ms(0))
         })
     }
 

@@ -173,7 +173,7 @@ async fn connect(peer: Arc<Peer>, deadline_ms: u64) -> io::Result<Connection> {
     let began_ms = now_ms();
     let connection = Connection::to_server(&peer.address, &peer.node).await?;
     let now_ms = now_ms();
-    if now_ms >= began_ms + deadline_ms {
+    if connection.has_replied && now_ms >= began_ms + deadline_ms {
         peer.health.answered(now_ms, false);
         peer.health.measured(now_ms - began_ms, deadline_ms, now_ms);
     }

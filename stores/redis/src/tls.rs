@@ -34,7 +34,7 @@ const PLAIN_SERVER: &str = "if the server has no TLS at this port, write redis i
 const SLOW: Duration = Duration::from_millis(200);
 
 tokio::task_local! {
-    /// The health on which a slow handshake is noted, because the callers' deadlines expire before the connect does.
+    /// The health on which a connect notes its progress, because the callers' deadlines can expire before it ends.
     pub(crate) static HEALTH: Arc<Health>;
 }
 

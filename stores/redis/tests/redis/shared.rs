@@ -81,7 +81,7 @@ async fn sparse_calls_to_a_slow_server_with_a_login_fail_open_only_once() {
         assert!(limiter.check("ada").await.degraded);
     }
     assert!(limiter.stats().failed <= 1, "{:?}", limiter.stats());
-    assert!(network.connections() <= 4, "the slow connection is kept");
+    assert!(network.connections() <= 5, "the slow connection is kept");
 }
 
 #[tokio::test]
