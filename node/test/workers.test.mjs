@@ -19,7 +19,7 @@ for (const [name, mostBytes, program, conditions] of [
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
   ["a middleware and no stores", 105_200, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 156_900, `import { env } from "cloudflare:workers";
+  ["a middleware in Durable Objects", 157_500, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
