@@ -220,7 +220,11 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
             violations.require(!lockouts.iter().any(races), call, "5 conservation: racing denials start one lockout");
             let is_stale =
                 history.resets_for(slot).any(|reset| denial.applied < reset.started && reset.started < request.sent);
-            violations.require(!is_stale, call, "4 a denial from before a reset starts no lockout");
+            // In a batch, the fallback's denial of the same key can have started it instead.
+            let is_local = history
+                .deliveries_of(call)
+                .any(|made| made.slot == slot && made.decision.decided_by == DecidedBy::Local && made.decision.blocked);
+            violations.require(!is_stale || is_local, call, "4 a denial from before a reset starts no lockout");
             lockouts.push((denial, request));
         }
     }
