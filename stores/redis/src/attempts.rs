@@ -1,12 +1,13 @@
 //! Overlapping attempts, so that one unresponsive server does not delay the next attempt.
 
-use crate::tls::HEALTH;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use ratelimit_core::driver::Health;
 use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_shared::now_ms;
 use std::io;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
@@ -15,6 +16,16 @@ use tokio::time::timeout;
 const HEAD_START: Duration = Duration::from_millis(200);
 /// How many times longer than a rejection a success can take, with TLS and a login.
 const SUCCESS_PER_REJECTION: u32 = 3;
+
+tokio::task_local! {
+    static HEALTH: Arc<Health>;
+}
+
+/// Reports progress to the health of the current attempt, because its calls can time out before it ends. Does nothing
+/// outside [`Attempts`].
+pub(crate) fn with_health(report: impl FnOnce(&Health)) {
+    let _ = HEALTH.try_with(|health| report(health));
+}
 
 /// Returns how long a connection may stall before it is replaced. The floor keeps a very short deadline from causing a
 /// reconnect for each call.
@@ -52,7 +63,7 @@ pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<
             Ok(Some((_, Ok(value)))) => return Ok(value),
             Ok(Some((began, Err(error)))) if is_exhausted(&error.to_string()) => {
                 // Calls whose deadline expires meanwhile count as busy too.
-                HEALTH.try_with(|health| health.answered(now_ms(), false)).unwrap_or_default();
+                with_health(|health| health.answered(now_ms(), false));
                 (cause, grace) = (Some(error), Some(HEAD_START + SUCCESS_PER_REJECTION * began.elapsed()));
             }
             Ok(Some((_, Err(error)))) => {
@@ -88,9 +99,14 @@ impl<T: 'static> Attempts<T> {
             >= if self.is_running() { reconnect_after_ms(deadline_ms) } else { pause_ms }
     }
 
-    pub(crate) fn start(&mut self, deadline_ms: u64, attempt: impl Future<Output = io::Result<T>> + Send + 'static) {
+    pub(crate) fn start(
+        &mut self,
+        deadline_ms: u64,
+        health: &Arc<Health>,
+        attempt: impl Future<Output = io::Result<T>> + Send + 'static,
+    ) {
         self.began_ms = now_ms();
-        self.running.push(within(lifetime_ms(deadline_ms), attempt).boxed());
+        self.running.push(within(lifetime_ms(deadline_ms), HEALTH.scope(health.clone(), attempt)).boxed());
     }
 
     /// Returns the result of a finished attempt. A success cancels the others.

@@ -50,7 +50,7 @@ pub struct Inspection {
     /// Why Sentinels or seed nodes in the URL cannot be queried. Each error names its node.
     pub seed_errors: Vec<io::Error>,
     /// How many slots of a cluster have no primary.
-    pub unassigned_slots: u16,
+    pub unassigned_slots: usize,
     /// The primaries, or why they are unknown.
     pub primaries: io::Result<Vec<Primary>>,
 }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 /// How a cluster that prefers host names refers to a node without one. Only `CLUSTER SLOTS` also has its IP address.
 pub(crate) const UNKNOWN_HOST: &str = "?";
-const SLOTS: u16 = 16_384;
+const SLOTS: usize = 16_384;
 
 pub(crate) struct Topology {
     /// The first slot of each range, ascending, and its primary. Never empty.
@@ -22,7 +22,7 @@ pub(crate) struct Topology {
     /// The nodes to query next time.
     pub(crate) discovery_nodes: Vec<Node>,
     /// How many slots have no primary.
-    pub(crate) unassigned_slots: u16,
+    pub(crate) unassigned_slots: usize,
 }
 
 impl Topology {
@@ -80,10 +80,10 @@ async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io
         names.learn(&ranges);
     }
     let named = |entry: &Value| {
-        let [host, port, rest @ ..] = entry.as_sequence()? else { return None };
+        let [host, port, ..] = entry.as_sequence()? else { return None };
         let mut host = from_redis_value_ref::<Option<String>>(host).ok()?.unwrap_or_default();
         if host == UNKNOWN_HOST {
-            host = from_redis_value_ref::<HashMap<String, String>>(rest.get(1)?).ok()?.remove("ip")?;
+            host = metadata(entry, "ip")?;
         }
         Some(node.neighbor(&host, from_redis_value_ref(port).ok()?))
     };
@@ -92,8 +92,7 @@ async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io
     for range in &ranges {
         let Some([first, last, servers @ ..]) = range.as_sequence() else { continue };
         let (Ok(first), Ok(last)) = (from_redis_value_ref::<u16>(first), from_redis_value_ref(last)) else { continue };
-        topology.unassigned_slots -=
-            u16::try_from((first..=last).len()).unwrap_or(SLOTS).min(topology.unassigned_slots);
+        topology.unassigned_slots = topology.unassigned_slots.saturating_sub((first..=last).len());
         topology.primaries.extend(servers.first().and_then(named).map(|primary| (first, primary)));
         topology.discovery_nodes.extend(servers.iter().filter_map(named));
     }
@@ -101,6 +100,11 @@ async fn slots(address: &Address, node: &Node, mut connection: Connection) -> io
     topology.discovery_nodes.sort();
     topology.discovery_nodes.dedup();
     if topology.primaries.is_empty() { Err(io::Error::other("no node of the cluster has slots")) } else { Ok(topology) }
+}
+
+/// Returns a field from the metadata of one node in a reply to `CLUSTER SLOTS`.
+pub(crate) fn metadata(entry: &Value, field: &str) -> Option<String> {
+    from_redis_value_ref::<HashMap<String, String>>(entry.as_sequence()?.get(3)?).ok()?.remove(field)
 }
 
 /// A reason to query the Sentinels again.

@@ -177,8 +177,10 @@ impl Pipeline {
         let has_room = self.unwritten.is_empty() && self.bytes < MAX_BYTES && self.returned.is_empty();
         // After a timeout the socket may be dead while the server works. A probe waits until the connection has replied
         // or is replaced.
-        let is_suspect =
-            |next: &RedisCall| !self.is_idle() && self.peer.health.skipped(next.deadline_ms, now_ms()).is_some();
+        let health = &self.peer.health;
+        let is_suspect = |next: &RedisCall| {
+            health.is_troubled() && !self.is_idle() && health.skipped(next.deadline_ms, now_ms()).is_some()
+        };
         has_room && !self.is_stale && waiting.front().is_some_and(|next| !is_suspect(next))
     }
 

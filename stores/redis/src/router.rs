@@ -7,7 +7,6 @@ use crate::call::{RedisCall, fail, fail_expired};
 use crate::lookup::{SentinelEvent, Topology, look_up, watch};
 use crate::pipeline::Peer;
 use crate::server::{RoutingHints, Server};
-use crate::tls::HEALTH;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
 use ratelimit_redis_script::key;
@@ -210,8 +209,7 @@ impl Router {
             nodes.rotate_left(self.discovery_index % routes.discovery_nodes.len());
             routes.search.asked(now_ms());
             let working = routes.find(|| 0).filter(|peer| !peer.health.is_troubled()).map(|peer| peer.node.clone());
-            self.lookups
-                .start(deadline_ms, HEALTH.scope(routes.search.clone(), look_up(self.address.clone(), nodes, working)));
+            self.lookups.start(deadline_ms, &routes.search, look_up(self.address.clone(), nodes, working));
             self.needs_lookup = false;
         }
     }

@@ -7,7 +7,6 @@ use crate::call::{RedisCall, fail, fail_expired};
 use crate::connection::Connection;
 use crate::eviction::warn_if_evicting;
 use crate::pipeline::{Peer, Pipeline};
-use crate::tls::HEALTH;
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -122,7 +121,7 @@ impl Server {
             hints.has_connection_fault |= self.connecting.is_running();
             self.peer.health.asked(now_ms());
             let connect = connect(self.peer.clone(), call.deadline_ms);
-            self.connecting.start(call.deadline_ms, HEALTH.scope(self.peer.health.clone(), connect));
+            self.connecting.start(call.deadline_ms, &self.peer.health, connect);
         }
         while let Some(result) = self.connecting.poll(context) {
             match result {

@@ -8,8 +8,8 @@ pub(crate) use names::Names;
 pub use roots::set_runtime_roots;
 
 use crate::address::Node;
+use crate::attempts::with_health;
 use crate::login::File;
-use ratelimit_core::driver::Health;
 use ratelimit_redis_script::errors::MAX_CLIENTS;
 use ratelimit_shared::run_blocking;
 use rustls::client::danger::ServerCertVerifier;
@@ -32,11 +32,6 @@ use verifier::{AnyCertificate, Verifier};
 const PLAIN_SERVER: &str = "if the server has no TLS at this port, write redis instead of rediss, and no ssl=true";
 /// After this time a handshake is named as the cause of a missed deadline.
 const SLOW: Duration = Duration::from_millis(200);
-
-tokio::task_local! {
-    /// The health on which a connect notes its progress, because the callers' deadlines can expire before it ends.
-    pub(crate) static HEALTH: Arc<Health>;
-}
 
 #[derive(Clone)]
 pub(crate) struct Tls {
@@ -61,7 +56,7 @@ impl Tls {
 
 /// Waits for a handshake, and reports the likely cause if the server does not take part.
 async fn handshake<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let note = |cause: &str| HEALTH.try_with(|health| health.note(cause)).unwrap_or_default();
+    let note = |cause: &str| with_health(|health| health.note(cause));
     let mut handshake = pin!(handshake);
     let result = match timeout(SLOW, &mut handshake).await {
         Ok(result) => result,

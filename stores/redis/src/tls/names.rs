@@ -1,6 +1,7 @@
 //! The names of nodes that a cluster or a Sentinel reports by IP address. Their certificates rarely list that address.
 
 use crate::address::Node;
+use crate::lookup::metadata;
 use arc_swap::ArcSwap;
 use redis::{Value, from_redis_value_ref};
 use rustls::pki_types::ServerName;
@@ -41,10 +42,9 @@ impl Names {
 }
 
 fn announced(server: &Value) -> Option<(Node, String)> {
-    let [host, port, _id, metadata, ..] = server.as_sequence()? else { return None };
-    let mut metadata: BTreeMap<String, String> = from_redis_value_ref(metadata).ok()?;
+    let [host, port, ..] = server.as_sequence()? else { return None };
     let node = Node::Tcp(from_redis_value_ref(host).ok()?, from_redis_value_ref(port).ok()?);
-    Some((node, metadata.remove("hostname").filter(|hostname| !hostname.is_empty())?))
+    Some((node, metadata(server, "hostname").filter(|hostname| !hostname.is_empty())?))
 }
 
 fn host(node: &Node) -> &str {
