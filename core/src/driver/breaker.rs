@@ -134,8 +134,8 @@ impl Breaker {
         self.health.slow_latency_ms(deadline_ms, now_ms).is_some() && now_ms < self.sent_ms + LATE_MS
     }
 
-    /// Takes a timeout for a reply that will come too late to be seen. Like that reply, it closes the breaker. The
-    /// store may be dead after all, so waiting calls must not wait for it.
+    /// Handles a timeout where late replies are lost, so that a slow store cannot be told from a dead one. Checks do not
+    /// fail open and the breaker stays closed. The local fallback paces waiting calls, in case the store is dead.
     pub(super) fn assume_slow(&self, deadline_ms: u64, now_ms: u64) -> Failure {
         self.health.answered(now_ms, false);
         Failure::Exhausted(format!("no answer after {deadline_ms} ms"))

@@ -185,10 +185,10 @@ impl Reply {
 /// Why an operation has no reply. The string is the cause, for a warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// The store works, but it had no time for this call. That passes, so a waiting call keeps waiting for it.
+    /// The store works, but was too slow for this call. That is temporary, so a waiting call keeps waiting for the store.
     Busy(String),
-    /// The store is out of memory, connections or quota. It counts as busy, but can last, so the local fallback also
-    /// paces waiting calls.
+    /// Like `Busy`, but the condition can last, as when the store is out of memory, connections or quota. The local
+    /// fallback therefore also paces waiting calls.
     Exhausted(String),
     /// The store returned an error, or is unreachable.
     Error(String),

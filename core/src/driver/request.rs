@@ -209,7 +209,7 @@ impl Work<Outcome> for Request {
         if let Some(result) = result {
             self.sent = None;
             breaker.observe(&result, now_ms);
-            // A caller that polls after its deadline was stalled, and does not know when the reply arrived.
+            // If the caller polls after its deadline, it was stalled, and the delay says nothing about the store.
             if result.is_ok() && now_ms < self.began_ms + deadline_ms {
                 breaker.measure(deadline_ms, now_ms);
             }
@@ -238,7 +238,8 @@ impl Work<Outcome> for Request {
                 false => breaker.timed_out(self.began_ms, deadline_ms, now_ms),
             };
             let is_late = matches!(self.sent, Some(Sent::Later(_))) && breaker.expects_late_reply(deadline_ms, now_ms);
-            if !(matches!(failure, Failure::Busy(_)) && (will_end || is_late)) || now_ms >= self.ends_ms {
+            let expects_reply = matches!(failure, Failure::Busy(_)) && (will_end || is_late);
+            if !expects_reply || now_ms >= self.ends_ms {
                 return Ok(in_flight.finish(Err(failure)));
             }
             // The store is only busy and the caller has time left, so it waits for the same reply.

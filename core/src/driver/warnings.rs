@@ -64,7 +64,7 @@ struct State {
     queue: Vec<(Topic, String)>,
     /// The server whose failure was reported last, until its recovery is reported.
     failed: Option<Arc<Health>>,
-    /// Whether a write has failed since the last recovery. Then only a write on that server shows the next one.
+    /// Whether a write has failed. If so, only a successful write on that server counts as a recovery.
     needs_write: bool,
 }
 

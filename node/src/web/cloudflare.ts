@@ -127,7 +127,7 @@ export class RateLimitStore {
    */
   async #sweepBy(endsAtMs: number | undefined): Promise<void> {
     const alarmMs = await this.#storage.getAlarm();
-    // An alarm that an older version has set holds any number.
+    // An older version's alarm encodes no scale, so the value is capped.
     const scale = Math.min((alarmMs ?? 0) % SCALES, 20);
     const atMs = alarmFor(endsAtMs ?? 0, scale);
     const isSooner = endsAtMs !== undefined && atMs < Number(alarmMs) && Math.random() < 2 ** -scale;

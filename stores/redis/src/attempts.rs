@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 /// How long one of several addresses is tried alone.
 const HEAD_START: Duration = Duration::from_millis(200);
-/// How many times longer than a rejection a success can take, with TLS and a login.
+/// A successful attempt, with TLS and a login, can take this many times as long as a rejected one.
 const SUCCESS_PER_REJECTION: u32 = 3;
 
 tokio::task_local! {

@@ -6,7 +6,7 @@ use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_shared::{StoreError, now_ms};
 use std::hash::{BuildHasher, RandomState};
 
-/// The longest pause doubles from the first of these to the second.
+/// The initial and the maximum pause. It doubles with each consecutive rejection.
 const PAUSE_MS: [u64; 2] = [50, 1_000];
 
 #[derive(Default)]

@@ -139,7 +139,7 @@ impl Connection {
     /// Sends commands in one round trip. After an error the connection is of no further use.
     pub(crate) async fn query_all(&mut self, commands: &[Cmd]) -> io::Result<Vec<Value>> {
         let bytes: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
-        // A failed write is followed by a failed read, and before that by the reason that the server gave.
+        // Write errors are ignored: reading fails too, but first returns the server's reason for closing.
         let _ = self.writer.write_all(&bytes).await;
         let _ = self.writer.flush().await;
         let mut responses = Vec::new();

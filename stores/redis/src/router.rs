@@ -217,7 +217,7 @@ impl Router {
     fn adopt(&mut self, Topology { primaries, discovery_nodes, .. }: Topology) {
         self.routes.load().search.answered(now_ms(), false);
         let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
-        // No call uses the health of discovery from now on. Dropping it shows that its failure is over.
+        // Calls now use their server's health. Dropping that of discovery lets the driver report its recovery.
         self.routes.store(Arc::new(Routes { ranges, discovery_nodes, search: Arc::default() }));
         let mut calls = mem::take(&mut self.hints.unrouted);
         self.servers.retain_mut(|server| {

@@ -75,7 +75,7 @@ impl Server {
         // Reading comes first, so that nothing is written to a socket that the server has closed.
         let result = pipeline.read(context, &mut hints.redirected);
         if result.is_ok() {
-            // A failed write is followed by a failed read, and before that by the reason that the server gave.
+            // Write errors are ignored: reading fails too, but first returns the server's reason for closing.
             let _ = pipeline.write(context, &mut self.waiting);
         }
         if pipeline.is_accepted() && !mem::replace(&mut self.has_checked_eviction, true) {
@@ -142,7 +142,8 @@ impl Server {
         if cause.kind() != io::ErrorKind::TimedOut {
             for call in self.waiting.drain(..) {
                 match &call.redirect {
-                    // The slot's owner works. A new node's TLS name, for one, is unknown until it owns a slot.
+                    // Only the target of a slot migration is unreachable, so the limit must not fail open. Under TLS
+                    // this is normal for a new node, whose hostname is unknown until it owns a slot.
                     Some(redirect) if redirect.is_asking => call.end(Err(StoreError::exhausted(&error))),
                     None if self.peer.address.kind == Kind::Server || call.retries > 0 => call.end(Err(error.clone())),
                     _ => hints.unrouted.push_back(call.returned(None)),
@@ -167,7 +168,8 @@ impl Server {
     }
 }
 
-/// Connects to a server. If that outlasts the deadline, no call was sent that could show that the server is only slow.
+/// Connects to a server. A handshake that outlasts the deadline marks the server as slow, because its calls have expired
+/// unsent and will get no late reply.
 async fn connect(peer: Arc<Peer>, deadline_ms: u64) -> io::Result<Connection> {
     let began_ms = now_ms();
     let connection = Connection::to_server(&peer.address, &peer.node).await?;
