@@ -3,6 +3,7 @@ import { type CallTarget, callAsync, poll, result, wait } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { checkOptions, integer, misuse, wrongType } from "./error.js";
+import { type Held, type PackedPart, hold } from "./held.js";
 import { type KeyLike, ownKey, pack, packKey } from "./key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
@@ -57,7 +58,7 @@ export type Decisions =
  * @returns A decision for each part, or the denial with the longest wait.
  * @throws `TypeError` or `RangeError` if a part is invalid.
  */
-export function checkAll(parts: readonly Part<Limiter>[]): Decisions;
+export function checkAll(parts: readonly Part<Limiter>[]): Held<number>;
 /**
  * Takes permits from several limiters, including shared ones, or from none of them.
  *
@@ -68,17 +69,21 @@ export function checkAll(parts: readonly Part<Limiter>[]): Decisions;
  * @returns A decision for each part, or the denial with the longest wait. It is a promise if any limiter comes from
  *   `shared`.
  */
-export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions>;
-export function checkAll(parts: readonly Part[]): Decisions | Promise<Decisions> {
-  const isShared = (part: Part) => countsOf(part?.[0]) !== undefined && !(part[0] instanceof Limiter);
-  if (Array.isArray(parts) && parts.some(isShared)) return checkAsync(parts);
-  readParts(parts).start();
-  return result<Decisions>();
+export function checkAll(parts: readonly Part[]): Held | Promise<Held>;
+export function checkAll(parts: readonly Part[]): Held | Promise<Held> {
+  if (hasShared(parts)) return checkAsync(parts);
+  const all = readParts(parts);
+  all.start();
+  return hold(result(), all.parts, false);
 }
 
-async function checkAsync(parts: readonly Part[]): Promise<Decisions> {
+async function checkAsync(parts: readonly Part[]): Promise<Held> {
   const all = readParts(parts);
-  return callAsync(all, () => all.start());
+  return hold(await callAsync(all, () => all.start()), all.parts, true);
+}
+
+function hasShared(parts: readonly Part[]): boolean {
+  return Array.isArray(parts) && parts.some((part) => countsOf(part?.[0]) !== undefined && !(part[0] instanceof Limiter));
 }
 
 /**
@@ -89,19 +94,20 @@ async function checkAsync(parts: readonly Part[]): Promise<Decisions> {
  * ```js
  * const [requests, tokens] = [new Limiter("sliding 10/minute"), new Limiter("bucket 60000/minute")];
  * const held = await consumeAll([[requests, "model"], [tokens, "model", 4000]], { timeoutMs: 30_000 });
- * if (held.allowed) tokens.settle("model", held.decisions[1], 512);
+ * if (held.allowed) await held.settle(tokens, 512); // The actual cost. If the work was not done: held.cancel()
  * ```
  *
  * @param parts - The checks, each as `[limiter, key]` or `[limiter, key, cost]`.
  * @param options - The timeout in milliseconds, and an optional abort signal.
  * @returns A decision for each part, or a denial if the permits are not available within `timeoutMs`.
  */
-export async function consumeAll(parts: readonly Part[], options: Omit<ConsumeOptions, "cost">): Promise<Decisions> {
+export async function consumeAll(parts: readonly Part[], options: Omit<ConsumeOptions, "cost">): Promise<Held> {
   checkOptions(options, "timeoutMs", "signal");
   const { timeoutMs, signal } = options;
   checkWait(timeoutMs, signal);
-  const all = readParts(parts);
-  return wait(all, signal, (elapsedMs) => all.start(elapsedMs === 0 ? timeoutMs : Math.max(1, timeoutMs - elapsedMs)));
+  const [all, isAsync] = [readParts(parts), hasShared(parts)];
+  const start = (elapsedMs: number) => all.start(elapsedMs === 0 ? timeoutMs : Math.max(1, timeoutMs - elapsedMs));
+  return hold(await wait(all, signal, start), all.parts, isAsync);
 }
 
 function readPart(part: Part, index: number) {
@@ -112,7 +118,7 @@ function readPart(part: Part, index: number) {
   return { counts, cost: integer("cost", cost), isList: Array.isArray(key), packed: packKey(key).slice() };
 }
 
-function readParts(given: readonly Part[]): CallTarget & { start(timeoutMs?: number): void } {
+function readParts(given: readonly Part[]): CallTarget & { readonly parts: PackedPart[]; start(timeoutMs?: number): void } {
   if (!Array.isArray(given)) wrongType("parts", given, "a list such as [[limiter, key], [other, key, cost]]");
   const parts = Array.from(given, readPart);
   const all = parts.map(({ counts }) => counts);
@@ -121,6 +127,7 @@ function readParts(given: readonly Part[]): CallTarget & { start(timeoutMs?: num
     misuse("clock", "the limiters have different clocks. Give the same clock to all of them");
   }
   return {
+    parts,
     now: () => timed?.now() ?? NaN,
     checkAlive: () => all.forEach((counts) => counts.checkAlive()),
     manualClock: others.length + 1 === all.length ? timed?.manualClock : undefined,

@@ -1,6 +1,6 @@
 import { DECISION_LENGTH, LIST } from "./ffi.js";
 import { hot } from "./engine.js";
-import { integer, wrongType } from "./error.js";
+import { asWritten, integer, wrongType } from "./error.js";
 
 /** Indexed by the engine's number for each kind. */
 const KINDS = ["allowed", "denied", "saturated", "exceeds_limit"] as const;
@@ -12,7 +12,8 @@ export type Kind = (typeof KINDS)[number];
  * The result of a check: whether it was allowed, how many permits remain, and how long to wait. Durations are in
  * milliseconds from the time of the check.
  *
- * A decision is a plain object and always truthy, so test `decision.allowed`.
+ * A decision is a plain object and always truthy, so test `decision.allowed`. It survives JSON and structured cloning,
+ * so another process can refund or settle it.
  */
 export interface Decision {
   /**
@@ -127,8 +128,8 @@ export function numbers(decision: Decision): number[] {
 }
 
 /** Encodes a decision's kind. A degraded decision gets a higher number, which also carries `decidedBy`. */
-function kindOf({ kind, degraded, decidedBy = "store" }: Decision): number {
-  return KINDS.indexOf(kind) + (degraded ? KINDS.length * (1 + DECIDERS.indexOf(decidedBy)) : 0);
+function kindOf({ kind, degraded, decidedBy }: Decision): number {
+  return KINDS.indexOf(kind) + (degraded ? KINDS.length * (1 + DECIDERS.indexOf(decidedBy ?? "store")) : 0);
 }
 
 /** Validates a decision from the user, and encodes the parts that a refund needs. */
@@ -136,5 +137,8 @@ export function given(decision: Decision): Float64Array {
   if (typeof decision !== "object" || decision === null) wrongType("decision", decision, "what check returned");
   if ("then" in decision) wrongType("decision", decision, "awaited: write await limiter.check(key)");
   if (!KINDS.includes(decision.kind)) wrongType("decision.kind", decision.kind, "what check returned");
-  return new Float64Array([kindOf(decision), 0, 0, 0, integer("cost", decision.cost), 0, 0, integer("now_ms", decision.atMs)]);
+  const { cost, atMs, decidedBy } = decision;
+  if (decision.degraded && !DECIDERS.includes(decidedBy ?? "store")) wrongType("decision.decidedBy", decidedBy, "what check returned");
+  return asWritten({ cost: ["decision.cost", cost], now_ms: ["decision.atMs", atMs] }, () =>
+    Float64Array.of(kindOf(decision), 0, 0, 0, integer("cost", cost), 0, 0, integer("now_ms", atMs)));
 }
