@@ -25,11 +25,26 @@ type exchange struct {
 
 // charge is one limit's decision, with what is needed to refund it.
 type charge struct {
-	limit      *Limit
-	limiter    *ratelimit.Limiter
-	key        ratelimit.Key
-	decision   ratelimit.Decision
+	limit    *Limit
+	limiter  *ratelimit.Limiter
+	key      ratelimit.Key
+	decision ratelimit.Decision
+	// shown is the decision as the headers report it.
+	shown      ratelimit.Decision
 	isRefunded bool
+}
+
+// rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
+func (c *charge) rollBack(decision ratelimit.Decision) uint32 {
+	released := c.key.Undo(decision)
+	// A limit that failed open took nothing, and its remaining permits are unknown.
+	if decision.DecidedBy() != ratelimit.DecidedByNobody {
+		c.shown.Remaining = decision.Limit
+		if sum := uint64(decision.Remaining) + uint64(decision.Cost); sum < uint64(decision.Limit) {
+			c.shown.Remaining = uint32(sum)
+		}
+	}
+	return released
 }
 
 // refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
@@ -83,7 +98,7 @@ func (e *exchange) add(l *Limit, decided *charge) {
 			attached.Policies = decided.limiter.Policies()
 		}
 		if !l.options.DryRun {
-			attached.Decision = &decided.decision
+			attached.Decision = &decided.shown
 		}
 	}
 	e.limits = append(e.limits, attached)
@@ -91,14 +106,20 @@ func (e *exchange) add(l *Limit, decided *charge) {
 }
 
 // deny rolls back the permits of the outer limits, and returns the denial response.
-func (e *exchange) deny(accept []string) ratelimit.Response {
+func (e *exchange) deny(header http.Header, accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	for _, charge := range e.charges {
-		charge.refundIf(func(int) bool { return true }, 0, charge.key.Undo)
+		charge.refundIf(func(int) bool { return true }, 0, charge.rollBack)
 	}
 	response := e.respond(accept)
 	e.denial = &response
+	for _, field := range response.Fields {
+		if field.Name == retryAfter {
+			// Only OnDenied may replace the denial's wait, not a middleware that ran earlier.
+			header.Del(retryAfter)
+		}
+	}
 	return response
 }
 
@@ -144,11 +165,14 @@ func (e *exchange) respond(accept []string) ratelimit.Response {
 	return response
 }
 
+const retryAfter = "retry-after"
+
 // legacyHeaders describe one limit together, so ours and an upstream server's must not be mixed.
 var legacyHeaders = []string{"X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset"}
 
 // merge adds our headers to the application's, which may have been proxied from an upstream server. Upstream RateLimit
-// items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial.
+// items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial. A Retry-After
+// from OnDenied is kept.
 func merge(header http.Header, fields []ratelimit.Field, isDenial bool) {
 	hasLegacy := false
 	for _, name := range legacyHeaders {
@@ -164,6 +188,7 @@ func merge(header http.Header, fields []ratelimit.Field, isDenial bool) {
 				}
 			}
 			header.Set(field.Name, value)
+		case field.Name == retryAfter && header.Get(retryAfter) != "":
 		case isDenial || !hasLegacy || !strings.HasPrefix(field.Name, "x-ratelimit"):
 			header.Set(field.Name, field.Value)
 		}

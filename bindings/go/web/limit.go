@@ -41,8 +41,8 @@ type Options struct {
 	// RefundIf returns true for the response statuses whose requests are refunded. To count only failed logins, refund
 	// a status that only a successful login has. If it panics, there is a warning and no refund.
 	RefundIf func(status int) bool
-	// OnDenied writes a custom response to a denied request. The rate limit headers are added to it. If it sets no
-	// status, the denial's status is used.
+	// OnDenied writes a custom response to a denied request. The rate limit headers are added to it, but its own
+	// Retry-After is kept. If it sets no status, the denial's status is used.
 	OnDenied func(http.ResponseWriter, *http.Request, ratelimit.Decision)
 	// DenyMissingKey rejects requests without a key with 403. By default they pass unlimited, with one warning.
 	DenyMissingKey bool
@@ -171,7 +171,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	if err != nil {
 		panic(err)
 	}
-	e.add(l, &charge{limit: l, limiter: limiter, key: key, decision: decision})
+	e.add(l, &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision})
 	if decision.Allowed() {
 		return true
 	}
@@ -180,7 +180,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		log.Printf("ratelimit: dry_run: a request would have been refused: %s, policy %d", decision.Kind, decision.Policy)
 		return true
 	}
-	response := e.deny(r.Header.Values("Accept"))
+	response := e.deny(w.Header(), r.Header.Values("Accept"))
 	if l.options.OnDenied != nil {
 		own := &writer{ResponseWriter: w, exchange: e, pending: response.Status}
 		l.options.OnDenied(wrap(own), r, decision)
@@ -204,7 +204,7 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 // fail sends an error response for a request that cannot be checked, and returns false.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
-	e.deny(nil)
+	e.deny(w.Header(), nil)
 	http.Error(w, http.StatusText(status), status)
 	return false
 }
@@ -225,7 +225,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 		return true
 	}
 	accept := r.Header.Values("Accept")
-	e.deny(accept)
+	e.deny(w.Header(), accept)
 	send(w, r, ratelimit.RespondMissingKey(accept))
 	return false
 }

@@ -134,6 +134,24 @@ func TestYourOwnRefusalHasStatus429UnlessItSetsOne(t *testing.T) {
 	}
 }
 
+func TestOnlyOnDeniedReplacesRetryAfter(t *testing.T) {
+	onDenied := func(w http.ResponseWriter, r *http.Request, _ ratelimit.Decision) {
+		if r.URL.Path == "/own" {
+			w.Header().Add("Retry-After", "120")
+		}
+	}
+	limit, limiter := limited(t, "1/day", web.Options{Key: ada, OnDenied: onDenied})
+	limiter.Check("ada")
+	server := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Retry-After", "7")
+		limit.Handler(hello).ServeHTTP(w, r)
+	}))
+	for path, wait := range map[string]string{"/own": "120", "/": "86400"} {
+		response, _ := ask(t, server, "GET", path)
+		expect(t, response.Header.Values("Retry-After"), []string{wait})
+	}
+}
+
 func TestFieldsOfAnotherServerStay(t *testing.T) {
 	limit, _ := limited(t, "10/day", web.Options{Fields: ratelimit.LegacyFields})
 	server := serve(t, limit.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -212,4 +230,5 @@ func TestAnOuterBucketGetsItsPermitBackAfterItHasRefilled(t *testing.T) {
 	outer.Handler(inner.Handler(hello)).ServeHTTP(response, httptest.NewRequest("GET", "/", nil))
 	expect(t, response.Code, 429)
 	expect(t, bucket.Remaining("ada"), uint32(7))
+	expect(t, response.Header().Get("RateLimit"), `"default";a=5;w=1;r=5;t=1, "default-2";a=0;r=0`)
 }

@@ -2,8 +2,8 @@
 
 use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
-use ratelimit_core::Decision;
 use ratelimit_core::http::AttachedLimit;
+use ratelimit_core::{DecidedBy, Decision};
 use std::sync::Arc;
 
 /// One layer's limit and its decision for a request. Inner layers find it in the request's extensions, so the innermost
@@ -59,24 +59,39 @@ impl Attached {
         self.settings.picked(&self.picked)
     }
 
-    /// Returns this layer's limit as a response shows it. A dry run is not shown.
-    fn shown(&self) -> Option<AttachedLimit<'_>> {
-        let terms = self.limited()?.terms();
-        Some(match self.decision.as_ref().filter(|_| !self.settings.dry_run) {
-            Some(decision) => AttachedLimit::new(terms, decision),
-            None => AttachedLimit::not_asked(terms),
-        })
+    /// Returns the decision that a response shows. A dry run is not shown.
+    fn shown(&self) -> Option<&Decision> {
+        self.decision.as_ref().filter(|_| !self.settings.dry_run)
     }
 
-    /// Calls a function with the limits of all layers, outermost first.
-    pub(crate) fn with_all<T>(&self, call: impl FnOnce(&[AttachedLimit<'_>]) -> T) -> T {
+    /// Returns the decision that a response shows if an inner limit denies the request, which rolls this one back.
+    fn shown_after_rollback(&self) -> Option<Decision> {
+        let mut decision = *self.shown()?;
+        let only_counts = matches!(self.limited(), Some(Chosen::Shared(limited)) if limited.only_counts());
+        if !only_counts && decision.decided_by != DecidedBy::Nobody {
+            decision.remaining = decision.remaining.saturating_add(decision.cost).min(decision.limit);
+        }
+        Some(decision)
+    }
+
+    /// Pairs this layer's limit with the decision to show for it.
+    fn entry<'a>(&'a self, decision: Option<&'a Decision>) -> Option<AttachedLimit<'a>> {
+        let terms = self.limited()?.terms();
+        Some(decision.map_or(AttachedLimit::not_asked(terms), |decision| AttachedLimit::new(terms, decision)))
+    }
+
+    /// Calls a function with the limits of all layers, outermost first. `is_denied` is whether this layer denies the
+    /// request.
+    pub(crate) fn with_all<T>(&self, is_denied: bool, call: impl FnOnce(&[AttachedLimit<'_>]) -> T) -> T {
+        let own = self.entry(self.shown());
         if !self.has_outer() {
             // Most requests have one limit, which needs no allocation.
-            return call(self.shown().as_slice());
+            return call(own.as_slice());
         }
-        let limits = std::iter::successors(Some(self), |one| one.outer.as_deref());
-        let mut all: Vec<_> = limits.filter_map(Attached::shown).collect();
-        all.reverse();
-        call(&all)
+        let outer: Vec<_> = std::iter::successors(self.outer.as_deref(), |one| one.outer.as_deref())
+            .map(|one| (one, if is_denied { one.shown_after_rollback() } else { one.shown().copied() }))
+            .collect();
+        let entries = outer.iter().rev().filter_map(|(one, decision)| one.entry(decision.as_ref()));
+        call(&entries.chain(own).collect::<Vec<_>>())
     }
 }

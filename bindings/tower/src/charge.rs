@@ -122,7 +122,7 @@ pub(crate) fn denial_response<B: RefusalBody>(charge: &Charge, parts: &Parts) ->
     let accept: Vec<&[u8]> = parts.headers.get_all(ACCEPT).into_iter().map(HeaderValue::as_bytes).collect();
     let own = charge.attached.settings.on_denied.as_ref();
     let refusal =
-        || charge.attached.with_all(|limits| respond(limits, &accept).refusal).map_or_else(empty, response_of);
+        || charge.attached.with_all(true, |limits| respond(limits, &accept).refusal).map_or_else(empty, response_of);
     let mut response = match (&charge.attached.decision, own) {
         (Some(decision), Some(function)) => {
             let mut response = function(parts, decision).map(B::of);
@@ -135,7 +135,7 @@ pub(crate) fn denial_response<B: RefusalBody>(charge: &Charge, parts: &Parts) ->
         (Some(_), None) => refusal(),
         (None, _) => response_of(Refusal::missing_key(&accept)),
     };
-    charge.finish(&mut response, None, true);
+    charge.finish(&mut response, None);
     response
 }
 
@@ -160,7 +160,7 @@ impl Charge {
             false => response.extensions_mut().remove(),
         };
         self.refund(response.status(), inner);
-        self.finish(response, inner, false);
+        self.finish(response, inner);
     }
 
     #[inline(never)]
@@ -184,19 +184,19 @@ impl Charge {
     }
 
     /// Writes the headers unless an inner layer has, and marks the response for outer layers.
-    fn finish<B>(&self, response: &mut Response<B>, inner: Option<HeadersWritten>, is_denied: bool) {
+    fn finish<B>(&self, response: &mut Response<B>, inner: Option<HeadersWritten>) {
         if inner.is_none() {
             self.write_headers(response.headers_mut());
         }
         if self.attached.has_outer() {
-            response.extensions_mut().insert(inner.unwrap_or(HeadersWritten { is_denied }));
+            response.extensions_mut().insert(inner.unwrap_or(HeadersWritten { is_denied: self.is_denied }));
         }
     }
 
     #[inline(never)]
     fn write_headers(&self, headers: &mut HeaderMap) {
         let warned = &self.attached.settings.warned_of_names;
-        self.attached.with_all(|limits| {
+        self.attached.with_all(self.is_denied, |limits| {
             fields::write(headers, limits);
             if limits.len() > 1
                 && warned.is_due()

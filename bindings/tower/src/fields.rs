@@ -1,6 +1,6 @@
 //! Merges the rate limit headers into a response.
 
-use http::header::Entry;
+use http::header::{Entry, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use ratelimit_core::http::{AttachedLimit, each_field};
 use std::borrow::Cow;
@@ -17,13 +17,15 @@ const LEGACY: [HeaderName; 3] = [
 /// Writes the headers for these limits, outermost first.
 ///
 /// The application may be proxying an upstream response. Upstream list items are kept after ours. Upstream legacy
-/// headers win over ours, because a mix of numbers from two servers would be meaningless.
+/// headers win over ours, because a mix of numbers from two servers would be meaningless. So does a
+/// `Retry-After` from `on_denied`.
 #[inline(never)]
 pub(crate) fn write(headers: &mut HeaderMap, limits: &[AttachedLimit<'_>]) {
     let mut has_legacy = None;
     each_field(limits, |name, value| match name {
         "ratelimit-policy" => put_first(headers, POLICY, value),
         "ratelimit" => put_first(headers, LIMIT, value),
+        "retry-after" if headers.contains_key(RETRY_AFTER) => {}
         name => {
             let name = HeaderName::from_static(name);
             let is_legacy = LEGACY.contains(&name);

@@ -133,8 +133,8 @@ impl RateLimitLayer {
         self.set(|settings| settings.dry_run = dry_run)
     }
 
-    /// Builds a custom response for denied requests. The rate limit headers are added to it. A response with status 200
-    /// and no headers gets the denial's status.
+    /// Builds a custom response for denied requests. The rate limit headers are added to it, but its own
+    /// `Retry-After` is kept. A response with status 200 and no headers gets the denial's status.
     #[must_use]
     pub fn on_denied(
         self,

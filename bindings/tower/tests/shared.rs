@@ -60,6 +60,18 @@ async fn requests_wait_for_the_answer_of_a_store() {
     assert!(without.headers().contains_key("ratelimit-policy") && !without.headers().contains_key("ratelimit"));
 }
 
+#[tokio::test]
+async fn an_outer_store_that_only_counts_is_shown_without_a_rollback() -> Result<(), Box<dyn std::error::Error>> {
+    let store = Increment::new(|_: Hit| async { Ok::<_, String>(1) });
+    let outer = Shared::new(&Policy::parse_stack("5/360d")?, "test", &store)?;
+    let outer = RateLimitLayer::shared(SharedLimited::new(Arc::new(outer), &TermsOptions::default())?, by_user());
+    let inner = RateLimitLayer::new(Limited::new("0/day".parse::<Limiter>()?, &TermsOptions::default())?, by_user());
+    let denied = ask(&mut app_with(inner).layer(outer), "/", "ada").await;
+    assert_eq!(denied.status(), 429);
+    assert!(denied.headers()["ratelimit"].to_str()?.starts_with(r#""default";a=4;"#), "{denied:?}");
+    Ok(())
+}
+
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_request_is_refunded_to_a_limiter_in_a_folder() {

@@ -42,7 +42,7 @@ async fn limits_without_names_have_different_names_in_fields_and_refusals() {
     assert_eq!(answer.field("ratelimit-policy"), "\"default\";q=9;w=3600, \"default-3\";q=1;w=3600");
     assert_eq!(answer.field("ratelimit"), [item("default", 8, 3600), item("default-3", 0, 3600)].join(", "));
     let refused = get(address, "/").await;
-    assert_eq!(refused.field("ratelimit"), [item("default", 7, 3600), item("default-3", 0, 3600)].join(", "));
+    assert_eq!(refused.field("ratelimit"), [item("default", 8, 3600), item("default-3", 0, 3600)].join(", "));
     assert!(refused.body.contains("[\"default-3\"]"), "{}", refused.body);
 }
 
@@ -70,9 +70,9 @@ async fn what_outer_limits_took_for_a_request_that_an_inner_one_refuses_comes_ba
         assert_eq!(left, [0, 8, 8]);
         let answer = get(address, "/").await;
         let shown = if dry { &["a"][..] } else { &["a", "b"] };
-        let mut items: Vec<String> = shown.iter().map(|name| item(name, 7, 3600)).collect();
+        let mut items: Vec<String> = shown.iter().map(|name| item(name, 8, 3600)).collect();
         items.push(item("c", 0, 3600));
-        assert_eq!(answer.field("ratelimit"), items.join(", "), "the decisions, not the refunds");
+        assert_eq!(answer.field("ratelimit"), items.join(", "), "the outer limits after their rollback");
         assert_eq!(answer.field("retry-after"), "3600");
         assert!(answer.body.contains("[\"c\"]"), "{}", answer.body);
     }

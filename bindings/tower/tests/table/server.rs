@@ -89,6 +89,9 @@ fn set(layer: RateLimitLayer, (option, value): (&String, &Value)) -> Result<Rate
         ("refund_if", Some("success")) => layer.refund_if(|status| status.as_u16() < 400),
         ("refund_if", _) => layer.refund_if(|_| panic!("broken")),
         ("on_denied", Some("body")) => layer.on_denied(|_, _| Response::new("slow down".into())),
+        ("on_denied", Some("retry")) => layer.on_denied(|_, _| {
+            (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "120")]).into_response().map(|_| "slow down".into())
+        }),
         ("on_denied", _) => layer.on_denied(|_, _| StatusCode::IM_A_TEAPOT.into_response().map(|_| "slow down".into())),
         _ => layer,
     })

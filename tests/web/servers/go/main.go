@@ -94,8 +94,11 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 	}
 	if l.OnDenied != "" {
 		options.OnDenied = func(w http.ResponseWriter, _ *http.Request, _ ratelimit.Decision) {
-			if l.OnDenied == "status" {
+			switch l.OnDenied {
+			case "status":
 				w.WriteHeader(http.StatusTeapot)
+			case "retry":
+				w.Header().Set("Retry-After", "120")
 			}
 			fmt.Fprint(w, "slow down")
 		}

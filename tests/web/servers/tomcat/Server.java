@@ -101,6 +101,8 @@ public final class Server extends HttpServlet {
             case "on_denied" -> filter.onDenied((request, response, decision) -> {
                 if (word.equals("status")) {
                     response.setStatus(418);
+                } else if (word.equals("retry")) {
+                    response.setHeader("Retry-After", "120");
                 }
                 response.getWriter().print("slow down");
             });

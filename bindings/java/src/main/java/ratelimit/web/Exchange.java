@@ -24,6 +24,8 @@ final class Exchange {
     private final List<Entry> entries = new ArrayList<>();
     /** The entries whose permits can still be refunded. */
     private final List<Entry> charges = new ArrayList<>();
+    /** The entries whose permits were rolled back because an inner limit denied the request. */
+    private final List<Entry> rolledBack = new ArrayList<>();
 
     private LimitedResponse denial;
     private boolean hasWrittenHeaders;
@@ -63,13 +65,20 @@ final class Exchange {
 
     /** Rolls back the permits of the outer limits, and returns the denial response. */
     synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
-        charges.forEach(charge -> charge.filter.refund(charge.view, charge.key, charge.decision, null));
+        for (Entry charge : charges) {
+            if (charge.filter.refund(charge.view, charge.key, charge.decision, null)) {
+                rolledBack.add(charge);
+            }
+        }
         charges.clear();
         denial = respond(accept);
-        if (hasWrittenHeaders) {
-            // An earlier dispatch has set the headers of an allowed request.
-            denial.fields().forEach(response::setHeader);
-        }
+        denial.fields().forEach((name, value) -> {
+            // An earlier dispatch may have set the headers of an allowed request. Retry-After is always set now, so
+            // that onDenied can replace it.
+            if (hasWrittenHeaders || name.equals(DenialResponse.RETRY_AFTER)) {
+                response.setHeader(name, value);
+            }
+        });
         return denial;
     }
 
@@ -88,7 +97,8 @@ final class Exchange {
 
     /**
      * Adds our headers to the application's, which may have been proxied from an upstream server. Upstream RateLimit
-     * items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial.
+     * items are kept after ours. Upstream legacy headers take precedence over ours, except in a denial. A
+     * Retry-After from onDenied is kept.
      */
     synchronized void writeHeaders(HttpServletResponse response) {
         if (hasWrittenHeaders || entries.isEmpty()) {
@@ -100,6 +110,8 @@ final class Exchange {
         fields.forEach((name, value) -> {
             if (name.startsWith("ratelimit")) {
                 response.setHeader(name, join(value, response.getHeaders(name)));
+            } else if (name.equals(DenialResponse.RETRY_AFTER)) {
+                response.setHeader(name, Objects.requireNonNullElse(response.getHeader(name), value));
             } else if (!(keepsLegacy && LEGACY_HEADERS.contains(name))) {
                 response.setHeader(name, value);
             }
@@ -115,10 +127,29 @@ final class Exchange {
     private LimitedResponse respond(List<byte[]> accept) {
         List<AttachedLimit> limits = new ArrayList<>(entries.size());
         for (Entry entry : entries) {
-            limits.add(entry.filter.shown(entry.view, entry.decision));
+            Decision shown = rolledBack.contains(entry) ? afterRollback(entry.decision) : entry.decision;
+            limits.add(entry.filter.shown(entry.view, shown));
         }
         LimitedResponse response = LimitedResponse.of(limits, accept);
         entries.get(entries.size() - 1).filter.warn(response.warning());
         return response;
+    }
+
+    /** Returns the decision with its cost among the remaining permits again. */
+    private static Decision afterRollback(Decision taken) {
+        if (taken.decidedBy() == Decision.Decider.NOBODY) {
+            // The limit failed open: it took nothing, and its remaining permits are unknown.
+            return taken;
+        }
+        return new Decision(
+                taken.kind(),
+                taken.policy(),
+                taken.limit(),
+                Math.min(taken.limit(), taken.remaining() + taken.cost()),
+                taken.cost(),
+                taken.reserved(),
+                taken.resetAfterMs(),
+                taken.retryAfterMs(),
+                taken.atMs());
     }
 }

@@ -43,7 +43,10 @@ public final class FilterBuilder implements Cloneable {
     /** Writes a custom response to a denied request. */
     @FunctionalInterface
     public interface OnDenied {
-        /** Writes the response. The denial's status is already set, and the rate limit headers are added. */
+        /**
+         * Writes the response. The denial's status is already set, and the rate limit headers are added. A Retry-After
+         * that this method sets replaces the denial's.
+         */
         void respond(HttpServletRequest request, HttpServletResponse response, Decision decision) throws IOException;
     }
 

@@ -141,7 +141,7 @@ public final class RateLimitFilter implements Filter {
             send(response, denial);
         } else {
             response.setStatus(denial.status());
-            options.onDenied.respond(request, response, decision);
+            options.onDenied.respond(request, new DenialResponse(response), decision);
         }
         return false;
     }
@@ -184,17 +184,22 @@ public final class RateLimitFilter implements Filter {
                 : new AttachedLimit(view.policies(), options.names, options.fields, options.saturatedStatus, decision);
     }
 
-    /** Refunds if the response passes refundIf. A null response means that an inner limit denied: always roll back. */
-    void refund(Limiter view, Key key, Decision decision, HttpServletResponse response) {
+    /**
+     * Refunds if the response passes refundIf. A null response means that an inner limit denied: always roll back.
+     * Returns false if that fails.
+     */
+    boolean refund(Limiter view, Key key, Decision decision, HttpServletResponse response) {
         try {
             if (response == null) {
                 view.undo(key, decision);
             } else if (options.refundIf != null && options.refundIf.test(response)) {
                 view.refund(key, decision);
             }
+            return true;
         } catch (RuntimeException error) {
             warn("refund_failed: permits were not given back: " + error
                     + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
+            return false;
         }
     }
 

@@ -25,6 +25,7 @@ import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.logging.Level;
@@ -241,6 +242,36 @@ class RateLimitFilterTest {
                 RateLimitFilter.builder(limiter("0/day")).build());
         expect(List.of(200, 418), "GET", "/");
         assertEquals(Optional.of("86400"), ask("GET", "/").headers().firstValue("retry-after"));
+    }
+
+    @Test
+    void theRetryAfterOfOnDeniedIsSentOnceHoweverItIsSet() throws Exception {
+        FilterBuilder.OnDenied own = (request, response, decision) -> {
+            switch (request.getHeader("x-how")) {
+                case "set" -> response.setHeader("Retry-After", "120");
+                case "add" -> response.addIntHeader("Retry-After", 120);
+                case "date" -> response.addDateHeader("Retry-After", 0);
+                case "late" -> {
+                    response.getWriter();
+                    response.addHeader("Retry-After", "120");
+                }
+                default -> response.reset();
+            }
+        };
+        Limiter empty = limiter("1/day");
+        empty.check("ada");
+        serve(
+                RateLimitFilter.builder(limiter("99/day")).build(),
+                RateLimitFilter.builder(empty).key(ADA).onDenied(own).build());
+        Map<String, String> waits =
+                Map.of("set", "120", "add", "120", "late", "120", "date", "Thu, 01 Jan 1970 00:00:00 GMT");
+        for (String path : List.of("/inner", "/dispatch")) {
+            for (String how : waits.keySet()) {
+                List<String> sent = ask("GET", path, "x-how", how).headers().allValues("retry-after");
+                assertEquals(List.of(waits.get(how)), sent, path + " " + how);
+            }
+        }
+        assertEquals(List.of("86400"), ask("GET", "/inner", "x-how", "reset").headers().allValues("retry-after"));
     }
 
     @Test
