@@ -44,6 +44,9 @@ func (k Kind) String() string {
 const Never time.Duration = math.MaxInt64
 
 // Decision is the result of a check: whether the request is allowed, how many permits remain, and when to retry.
+//
+// All its state is in exported fields, so a copy that went through encoding/json or encoding/gob, as in a job queue,
+// can still be settled or refunded.
 type Decision struct {
 	// Kind is the kind of the decision.
 	Kind Kind
@@ -55,11 +58,14 @@ type Decision struct {
 	Remaining uint32
 	// Cost is how many permits the request asked for.
 	Cost uint32
-
-	reserved     uint32
-	resetAfterMS uint64
-	retryAfterMS uint64
-	atMS         uint64
+	// Reserved holds opaque flags, which methods such as DecidedBy read. Preserve it when you copy a decision.
+	Reserved uint32
+	// ResetAfterMS is [Decision.ResetAfter] in milliseconds.
+	ResetAfterMS uint64
+	// RetryAfterMS is [Decision.RetryAfter] in milliseconds, or -1 if waiting never helps.
+	RetryAfterMS int64
+	// AtMS is [Decision.At] in milliseconds since the Unix epoch.
+	AtMS uint64
 }
 
 // errorDecision accompanies an error. The zero Decision would read as allowed.
@@ -86,13 +92,13 @@ func (d Decision) Allowed() bool { return d.Kind == Allowed }
 
 // RetryAfter returns the shortest wait after which the same request passes if no other request takes permits. It is 0
 // if the request is allowed, and [Never] if waiting does not help.
-func (d Decision) RetryAfter() time.Duration { return duration(d.retryAfterMS) }
+func (d Decision) RetryAfter() time.Duration { return duration(uint64(d.RetryAfterMS)) }
 
 // ResetAfter returns the time until Remaining increases.
-func (d Decision) ResetAfter() time.Duration { return duration(d.resetAfterMS) }
+func (d Decision) ResetAfter() time.Duration { return duration(d.ResetAfterMS) }
 
 // At returns the time of the decision.
-func (d Decision) At() time.Time { return time.UnixMilli(int64(d.atMS)) }
+func (d Decision) At() time.Time { return time.UnixMilli(int64(d.AtMS)) }
 
 // Blocked returns whether the key is blocked, by [Limiter.Block] or [Lockout].
 func (d Decision) Blocked() bool { return bool(C.go_is_blocked(*d.c())) }

@@ -212,7 +212,7 @@ func (d vectorDecision) decision() Decision {
 	}
 	kinds := map[string]Kind{"allowed": Allowed, "denied": Denied, "saturated": Saturated, "exceeds_limit": ExceedsLimit}
 	flags := map[bool]uint32{true: 16}[d.Blocked]
-	return Decision{kinds[d.Kind], d.Policy, d.Limit, d.Remaining, d.Cost, flags, d.ResetAfterMS, retry, d.AtMS}
+	return Decision{kinds[d.Kind], d.Policy, d.Limit, d.Remaining, d.Cost, flags, d.ResetAfterMS, int64(retry), d.AtMS}
 }
 
 func bytesOf(t *testing.T, digits string) string {
