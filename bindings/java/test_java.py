@@ -86,9 +86,14 @@ def programs(page: str) -> dict[str, str]:
 
 
 def members(listing: str) -> set[tuple[str, str]]:
-    """Returns each class in the output of javap with each of its members."""
-    classes = re.findall(r"^(public .*?) \{\n(.*?)^\}", listing, re.MULTILINE | re.DOTALL)
-    return {(head, line.strip()) for head, body in classes for line in body.splitlines()}
+    """Returns each class in the output of javap with each of its interfaces and members."""
+    classes = re.findall(r"^(public [^\n]*?)(?: implements ([^\n]*))? \{\n(.*?)^\}", listing, re.MULTILINE | re.DOTALL)
+    return {
+        (head, member.strip())
+        for head, interfaces, body in classes
+        for member in [*interfaces.split(","), *body.splitlines()]
+        if member
+    }
 
 
 class JavaLibrary(unittest.TestCase):

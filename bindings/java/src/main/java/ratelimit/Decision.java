@@ -1,5 +1,7 @@
 package ratelimit;
 
+import java.beans.ConstructorProperties;
+import java.io.Serializable;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -7,6 +9,8 @@ import java.util.Optional;
 
 /**
  * The result of a check: whether the request is allowed, how many permits remain, and when to retry.
+ *
+ * <p>A copy that went through Java serialization, Jackson or Gson, as in a job queue, can still be settled or refunded.
  *
  * @param kind the kind of the decision
  * @param policy the index of the policy that this decision refers to
@@ -27,7 +31,8 @@ public record Decision(
         int reserved,
         long resetAfterMs,
         long retryAfterMs,
-        long atMs) {
+        long atMs)
+        implements Serializable {
     /** The value of {@code retryAfterMs} when the request can never be allowed. */
     public static final long NEVER = -1;
 
@@ -54,6 +59,31 @@ public record Decision(
         LOCAL,
         /** The limiter failed open or closed, as set by {@link OnStoreError}. Nothing was counted. */
         NOBODY
+    }
+
+    /**
+     * Lets Jackson read what it writes. It writes a property for each method named {@code is...}, and rejects
+     * properties that no constructor takes. The annotation is the JDK's, so Jackson is no dependency.
+     */
+    @ConstructorProperties({
+        "kind", "policy", "limit", "remaining", "cost", "reserved", "resetAfterMs", "retryAfterMs", "atMs",
+        "allowed", "blocked", "degraded", "timedOut"
+    })
+    private Decision(
+            Kind kind,
+            int policy,
+            long limit,
+            long remaining,
+            long cost,
+            int reserved,
+            long resetAfterMs,
+            long retryAfterMs,
+            long atMs,
+            Boolean allowed,
+            Boolean blocked,
+            Boolean degraded,
+            Boolean timedOut) {
+        this(kind, policy, limit, remaining, cost, reserved, resetAfterMs, retryAfterMs, atMs);
     }
 
     /** Returns what made the decision. A refund is sent to the same place. */
