@@ -142,7 +142,7 @@ end
 local decision = ffi.new("ratelimit_decision")
 local permits, flag = ffi.new("uint32_t[1]"), ffi.new("bool[1]")
 
--- Returns a decision as a table. `retry_after_ms` is nil if waiting never helps.
+-- Returns a decision as a plain table, which any serializer can carry. `retry_after_ms` is nil if waiting never helps.
 local function read_decision()
   return {
     kind = kind_names[decision.kind],

@@ -30,9 +30,19 @@ final class Error extends \InvalidArgumentException
     }
 }
 
-/** A limiter's decision about a request. Times are in milliseconds. */
-final class Decision
+/**
+ * A limiter's decision about a request. Times are in milliseconds. A copy that went through serialize, or through
+ * json_encode and fromJson, can still be refunded.
+ */
+final class Decision implements \JsonSerializable
 {
+    /** The serialized numbers, with their names in ratelimit_decision. */
+    private const NUMBERS = [
+        'policy' => 'policy', 'limit' => 'limit', 'remaining' => 'remaining', 'cost' => 'cost',
+        'resetAfterMs' => 'reset_after_ms', 'retryAfterMs' => 'retry_after_ms', 'atMs' => 'at_ms',
+        'reserved' => 'reserved',
+    ];
+
     /** "allowed", "denied", "saturated" (the limiter is full) or "exceeds_limit" (waiting never helps). */
     public readonly string $kind;
     public readonly bool $allowed;
@@ -58,6 +68,41 @@ final class Decision
     public function isDegraded(): bool
     {
         return C::ffi()->ratelimit_is_degraded(FFI::addr($this->c));
+    }
+
+    /** Restores a decision from the string of json_encode, or from what json_decode makes of it. */
+    public static function fromJson(string|array|object $json): self
+    {
+        $given = (array) (is_string($json) ? json_decode($json, flags: JSON_THROW_ON_ERROR) : $json);
+        $c = C::ffi()->new('ratelimit_decision');
+        $c->kind = C::word('ratelimit_kind', 'kind', (string) ($given['kind'] ?? ''));
+        foreach (self::NUMBERS as $name => $field) {
+            $value = $given[$name] ?? null;
+            $max = str_ends_with($name, 'Ms') ? PHP_INT_MAX : 0xffffffff;
+            if ($name === 'retryAfterMs' && $value === null) {
+                $value = C::GREATEST;
+            } elseif (!is_int($value) || $value < 0 || $value > $max) {
+                $message = "$name is " . json_encode($value) . ', must be the integer from json_encode';
+                throw Error::with($message, C::ffi()->RATELIMIT_MALFORMED, $name);
+            }
+            $c->$field = $value;
+        }
+        return new self($c);
+    }
+
+    public function jsonSerialize(): array
+    {
+        return array_diff_key(get_object_vars($this), ['c' => null]) + ['reserved' => $this->c->reserved];
+    }
+
+    public function __serialize(): array
+    {
+        return $this->jsonSerialize();
+    }
+
+    public function __unserialize(array $data): void
+    {
+        $this->__construct(self::fromJson($data)->c);
     }
 }
 

@@ -6,6 +6,7 @@
 #     limiter.check("ada").allowed?
 
 require "ffi"
+require "json"
 
 module RateLimit
   DEFAULT_MAX_IDENTITIES = 100_000
@@ -80,7 +81,8 @@ module RateLimit
     KINDS = enum_of("ratelimit_kind").freeze
     KEY_KINDS = enum_of("ratelimit_key_kind").freeze
     WORDS = { algorithm: "ratelimit_algorithm", on_store_error: "ratelimit_on_store_error",
-              fields: "ratelimit_http_style" }.transform_values { |name| enum_of(name).freeze }.freeze
+              fields: "ratelimit_http_style", kind: "ratelimit_kind" }
+            .transform_values { |name| enum_of(name).freeze }.freeze
 
     Policy, Config, Key, Part, Stats, Restored, ClientOptions, HttpLimit, Statuses, Response =
       %w[policy config key part stats_t restored http_client_options http_limit http_statuses http_response]
@@ -155,7 +157,8 @@ module RateLimit
     end
   end
 
-  # A limiter's decision about a request. It has the fields of ratelimit_decision.
+  # A limiter's decision about a request. It has the fields of ratelimit_decision. A copy that went through Marshal, or
+  # through `to_json` and `from_json`, can still be refunded.
   class Decision < C::Struct
     declared("ratelimit_decision")
     (members - %i[kind retry_after_ms reserved]).each { |name| define_method(name) { self[name] } }
@@ -169,6 +172,26 @@ module RateLimit
     def retry_after_ms = self[:retry_after_ms] == C::GREATEST ? nil : self[:retry_after_ms]
     def to_h = (members - [:reserved]).to_h { |name| [name, public_send(name)] }
     def inspect = "#<#{self.class} #{to_h}>"
+
+    # Returns all fields as a hash of JSON values.
+    def as_json(*) = to_h.merge(kind: kind.to_s, reserved: self[:reserved]).transform_keys(&:to_s)
+    def to_json(*options) = as_json.to_json(*options)
+    def _dump(_depth) = to_json
+    def self._load(json) = from_json(json)
+
+    # Restores a decision from the string of `to_json`, or from the hash of `as_json`.
+    def self.from_json(json)
+      given = (json.is_a?(String) ? JSON.parse(json) : json).transform_keys(&:to_sym)
+      members.each_with_object(new) do |name, decision|
+        value = given[name]
+        decision[name] =
+          if name == :kind then C.word(:kind, value)
+          elsif name == :retry_after_ms && value.nil? then C::GREATEST
+          elsif value.is_a?(Integer) && value >= 0 && value.bit_length <= 8 * decision.layout[name].size then value
+          else raise Error.new("#{name} is #{value.inspect}, must be the integer from as_json", :malformed, name.to_s)
+          end
+      end
+    end
   end
 
   # A thread-safe rate limiter: create it once and share it. Call C functions that have no method directly, as in

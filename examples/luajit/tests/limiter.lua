@@ -81,5 +81,17 @@ local decision = alone:check("ada")
 limiter:check("ada")
 expect(true, decision.degraded, "a decision without the store")
 expect(1, alone:refund("ada", decision), "its refund")
+
+-- A job queue can carry a decision.
+local cjson = require("cjson")
+local function carry(sent)
+  return cjson.decode(cjson.encode(sent))
+end
+
+options = { path = folder, name = "jobs" }
+local producer, worker = ratelimit.new("sliding 9/day", options), ratelimit.new("sliding 9/day", options)
+expect(4, worker:refund("ada", carry(producer:check("ada", 4))), "a refund after JSON")
+expect(1, alone:refund("ada", carry(alone:check("ada"))), "a refund to the fallback after JSON")
+expect(0, worker:refund("ada", carry(producer:check("ada", 10))), "a refund of a denial after JSON")
 os.execute(("rm -r '%s'"):format(folder))
 print("limiter: ok")

@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 require __DIR__ . '/../ratelimit.php';
 
+use RateLimit\Decision;
 use RateLimit\Limiter;
 
 function expect(mixed $expected, mixed $got, string $what): void
@@ -67,6 +68,22 @@ expect(1, $files(), 'open files');
 $alone = new Limiter('sliding 1/day', store: "unix://$folder/missing", name: 'test', onStoreError: 'local');
 $decision = $alone->check('ada');
 expect([true, 1], [$decision->isDegraded(), $alone->refund('ada', $decision)], 'a refund without the store');
+
+// A job queue can carry a decision.
+$queues = [
+    'serialize' => fn ($decision) => unserialize(serialize($decision)),
+    'json' => fn ($decision) => Decision::fromJson(json_encode($decision)),
+    'job' => fn ($decision) => Decision::fromJson(json_decode(json_encode(['ada', $decision]), true)[1]),
+];
+[$producer, $worker] = array_map(fn () => new Limiter('sliding 9/day', path: $folder, name: 'jobs'), [1, 2]);
+foreach ($queues as $name => $carry) {
+    expect(4, $worker->refund('ada', $carry($producer->check('ada', cost: 4))), "a refund after $name");
+    expect(1, $alone->refund('ada', $carry($alone->check('ada'))), "a refund to the fallback after $name");
+    $never = $carry($producer->check('ada', cost: 10));
+    expect(['exceeds_limit', null], [$never->kind, $never->retryAfterMs], "a denial after $name");
+}
+$missing = message(fn () => Decision::fromJson(['atMs' => null] + $decision->jsonSerialize()));
+expect('atMs is null, must be the integer from json_encode', $missing, 'a missing field');
 array_map('unlink', glob("$folder/*"));
 rmdir($folder);
 echo "limiter: ok\n";

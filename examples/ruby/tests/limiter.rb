@@ -61,4 +61,21 @@ Dir.mktmpdir do |folder|
   decision = alone.check("ada")
   expect [true, 1], [decision.degraded?, alone.refund("ada", decision)], "a refund without the store"
 end
+
+# A job queue can carry a decision.
+queues = { marshal: ->(decision) { Marshal.load(Marshal.dump(decision)) },
+           json: ->(decision) { RateLimit::Decision.from_json(decision.to_json) },
+           job: ->(decision) { RateLimit::Decision.from_json(JSON.parse(JSON.generate(["ada", decision])).last) } }
+queues.each do |name, carry|
+  Dir.mktmpdir do |folder|
+    producer, worker = Array.new(2) { RateLimit::Limiter.new("sliding 9/day", path: "#{folder}/limits", name: "a") }
+    expect 4, worker.refund("ada", carry.call(producer.check("ada", cost: 4))), "a refund after #{name}"
+    alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/none", name: "a", on_store_error: :local)
+    expect 1, alone.refund("ada", carry.call(alone.check("ada"))), "a refund to the fallback after #{name}"
+    never = producer.check("ada", cost: 10)
+    expect never.to_h, carry.call(never).to_h, "a denial after #{name}"
+  end
+end
+expect "at_ms is nil, must be the integer from as_json",
+       message { RateLimit::Decision.from_json(limiter.check("bob").as_json.except("at_ms")) }, "a missing field"
 puts "limiter: ok"
