@@ -48,17 +48,21 @@ class Rule:
         self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
         self._attached = None if isinstance(limit, Callback) else self._attach(limit)
 
-    async def decide(self, request: Request, exchange: Exchange, owner: object) -> Denial | None:
-        """Checks the request and records the decision in the exchange under `owner`. Returns the denial, if any."""
+    async def decide(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
+        """Checks the request and records the decision in the exchange under `owners`. Returns the denial, if any."""
         can_wait = request.can_wait
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
             return await self.bypass(exchange)
         if self._skip is not None and (skipped := await self._skip.call(can_wait, request.given())):
             self._skip.warn_if_not_bool(skipped)
             return await self.bypass(exchange)
-        attached = self._attached or self._read_plan(await cast(Callback, self.limit).call(can_wait, request.given()))
-        if not isinstance(attached, tuple):
-            return None if attached is None else await attached.decide(request, exchange, owner)
+        attached = self._attached
+        if attached is None:
+            chosen = await cast(Callback, self.limit).call(can_wait, request.given())
+            plan = self._read_plan(chosen)
+            if not isinstance(plan, tuple):
+                return None if plan is None else await plan.decide(request, exchange, (*owners, chosen))
+            attached = plan
         limiter, terms = attached
         if not limiter._is_shared:
             warn_of_workers()
@@ -79,7 +83,7 @@ class Rule:
         exchange.attached.append((terms, None if self.dry_run else decision))
         exchange.decisions.append(decision)
         if decision:
-            exchange.charges.append((owner, limiter, key, decision, self._refund_if))
+            exchange.charges.append((len(exchange.attached) - 1, owners, limiter, key, decision, self._refund_if))
             return None
         if self.dry_run:
             # Without the key, which may be a secret.
@@ -88,7 +92,9 @@ class Rule:
         denial = await exchange.deny(request, decision, key)
         if self._on_denied is None:
             return denial
-        return denial._replace(custom=await self._on_denied.call(can_wait, request.given(), decision))
+        custom = await self._on_denied.call(can_wait, request.given(), decision)
+        exchange.has_custom_denial = custom is not None
+        return denial._replace(custom=custom)
 
     async def bypass(self, exchange: Exchange) -> Denial | None:
         """Records that the limit was not checked, so that later limits keep their names in the headers."""

@@ -10,7 +10,7 @@ from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._report import report_if_dropped, report_once
 from ._request import ScopeRequest
-from .exchange import NAME, Denial, Exchange
+from .exchange import FINISHED, NAME, Denial, Exchange
 from .limit import RateLimit, limit_of
 from .options import Options
 from .routes import NO_ROUTE, Marks, Route
@@ -177,15 +177,21 @@ class RateLimitMiddleware:
         else:
             exchange = scope[NAME] = Exchange()
             sender = add_headers(exchange, send)
+            exchange.will_flush = True
             try:
                 await self._pass_on(exchange, scope, receive, sender)
-            except (RateLimited, RateLimitException) as raised:
-                if exchange.is_finalized:
+            except Exception as raised:
+                await exchange.flush(True)
+                if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                     raise
                 denial = await exchange.deny_raised(raised, ScopeRequest(scope))
                 await respond(self._with_handler(denial, exchange, scope), scope, receive, sender)
+            else:
+                if exchange.due:
+                    await exchange.flush(True)
             finally:
-                scope.pop(NAME, None)
+                exchange.stop_flushing()
+                scope[FINISHED] = scope.pop(NAME, None)
 
     async def _pass_on(self, exchange: Exchange, scope: Scope, receive: Receive, send: Send) -> None:
         app, denial = self.app, None
@@ -223,6 +229,8 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
             message = {**message, "headers": exchange.merge(limit_headers, message.get("headers", ()))}
         elif kind == "websocket.close" and not exchange.is_finalized:
             await exchange.finalize(REJECTED_HANDSHAKE, True)
+        elif exchange.due:
+            await exchange.flush(True)
         await send(message)
 
     return send_with_headers

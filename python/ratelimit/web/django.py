@@ -9,6 +9,7 @@ from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_asy
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpRequest, HttpResponse, HttpResponseBase
+from django.http.response import ResponseHeaders
 from django.urls import Resolver404, get_resolver
 from django.views.static import serve
 
@@ -183,24 +184,32 @@ async def handle_request(
     is_outermost = exchange is None
     if exchange is None:
         exchange = held[NAME] = Exchange()
-        exchange.has_sender = True
+        exchange.has_sender = exchange.will_flush = True
         if not is_default:
             check_setting_is_used()
-    denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default) if limit else None
-    if denial is None:
-        response = get_response(request)
-        if not isinstance(response, HttpResponseBase) and isawaitable(response):
-            response = await response
-    else:
-        response = response_of(denial)
-        # Django renders a template response only if a view returns it.
-        if is_default and hasattr(response, "render"):
-            response = await sync_to_async(response.render)() if can_wait else response.render()
-    if is_outermost:
-        limit_headers = as_text(await exchange.finalize(response.status_code, can_wait))
-        for name, value in exchange.merge(limit_headers, response.items()):
-            response[name] = value
-    return response
+    try:
+        denial = None
+        if limit is not None:
+            denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default)
+        if denial is None:
+            response = get_response(request)
+            if not isinstance(response, HttpResponseBase) and isawaitable(response):
+                response = await response
+        else:
+            response = response_of(denial)
+            # Django renders a template response only if a view returns it.
+            if is_default and hasattr(response, "render"):
+                response = await sync_to_async(response.render)() if can_wait else response.render()
+        if is_outermost:
+            limit_headers = as_text(await exchange.finalize(response.status_code, can_wait))
+            for name, value in exchange.merge(limit_headers, response.items()):
+                response[name] = value
+        return response
+    finally:
+        if is_outermost:
+            if exchange.due:
+                await exchange.flush(can_wait)
+            exchange.stop_flushing()
 
 
 @functools.cache
@@ -213,6 +222,11 @@ def check_setting_is_used() -> None:
 
 def response_of(denial: Denial) -> Any:
     if isinstance(denial.custom, HttpResponseBase):
-        return denial.custom_response()
+        # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
+        # `copy.copy` rejects a template response that is not rendered yet.
+        custom = denial.custom_response()
+        response = object.__new__(type(custom))
+        vars(response).update(vars(custom), headers=ResponseHeaders(custom.headers))
+        return response
     denial = denial.with_custom_body()
     return HttpResponse(denial.body, status=denial.status, content_type=denial.content_type)

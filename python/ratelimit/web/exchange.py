@@ -3,21 +3,20 @@
 import json
 import math
 from collections.abc import Iterable
-from typing import Any, AnyStr, NamedTuple, TypeAlias
+from typing import Any, AnyStr, NamedTuple
 
 from .._guard import RateLimited
 from .._limiter import Key
 from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
-from .._shared import SharedLimiter
-from .._sleep import finish, finish_in_loop
 from ..exception import RateLimitException
-from ._function import Callback, wait_for
-from ._limiters import AnyLimiter, has_async_client, only_counts
+from ._charges import Charge, needs_loop, roll_back, settle, settle_now, should_refund
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
 
 NAME = "ratelimit"
 """The key under which the ASGI scope or WSGI environ holds the request's exchange."""
+FINISHED = "ratelimit.finished"
+"""The key for the exchange once the ASGI middleware has returned. A stream's clean-up can settle later than that."""
 
 HeaderPair = tuple[bytes, bytes]
 MAX_WAIT_S = 10**9
@@ -31,9 +30,7 @@ SINGLE_HEADERS = (
     "retry-after",
 )
 NAMES = {*LIST_HEADERS, *SINGLE_HEADERS, *(name.encode() for name in SINGLE_HEADERS)}
-
-Charge: TypeAlias = tuple[object, AnyLimiter, Key, Decision, Callback | None]
-"""The permits that one limit took: the RateLimit, its limiter, the key, the decision, and its `refund_if`."""
+RETRY_AFTER = ("retry-after", b"retry-after")
 
 
 class Denial(NamedTuple):
@@ -77,18 +74,25 @@ class Exchange:
         "charges",
         "decisions",
         "denial_headers",
+        "due",
+        "has_custom_denial",
         "has_default",
         "has_sender",
         "is_finalized",
-        "refunded",
+        "will_flush",
     )
 
     def __init__(self) -> None:
         self.attached: list[tuple[_Terms, Decision | None]] = []
         self.charges: list[Charge] = []
+        """The charges that are still open."""
         self.decisions: list[Decision] = []
-        self.refunded: tuple[object, ...] = ()
-        """The limits whose `refund` the handler has called."""
+        self.due: list[tuple[Charge, int | None]] = []
+        """The charges that the handler has closed, with their costs, until `flush` sends them to the store."""
+        self.will_flush = False
+        """Whether a middleware or hook will still call `flush`."""
+        self.has_custom_denial = False
+        """Whether `on_denied` supplied the response."""
         self.has_default = False
         """Whether an application-wide limit applies."""
         self.denial_headers: list[HeaderPair] | None = None
@@ -105,7 +109,8 @@ class Exchange:
 
     async def deny(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Denial:
         """Rolls back the permits that outer limits took, and returns the denial."""
-        await self._roll_back(request.can_wait)
+        if not self.is_finalized:
+            await self._roll_back(request.can_wait)
         accept = request.lines(ACCEPT)
         self.denial_headers, denial = self._respond(accept)
         return Denial(*(denial or _missing_key_refusal(accept)), None, decision, key)
@@ -114,27 +119,61 @@ class Exchange:
         """Rolls back every charge, even if the task is cancelled while one rollback is in flight."""
         if self.charges:
             try:
-                await release(self.charges.pop(), can_wait, was_served=False)
+                charge = self.charges.pop()
+                entry = charge[0]
+                self.attached[entry] = self.attached[entry][0], await roll_back(charge, can_wait)
             finally:
                 await self._roll_back(can_wait)
 
+    def close(self, limit: object, cost: int | None) -> None:
+        """Settles the open charges of a limit at `cost`, or refunds them if that is None."""
+        for charge in tuple(self.charges):
+            if limit in charge[1] and self._claim(charge):
+                if self.will_flush and needs_loop(charge):
+                    self.due.append((charge, cost))
+                else:
+                    settle_now(charge, cost)
+
+    def _claim(self, charge: Charge) -> bool:
+        """Closes a charge. Returns False if it is closed already, perhaps by another thread."""
+        try:
+            self.charges.remove(charge)
+        except ValueError:
+            return False
+        return True
+
+    async def flush(self, can_wait: bool) -> None:
+        """Sends the charges that are due to their stores."""
+        while self.due:
+            await settle(*self.due.pop(0), can_wait)
+
+    def stop_flushing(self) -> None:
+        """Records that nobody will call `flush` again. Charges that are still due are settled without it."""
+        self.will_flush = False
+        while self.due:
+            settle_now(*self.due.pop(0))
+
     async def finalize(self, status: int, can_wait: bool) -> list[HeaderPair]:
         """Applies the refunds due for a response with this status, and returns its rate limit headers."""
-        self.is_finalized = True
+        # A WSGI application may call `start_response` again.
+        if not self.is_finalized:
+            self.is_finalized = True
+            for charge in tuple(self.charges) if self.denial_headers is None else ():
+                refund_if = charge[5]
+                if refund_if is not None and await should_refund(refund_if, status, can_wait) and self._claim(charge):
+                    self.due.append((charge, None))
+        if self.due:
+            await self.flush(can_wait)
         if self.denial_headers is not None:
             return self.denial_headers
-        # Popping refunds each charge only once, even if a WSGI application calls `start_response` again.
-        while self.charges:
-            owner, _, _, _, refund_if = charge = self.charges.pop(0)
-            if owner in self.refunded or (refund_if is not None and await should_refund(refund_if, status, can_wait)):
-                await release(charge, can_wait, was_served=True)
         return self._respond([])[0] if self.attached else []
 
     def merge(self, limit_headers: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
         """Merges the rate limit headers into the response's headers. Both must be str, or both bytes.
 
         An application that proxies another server may have set such headers itself. Its items in the list headers are
-        kept, after ours. For the other headers one set wins: ours on a denial, otherwise the application's.
+        kept, after ours. For the other headers one set wins: ours on a denial, otherwise the application's. A
+        `Retry-After` from `on_denied` replaces ours.
         """
         headers = list(headers)
         for name, _ in headers:
@@ -154,6 +193,8 @@ class Exchange:
             limit_headers = [
                 (name, join(value, [line for other, line in theirs if other == name])) for name, value in limit_headers
             ]
+        elif self.has_custom_denial and (waits := [header for header in theirs if header[0] in RETRY_AFTER]):
+            limit_headers = [header for header in limit_headers if header[0] not in RETRY_AFTER] + waits[:1]
         ours = {name for name, _ in limit_headers}
         return limit_headers + [header for header in headers if header[0].lower() not in ours]
 
@@ -176,35 +217,11 @@ def decisions(request: object) -> list[Decision]:
     return list(exchange.decisions) if exchange else []
 
 
-async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:
-    """Calls `refund_if`. The handler has already run, so an error here must not discard its response."""
-    try:
-        if result := await refund_if.call(can_wait, status):
-            refund_if.warn_if_not_bool(result)
-            return True
-    except Exception as error:
-        advice = "so nothing is refunded. It gets the status as an integer, and must return True or False"
-        report_once(f"refund_failed: {refund_if} raised {type(error).__name__}, {advice}", error)
-    return False
-
-
-async def release(charge: Charge, can_wait: bool, *, was_served: bool) -> None:
-    """Refunds or rolls back the permits of one charge.
-
-    A request that was not served is rolled back in full, whereas a refund subtracts what a bucket has since refilled.
-    """
-    _, limiter, key, decision, _ = charge
-    if only_counts(limiter):
-        return
-    if can_wait and isinstance(limiter, SharedLimiter):
-        await (limiter.arefund(key, decision) if was_served else finish_in_loop(limiter._undo(key, decision), limiter))
-    elif has_async_client(limiter):
-        # Under ASGI, Django runs a sync view in a thread.
-        wait_for(release(charge, True, was_served=was_served))
-    elif was_served:
-        limiter.refund(key, decision)
-    else:
-        finish(limiter._undo(key, decision), limiter)
+def close_charges(request: object, limit: object, cost: int | None) -> None:
+    """Implements `RateLimit.settle`, and `RateLimit.refund` if `cost` is None."""
+    held = carrier(request)
+    if exchange := held.get(NAME) or held.get(FINISHED):
+        exchange.close(limit, cost)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

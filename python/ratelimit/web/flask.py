@@ -1,5 +1,6 @@
 """Limits for Flask applications, blueprints and individual views."""
 
+import copy
 import functools
 import inspect
 import math
@@ -155,7 +156,7 @@ def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRe
     exchange = environ.get(NAME)
     if exchange is None:
         exchange = environ[NAME] = Exchange()
-        exchange.has_sender = True
+        exchange.has_sender = exchange.will_flush = True
         after_this_request(functools.partial(add_headers, exchange))
     flask_request = FlaskRequest(environ, request)
     flask_request.group = group
@@ -164,6 +165,7 @@ def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRe
 
 def add_headers(exchange: Exchange, response: Response) -> Response:
     limit_headers = as_text(run(exchange.finalize(response.status_code, False)))
+    exchange.stop_flushing()
     if any(name.lower() in NAMES for name, _ in response.headers):
         limit_headers = exchange.merge(limit_headers, response.headers)
         response.headers.clear()
@@ -179,7 +181,9 @@ def response_of(denial: Denial) -> Response:
         custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
     if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
         return default_response(denial.with_custom_body())
-    response = current_app.make_response(cast(Any, custom))
+    # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
+    response = copy.copy(current_app.make_response(cast(Any, custom)))
+    response.headers = response.headers.copy()
     has_status = isinstance(custom, tuple) and isinstance(custom[1], (int, str))
     if response.status_code == 200 and not has_status:
         response.status_code = denial.status

@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from .._store import is_async
+from ._charges import check_true_cost
 from ._function import Callback
-from ._limiters import Limiters, Policies, has_async_client, only_counts
+from ._limiters import Limiters, Policies, has_async_client
 from ._report import report_once
-from ._request import Request, carrier
+from ._request import Request
 from ._rule import Rule
-from .exchange import NAME, Denial, Exchange
+from .exchange import Denial, Exchange, close_charges
 from .options import Options, check_options
 from .routes import MARK, Marks
 
@@ -141,17 +142,33 @@ class RateLimit:
         return None if isinstance(self._rule.limit, Callback) else self._rule.limit
 
     def refund(self, request: object) -> None:
-        """Refunds the current request, from within its handler. The refund happens when the response starts.
+        """Refunds the current request, from within its handler.
 
         Use it for outcomes that the status does not reveal, such as a login that redirects on success and on failure.
+        Only the first `refund` or `settle` of a request has an effect.
 
         Args:
             request: The framework's request object, an ASGI scope or a WSGI environ.
         """
-        if exchange := carrier(request).get(NAME):
-            exchange.refunded += (self,)
-            if any(owner is self and only_counts(limiter) for owner, limiter, *_ in exchange.charges):
-                report_once("ignored_option: refund has no effect, because the store only counts. Use another store")
+        close_charges(request, self, None)
+
+    def settle(self, request: object, cost: int) -> None:
+        """Corrects the current request's cost from within its handler, charging or releasing the difference.
+
+        It also works while the response is streaming, and never blocks an event loop on a network store. The headers
+        show the decision before settling. It does nothing if the limit took no permits, or if the request was already
+        settled or refunded.
+
+        Args:
+            request: The framework's request object, an ASGI scope or a WSGI environ.
+            cost: The true cost in permits, 0 to 2**32 - 1.
+
+        Raises:
+            ValueError: `cost` is out of range. A store failure does not raise.
+            TypeError: `cost` is not an integer.
+        """
+        check_true_cost(cost)
+        close_charges(request, self, cost)
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
         """Wraps an ASGI application in this limit: `app = limit.asgi(app)`.
@@ -276,7 +293,7 @@ class RateLimit:
             exchange.has_default = True
         if rule.per_route and request.route().is_static:
             return rule.bypass(exchange)
-        return rule.decide(request, exchange, self)
+        return rule.decide(request, exchange, (self,))
 
     @property
     def _is_replacing(self) -> bool:

@@ -47,7 +47,7 @@ def test_a_refusal_may_be_a_response_of_ones_own_with_the_fields_added(interface
     assert (answer.status, answer.body) == (418, b"denied")
     assert headers["ratelimit-policy"] == '"outer";q=100;w=86400, "inner";q=1;w=86400'
     [wait] = [value for name, value in answer.headers if name == "retry-after"]
-    assert int(wait) > 5
+    assert wait == "5"
 
 
 @pytest.mark.parametrize(("set_by_application", "expected"), [

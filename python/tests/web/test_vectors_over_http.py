@@ -59,17 +59,21 @@ def text(written: dict[str, str] | None) -> str | None:
     return None if written is None else raw(written).decode("latin-1")
 
 
-def attach(written: dict[str, Any]) -> RateLimit:
+def attach(written: dict[str, Any], is_denied: bool) -> RateLimit:
     policies = list(map(policy, written["policies"]))
     options: dict[str, Any] = {name: written[name] for name in OPTIONS if name in written}
     if written["decision"] is None:
         return RateLimit(policies, skip=lambda _: True, **options)
-    limiter = Told(policies, ratelimit.Decision(**written["decision"]))
+    decision = dict(written["decision"])
+    if is_denied and decision["kind"] == "allowed":
+        # A vector has the numbers that the headers show, which are those after the rollback.
+        decision["remaining"] -= decision["cost"]
+    limiter = Told(policies, ratelimit.Decision(**decision))
     return RateLimit(limiter, **options)
 
 
 def answer(case: dict[str, Any], interface: Interface, caplog: pytest.LogCaptureFixture) -> Any:
-    limits = [attach(written) for written in case["limits"]]
+    limits = [attach(written, bool(case["expect"].get("refusal"))) for written in case["limits"]]
     answer = interface(limits, Request(lines=[("accept", raw(line)) for line in case["accept"]]))
     refused = answer.status != 200
     own = ("content-type", "content-length")
