@@ -14,11 +14,13 @@ import { Readable } from "node:stream";
 import "reflect-metadata";
 
 /**
- * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL and
- * the request that returns `{ status, headers, body }`, where the body is text or a generator. It may be async or throw.
+ * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL, the
+ * request and the limits (each with `settle` and `refund`) that returns `{ status, headers, body }`, where the body is
+ * text or a generator. It may be async or throw.
  */
-const answerOf = async ({ answer }, url, request) =>
-  ({ status: 200, headers: {}, body: "hello", ...(await answer?.(url, request)) });
+const answerOf = async ({ answer }, url, request, limits) =>
+  ({ status: 200, headers: {}, body: "hello", ...(await answer?.(url, request, limits)) });
+const limitsOf = (route, rateLimit) => route.limits.map((given) => rateLimit(...given));
 const streamOf = (body) => (typeof body === "function" ? Readable.from(body()) : body);
 const webStreamOf = (body) => (typeof body === "function" ? Readable.toWeb(streamOf(body)) : body);
 
@@ -49,8 +51,9 @@ function onExpress(make) {
     // By path: to look through hundreds of routes would take longer than all else.
     const found = new Map(routes.map((route) => {
       const router = make.Router();
-      router.use(...route.limits.map((given) => rateLimit(...given)), (request, response, next) => {
-        answerOf(route, request.originalUrl, request).then((answer) => write(response, answer)).catch(next);
+      const limits = limitsOf(route, rateLimit);
+      router.use(...limits, (request, response, next) => {
+        answerOf(route, request.originalUrl, request, limits).then((answer) => write(response, answer)).catch(next);
       });
       return [route.path, router];
     }));
@@ -59,15 +62,20 @@ function onExpress(make) {
   };
 }
 
-async function onFastify({ rateLimit }, routes) {
+async function onFastify({ rateLimit, settle, refund }, routes) {
   const app = Fastify({ exposeHeadRoutes: true });
   await app.register(rateLimit);
   for (const route of routes) {
     const outer = route.limits.slice(0, -1);
     const inner = route.limits.at(-1);
     const config = inner === undefined ? {} : { rateLimit: { limit: inner[0], ...inner[1] } };
+    // An outer limit needs a name to be settled.
+    const names = [...outer.map(([, options]) => options?.name ?? "unnamed"), undefined];
+    const limits = names.map((name) => ({
+      settle: (request, cost) => settle(request, cost, name), refund: (request) => refund(request, name),
+    }));
     const handler = async (request, reply) => {
-      const { status, headers, body } = await answerOf(route, request.url, request);
+      const { status, headers, body } = await answerOf(route, request.url, request, limits);
       return reply.code(status).headers(headers).send(streamOf(body));
     };
     const add = (scope) => scope.route({ method: ["GET", "POST", "OPTIONS"], url: route.path, config, handler });
@@ -87,7 +95,7 @@ async function onFastify({ rateLimit }, routes) {
 async function onKoa({ rateLimit }, routes) {
   const app = new Koa();
   app.silent = true;
-  const found = new Map(routes.map((route) => [route.path, [...route.limits.map((given) => rateLimit(...given))]]));
+  const found = new Map(routes.map((route) => [route.path, limitsOf(route, rateLimit)]));
   app.use((context, next) => {
     const limits = found.get(context.path) ?? [];
     const dispatch = (index) => (index === limits.length ? next() : limits[index](context, () => dispatch(index + 1)));
@@ -96,7 +104,7 @@ async function onKoa({ rateLimit }, routes) {
   app.use(async (context) => {
     const route = routes.find(({ path }) => path === context.path);
     if (route === undefined) return;
-    const { status, headers, body } = await answerOf(route, context.url, context);
+    const { status, headers, body } = await answerOf(route, context.url, context, found.get(route.path));
     context.status = status;
     context.set(headers);
     context.body = streamOf(body);
@@ -107,8 +115,9 @@ async function onKoa({ rateLimit }, routes) {
 async function onHono({ rateLimit }, routes) {
   const app = new Hono();
   for (const route of routes) {
-    app.all(route.path, ...route.limits.map((given) => rateLimit(...given)), async (context) => {
-      const { status, headers, body } = await answerOf(route, context.req.url, context);
+    const limits = limitsOf(route, rateLimit);
+    app.all(route.path, ...limits, async (context) => {
+      const { status, headers, body } = await answerOf(route, context.req.url, context, limits);
       return new Response(webStreamOf(body), { status, headers });
     });
   }
@@ -116,13 +125,13 @@ async function onHono({ rateLimit }, routes) {
 }
 
 async function onFetch({ rateLimit }, routes) {
-  const found = new Map(routes.map((route) => [route.path, route.limits.reduceRight(
-    (handler, given) => rateLimit(...given)(handler),
-    async (request) => {
-      const { status, headers, body } = await answerOf(route, request.url, request);
+  const found = new Map(routes.map((route) => {
+    const limits = limitsOf(route, rateLimit);
+    return [route.path, limits.reduceRight((handler, limited) => limited(handler), async (request) => {
+      const { status, headers, body } = await answerOf(route, request.url, request, limits);
       return new Response(webStreamOf(body), { status, headers });
-    },
-  )]));
+    })];
+  }));
   const fetch = (request, { incoming }) =>
     found.get(new URL(request.url).pathname)(request, { remoteAddr: { hostname: incoming.socket.remoteAddress } });
   return listening(serveFetch({ fetch, port: 0, hostname: "127.0.0.1" }));
@@ -130,13 +139,12 @@ async function onFetch({ rateLimit }, routes) {
 
 function onNest(everything, adapter) {
   return async ({ rateLimit, RateLimitModule }, routes) => {
-    const found = new Map(routes.map((route) => [
-      route.path, { route, guards: route.limits.map((given) => rateLimit(...given)) },
-    ]));
+    const found = new Map(routes.map((route) => [route.path, { route, guards: limitsOf(route, rateLimit) }]));
     const pathOf = ({ url }) => url.split("?")[0];
     class Routes {
       async answer(request, response) {
-        const answer = await answerOf(found.get(pathOf(request)).route, request.url, request);
+        const { route, guards } = found.get(pathOf(request));
+        const answer = await answerOf(route, request.url, request, guards);
         response.hijack?.();
         write(response.raw ?? response, answer);
       }

@@ -50,6 +50,9 @@ const decisionOf = (given) => given && ({
   atMs: given.at_ms, degraded: given.degraded,
 });
 
+/** A vector has the numbers that the headers show, so the roll back of an outer limit must add nothing to them. */
+const asShown = (decision, { refusal }) => (decision?.allowed && refusal ? { ...decision, cost: 0 } : decision);
+
 /** Makes of a vector a route, a request and what has to come; `undefined` if HTTP has no such request. */
 function planOf(api, given) {
   const { byHeader, byIp } = api;
@@ -102,7 +105,7 @@ function planOf(api, given) {
       if (!given.accept.every(isValue)) return undefined;
       return {
         limits: () => given.limits.map(({ policies, names, fields, saturated_status: saturatedStatus, decision }) =>
-          [new Told(decisionOf(decision), policies.map(policyOf)),
+          [new Told(asShown(decisionOf(decision), expect), policies.map(policyOf)),
             { names, fields, saturatedStatus, key: () => "ada", skip: () => decision === null }]),
         request: { headers: lines("accept", given.accept) },
         check(response, warnings) {

@@ -5,6 +5,7 @@ import { type Denial, FixedLimit } from "./limit.js";
 import { Plans, type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
+import { type Settlement, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
 /**
@@ -67,23 +68,28 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   /** Caches the limit for each value that the plan function has returned. */
   readonly #chosen = new WeakMap<object, AttachedLimit<R, C, O>>();
   readonly #plans: Plans;
+  /** This limit, after those that chose it as a plan. */
+  readonly #owners: readonly AttachedLimit<R, C, O>[];
 
   constructor(
     platform: Platform<R, C>,
     readonly source: RequestLimiter | Choose<R, C>,
     readonly options: O,
     readonly warn: Warn,
+    choosers: readonly AttachedLimit<R, C, O>[] = [],
   ) {
+    this.#owners = [...choosers, this];
     this.#platform = platform;
     this.#plans = new Plans(warn);
-    if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn);
+    if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn, this.#owners);
     else if (LIMIT in source) wrongType("limit", source, "a limit, not a middleware. Attach the middleware itself");
     else FixedLimit.checkOptions(platform, options, warn);
   }
 
-  /** Lets a plan function return this middleware. */
-  mark<M extends object>(middleware: M): M {
-    return Object.assign(middleware, { [LIMIT]: this });
+  /** Adds `settle` and `refund` to the middleware, and lets a plan function return it. */
+  mark<M extends object>(middleware: M): M & Settlement<R> {
+    const settle = (request: R, cost: number) => settleCharges(this, request, cost);
+    return Object.assign(middleware, { [LIMIT]: this, settle, refund: (request: R) => settle(request, 0) });
   }
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
@@ -131,7 +137,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     const known = this.#chosen.get(plan);
     if (known !== undefined) return known;
     const inner = (plan as { [LIMIT]?: AttachedLimit<R, C, O> })[LIMIT];
-    if (inner !== undefined) return this.#add(plan, inner.source, inner.options);
+    if (inner !== undefined) return this.#add(plan, inner.source, inner.options, [inner]);
     if (isLimiter(plan)) return this.#add(plan, plan, {});
     if (isCompatible(plan)) {
       const { limit, ...own } = separated(plan);
@@ -143,7 +149,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** Creates and caches the limit of a plan. The plan's options override those of this limit. */
-  #add(plan: object, limit: unknown, own: Options<R, C>): AttachedLimit<R, C, O> {
+  #add(plan: object, limit: unknown, own: Options<R, C>, returned: AttachedLimit<R, C, O>[] = []): AttachedLimit<R, C, O> {
     const names = own.name === undefined ? this.options.names : undefined;
     const options = { ...this.options, skip: undefined, names, ...own };
     if (own.countPreflight && !this.options.countPreflight) {
@@ -152,7 +158,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     const source = typeof limit === "function" ? (limit as Choose<R, C>)
       : isLimiter(limit) ? checkLimiter(limit, this.options, this.warn)
       : this.#plans.limiterOf(limit as Policies, options);
-    const made = new AttachedLimit(this.#platform, source, options, this.warn);
+    const made = new AttachedLimit(this.#platform, source, options, this.warn, [...this.#owners, ...returned]);
     this.#chosen.set(plan, made);
     return made;
   }

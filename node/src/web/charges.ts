@@ -2,16 +2,20 @@
 import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import type { Key } from "../key.js";
-import { refunds, undo } from "../internal.js";
+import { countsOnly, refunds, undo } from "../internal.js";
 import type { RefundIf, RequestLimiter } from "./options.js";
 import { isPromise, then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
 
 /** What a refund needs from a limit. */
-interface Charged {
+export interface Charged {
   readonly limiter: RequestLimiter;
   readonly refundIf: RefundIf<never, never> | undefined;
   readonly warn: Warn;
+  /** The middleware's limit, and the plans through which it chose this one. Each of them can settle the charge. */
+  readonly owners: readonly object[];
+  /** Passes a decision to the framework's adapter, which may expose it on the request or in headers of its own. */
+  publish(taken: Taken): void;
 }
 
 /** What one limit took for a request. */
@@ -19,8 +23,8 @@ export interface Charge {
   /** Referenced even if it took nothing, because its terms are freed when it is collected. */
   readonly limit: Charged;
   readonly terms: number;
-  /** `null` if the response does not show the limit: it was not checked, or only as a dry run. */
-  readonly decision: Decision | null;
+  /** What the headers show, or `null` if the limit was not checked, or only as a dry run. */
+  decision: Decision | null;
   readonly taken: Taken | null;
 }
 
@@ -30,11 +34,9 @@ export interface Taken<R = unknown, C = unknown> {
   readonly context: C;
   readonly key: Key;
   readonly decision: Decision;
-  /** Whether the permits can still be refunded. */
+  /** Whether the permits can still be refunded or settled. */
   isOpen: boolean;
 }
-
-const refund = (limiter: RequestLimiter, key: Key, decision: Decision) => limiter.refund(key, decision);
 
 /** Holds what the limits of a request took, the outermost first. */
 export class Charges {
@@ -43,11 +45,13 @@ export class Charges {
   fields: readonly Header[] = [];
   /** The names of headers that an outer limit set, and that must now be removed. */
   stale: readonly string[] = [];
-  /** Whether the response status can trigger a refund. If so, `settle` must be called. */
+  /** Whether the response status can trigger a refund. If so, `refundByStatus` must be called. */
   hasRefunds = false;
   /** Refunds in flight. An edge worker must await them, because sending the response cancels all its work. */
   pending: PromiseLike<unknown> | undefined;
   #isEntered = false;
+  /** How many of the charges `refundByStatus` has seen. */
+  #seen = 0;
 
   /** Returns whether this is the first call, which comes from the outermost middleware. */
   enter(): boolean {
@@ -65,41 +69,67 @@ export class Charges {
     this.fields = fields;
   }
 
-  /** Rolls everything back for a denied request. A plain refund would leave out what a bucket has refilled since. */
-  refund(): void {
-    for (const { limit, taken } of this.all) if (taken?.isOpen) this.#refundIf(limit, taken, () => true, undo);
-  }
-
   /**
-   * Applies `refundIf` to the status of the handler's response. Later calls do nothing. The status is `undefined` if
-   * the middleware cannot see the response, as in Next middleware.
+   * Rolls everything back for a denied request, and adds the permits to what the headers will show. A plain refund
+   * would leave out what a bucket has refilled since.
    */
-  settle(status: number | undefined): void {
-    for (const { limit, taken } of this.all) {
-      const { refundIf, warn } = limit;
-      if (!taken?.isOpen || refundIf === undefined) continue;
-      if (status === undefined) ignored(warn, "refundIf", "this limit does not see the response. Limit the route's handler");
-      else if (typeof refundIf !== "function") this.#refundIf(limit, taken, () => refunds(refundIf, status));
-      else this.#refundIf(limit, taken, () => refundIf(status, taken.request as never, taken.context as never));
+  rollBack(): void {
+    for (const charge of this.all) {
+      const { limit, taken, decision } = charge;
+      if (taken === null) continue;
+      const isRestored = taken.isOpen && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
+      this.close(limit, taken, () => undo(limit.limiter, taken.key, taken.decision));
+      if (decision === null) continue;
+      const remaining = Math.min(decision.limit, decision.remaining + decision.cost);
+      charge.decision = isRestored ? { ...decision, remaining } : decision;
+      limit.publish({ ...taken, decision: charge.decision });
     }
   }
 
   /**
-   * Refunds the permits if `shouldRefund` agrees. An error becomes a warning, because the response is already decided.
+   * Applies each limit's `refundIf`, once, to the status of the handler's response. The status is `undefined` if the
+   * middleware cannot see the response, as in Next middleware. A charge that is not refunded stays open, because a
+   * streaming handler settles it later.
    */
-  #refundIf({ limiter, warn }: Charged, taken: Taken, shouldRefund: () => unknown, release = refund): void {
-    taken.isOpen = false;
-    const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
-    try {
-      const done = then(shouldRefund(), (isRefunded) => {
+  refundByStatus(status: number | undefined): void {
+    const unseen = this.all.slice(this.#seen);
+    this.#seen = this.all.length;
+    for (const { limit, taken } of unseen) {
+      const { limiter, refundIf, warn } = limit;
+      if (!taken?.isOpen || refundIf === undefined) continue;
+      if (status === undefined) {
+        ignored(warn, "refundIf", "this limit does not see the response. Limit the route's handler");
+        continue;
+      }
+      const { request, context, key, decision } = taken as Taken<never, never>;
+      const matches = () => (typeof refundIf === "function" ? refundIf(status, request, context) : refunds(refundIf, status));
+      this.#attempt(warn, () => then(matches(), (isRefunded) => {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && release(limiter, taken.key, taken.decision);
-      });
-      if (isPromise(done)) this.pending = Promise.all([this.pending, Promise.resolve(done).catch(fail)]);
+        return isRefunded && this.close(limit, taken, () => limiter.refund(key, decision));
+      }));
+    }
+  }
+
+  /** Closes a charge with a call to its limiter, unless it is closed already. Returns a promise if the call is async. */
+  close({ warn }: Charged, taken: Taken, call: () => unknown): Promise<unknown> | undefined {
+    if (!taken.isOpen) return undefined;
+    taken.isOpen = false;
+    return this.#attempt(warn, call);
+  }
+
+  /** Runs an action and adds it to `pending`. An error becomes a warning, because it must not break the response. */
+  #attempt(warn: Warn, action: () => unknown): Promise<unknown> | undefined {
+    const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
+    try {
+      const result = action();
+      if (!isPromise(result)) return undefined;
+      const done = Promise.resolve(result).catch(fail);
+      this.pending = Promise.all([this.pending, done]);
+      return done;
     } catch (error) {
-      fail(error);
+      return void fail(error);
     }
   }
 }
@@ -107,10 +137,18 @@ export class Charges {
 /** The property under which a request carries its charges. Every loaded copy of this code uses the same one. */
 const CHARGES = Symbol.for("ratelimit-rs.charges");
 
-/** Returns the charges of a request. */
-export function chargesOf(request: object): Charges {
-  const carrier = request as { [CHARGES]?: Charges };
-  return (carrier[CHARGES] ??= new Charges());
+type Carrier = { [CHARGES]?: Charges; readonly raw?: Carrier; readonly req?: Carrier };
+
+/** Returns the charges of a request. If it has none yet and wraps another request, it adopts those of the other. */
+export function chargesOf(request: object, wrapped?: object): Charges {
+  return ((request as Carrier)[CHARGES] ??= wrapped === undefined ? new Charges() : chargesOf(wrapped));
+}
+
+/** Returns the charges of what a handler receives, or `undefined` if no limit has seen the request. */
+export function chargesIn(request: object): Charges | undefined {
+  // Fastify has Node's request in `raw`, Koa in `req`. Hono has its own in `req`, and the standard one in `req.raw`.
+  const { [CHARGES]: own, raw, req } = request as Carrier;
+  return own ?? raw?.[CHARGES] ?? req?.[CHARGES] ?? req?.raw?.[CHARGES];
 }
 
 /**
@@ -125,7 +163,5 @@ export function chargesOf(request: object): Charges {
  * @returns One decision per limit that checked the request.
  */
 export function decisions(request: object): Decision[] {
-  // Fastify has Node's request in `raw`, Koa in `req`; Hono has the standard one in `req.raw`.
-  const { raw, req } = request as { raw?: object; req?: { raw?: object } };
-  return chargesOf(raw ?? req?.raw ?? req ?? request).all.flatMap(({ taken }) => taken?.decision ?? []);
+  return chargesIn(request)?.all.flatMap(({ taken }) => taken?.decision ?? []) ?? [];
 }

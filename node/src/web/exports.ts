@@ -5,4 +5,5 @@ export type { Key } from "../key.js";
 export { byHeader, byIp, type FromRequest, type KeySource } from "./key.js";
 export { decisions } from "./charges.js";
 export type { Limit, LimitOptions, Plan, RefundIf, RequestLimiter } from "./options.js";
+export type { Settlement } from "./settle.js";
 export { clearLimits, disableLimits } from "./testing.js";

@@ -1,6 +1,7 @@
 // Middleware for Express 4 and 5, and for servers with the same calling convention: Connect, Restify or plain
 // `node:http`.
 import type { NextFunction, Request, RequestHandler, Response } from "express";
+import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import type { KeyLike } from "../key.js";
 import type { SharedLimiter } from "../shared.js";
@@ -11,9 +12,10 @@ import { type CompatibleLimit, bySubnet, isCompatible } from "./compatible.js";
 import { type ExpressOptions, decided, translate } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, sendDenial, setHeaders, settleLater, trustsAll, unlessResponded } from "./node.js";
+import { errorOf, node, refundLater, sendDenial, setHeaders, trustsAll, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
+import type { Settlement } from "./settle.js";
 import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
@@ -35,7 +37,7 @@ export interface Options extends ExpressOptions {
 }
 
 /** The Express middleware that `rateLimit` returns. */
-export interface RateLimitRequestHandler extends RequestHandler {
+export interface RateLimitRequestHandler extends RequestHandler, Settlement<IncomingMessage> {
   /**
    * Restores a key's full limit.
    *
@@ -75,7 +77,7 @@ export function rateLimit(
     const charges = chargesOf(request);
     setHeaders(charges, response);
     if (denial !== null) return deny(denial, request, response, next);
-    settleLater(charges, response);
+    refundLater(charges, response);
     return next();
   }
 

@@ -5,12 +5,14 @@ import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, routeName, settleLater, trustsAll, unlessResponded } from "./node.js";
+import { errorOf, node, refundLater, routeName, trustsAll, unlessResponded } from "./node.js";
 import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
+import { notePassed } from "./settle-by-name.js";
 import { type Warn, noResponse, warnOnce } from "./warnings.js";
 
 export * from "./exports.js";
+export { refund, settle } from "./settle-by-name.js";
 
 const HOOKS = ["onRequest", "preParsing", "preValidation", "preHandler"] as const;
 type HookName = (typeof HOOKS)[number];
@@ -96,13 +98,14 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
     if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
+    notePassed(request, limit);
     const evaluated = then(limit.evaluate(request, reply), (denial) => {
       if (reply.sent) return; // Something else responded while the limit was being checked.
       const charges = chargesOf(request.raw);
       for (const name of charges.stale) reply.removeHeader(name);
       for (const [name, value] of charges.fields) reply.header(name, value);
       if (denial !== null) return deny(request, reply, denial, limit.warn);
-      settleLater(charges, reply.raw);
+      refundLater(charges, reply.raw);
       return done();
     });
     if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));

@@ -77,7 +77,7 @@ export function limitHandlers<R extends Request, C>(
       const response = (await (denial === null ? handler(request, ...others) : deny(request, denial))) ?? otherwise?.();
       // In Bun a handler that opens a websocket returns nothing.
       if (!isOutermost || response === undefined) return response;
-      if (charges.hasRefunds) charges.settle(continuesToRoute(response) ? undefined : response.status);
+      if (charges.hasRefunds) charges.refundByStatus(continuesToRoute(response) ? undefined : response.status);
       if (charges.pending !== undefined) await charges.pending;
       return withHeaders(response, charges.fields);
     };

@@ -10,6 +10,7 @@ import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
 import { headersOf, joined, customDenial } from "./response.js";
 import { addressOf, runtime } from "./runtime.js";
+import type { Settlement } from "./settle.js";
 import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
@@ -53,7 +54,7 @@ const hono: Platform<Context, undefined> = {
   lines,
   address,
   peer: address,
-  identity: ({ req }) => req.raw,
+  identity: ({ req }) => req,
 };
 
 /**
@@ -69,7 +70,7 @@ const hono: Platform<Context, undefined> = {
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.
  */
-export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler {
+export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler & Settlement<Context> {
   const limit = attach<Context, undefined, HonoOptions>(hono, given);
 
   async function deny(context: Context, { refusal, decision, onDenied }: Denial<HonoOptions>): Promise<Response> {
@@ -83,13 +84,14 @@ export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>):
   }
 
   return limit.mark<MiddlewareHandler>(async function rateLimit(context, next) {
-    const charges = chargesOf(context.req.raw);
+    // Middleware such as `bodyLimit` replaces `req.raw`, so `req` carries the charges too.
+    const charges = chargesOf(context.req, context.req.raw);
     const isOutermost = charges.enter();
     const denial = await limit.evaluate(context, undefined);
     if (denial === null) await next();
     else context.res = await deny(context, denial);
     if (!isOutermost) return;
-    if (charges.hasRefunds) charges.settle(context.res.status);
+    if (charges.hasRefunds) charges.refundByStatus(context.res.status);
     if (charges.pending !== undefined) await charges.pending;
     for (const [name, value] of joined(context.res.headers, charges.fields)) context.header(name, value);
   });

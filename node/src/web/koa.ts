@@ -2,9 +2,10 @@ import type { Context, Middleware } from "koa";
 import type { Decision } from "../decision.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, setHeaders, settleLater } from "./node.js";
+import { node, refundLater, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
+import type { Settlement } from "./settle.js";
 import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
@@ -43,14 +44,14 @@ const koa: Platform<Context, undefined> = {
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.
  */
-export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): Middleware {
+export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): Middleware & Settlement<Pick<Context, "req">> {
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
   return limit.mark<Middleware>(async function rateLimit(context, next) {
     const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
     setHeaders(charges, context.res);
     if (denial === null) {
-      settleLater(charges, context.res);
+      refundLater(charges, context.res);
       return next().catch((error: unknown) => {
         // Koa's error handler drops the headers already set, and sends those on the error instead.
         const { fields } = charges;

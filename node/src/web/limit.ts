@@ -3,7 +3,7 @@ import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
 import { missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
-import { type Charges, chargesOf } from "./charges.js";
+import { type Charges, type Taken, chargesOf } from "./charges.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
 import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./options.js";
@@ -35,7 +35,13 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   /** Header templates for allowed requests, indexed by policy. */
   readonly #templates: Template[] = [];
 
-  constructor(platform: Platform<R, C>, readonly limiter: RequestLimiter, options: O, readonly warn: Warn) {
+  constructor(
+    platform: Platform<R, C>,
+    readonly limiter: RequestLimiter,
+    options: O,
+    readonly warn: Warn,
+    readonly owners: readonly object[],
+  ) {
     const { fields, saturatedStatus } = options;
     this.#platform = platform;
     this.#options = options;
@@ -83,6 +89,10 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     return null;
   }
 
+  publish(taken: Taken<R, C>): void {
+    this.#platform.decided?.(taken, this.#policies[taken.decision.policy] as Policy, this.#options);
+  }
+
   #charges(request: R): Charges {
     return chargesOf(this.#platform.identity(request));
   }
@@ -97,10 +107,11 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   #onDecision(request: R, context: C, key: Key, decision: Decision): Denial<O> | null {
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
+    if (!decision.allowed && !dryRun) charges.rollBack();
     const taken = { request, context, key, decision, isOpen: decision.allowed };
     charges.all.push({ limit: this, terms: this.terms, decision: dryRun ? null : decision, taken });
     if (this.refundIf !== undefined) charges.hasRefunds = true;
-    this.#platform.decided?.(taken, this.#policies[decision.policy] as Policy, this.#options);
+    this.publish(taken);
     if (dryRun) {
       // The key is not logged, because it may be a secret.
       if (!decision.allowed) reportDryRun(`${decision.kind}, policy ${decision.policy}`);
@@ -111,12 +122,16 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       charges.fields = (this.#templates[decision.policy] ??= this.#template(decision)).fields(decision);
       return null;
     }
+    const refusal = this.#respond(request, charges);
+    return refusal && { refusal, decision, onDenied };
+  }
+
+  /** Computes the headers for all limits so far, and returns the default response if one of them denied. */
+  #respond(request: R, charges: Charges): Refusal | null {
     const { fields, refusal, warning } = respond(charges.all, () => this.#platform.lines(request, "accept"));
     if (warning !== "") this.warn("duplicate_policy_name", warning);
     charges.show(fields);
-    if (refusal === null) return null;
-    charges.refund();
-    return { refusal, decision, onDenied };
+    return refusal;
   }
 
   #template(decision: Decision): Template {
@@ -134,7 +149,9 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       reportDryRun("it has no key");
       return null;
     }
-    this.#charges(request).refund();
+    const charges = this.#charges(request);
+    charges.rollBack();
+    if (charges.fields.length > 0) this.#respond(request, charges);
     return { refusal: missingKey(this.#platform.lines(request, "accept")), decision: null, onDenied: undefined };
   }
 }

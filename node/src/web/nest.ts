@@ -12,12 +12,15 @@ import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, routeName, sendDenial, setHeaders, settleLater, trustsAll } from "./node.js";
+import { node, refundLater, routeName, sendDenial, setHeaders, trustsAll } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
+import { notePassed } from "./settle-by-name.js";
+import type { Settlement } from "./settle.js";
 import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
+export { refund, settle } from "./settle-by-name.js";
 
 /**
  * Options of the Nest guard, decorator and module.
@@ -128,7 +131,7 @@ export class RateLimitException extends HttpException {
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.
  */
-export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): CanActivate {
+export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): CanActivate & Settlement<object> {
   const limit: NestLimit = attach(nest, given);
   if (limit.options.afterGuards) misuse("afterGuards", "a guard cannot run after the guards. Write @RateLimit(…)");
   return limit.mark<CanActivate>({ canActivate: (context) => enforce(limit, context) });
@@ -142,11 +145,12 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   }
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
+  notePassed(request, limit);
   const denial = await limit.evaluate(request, response);
   const charges = chargesOf(raw<IncomingMessage>(request));
   setHeaders(charges, raw(response));
   if (denial === null) {
-    settleLater(charges, raw(response));
+    refundLater(charges, raw(response));
     return true;
   }
   const { refusal, decision, onDenied } = denial;

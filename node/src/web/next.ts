@@ -2,6 +2,7 @@ import type { NextRequest } from "next/server.js";
 import type { Arguments } from "./attach.js";
 import { type FetchOptions, limitHandlers, standard } from "./handlers.js";
 import type { Platform } from "./platform.js";
+import type { Settlement } from "./settle.js";
 
 export * from "./exports.js";
 
@@ -46,5 +47,5 @@ function proceed(): Response {
  * @throws If the limit or an option is invalid.
  */
 export function rateLimit<C = unknown>(...given: Arguments<NextRequest, C, FetchOptions<NextRequest, C>>) {
-  return limitHandlers(next as Platform<NextRequest, C>, given, proceed) as Limited;
+  return limitHandlers(next as Platform<NextRequest, C>, given, proceed) as Limited & Settlement<Request>;
 }

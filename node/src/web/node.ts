@@ -52,11 +52,11 @@ export function sendDenial(response: ServerResponse, { status, contentType, body
 }
 
 /** Applies `refundIf` once the status of the response is known. */
-export function settleLater(charges: Charges, response: ServerResponse): void {
+export function refundLater(charges: Charges, response: ServerResponse): void {
   if (!charges.hasRefunds) return;
   charges.hasRefunds = false;
   response.once("close", () => {
-    if (response.headersSent) charges.settle(response.statusCode);
+    if (response.headersSent) charges.refundByStatus(response.statusCode);
   });
 }
 

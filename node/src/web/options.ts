@@ -25,13 +25,21 @@ export interface RequestLimiter {
    */
   check(key: Key, cost: number): MaybePromise<Decision>;
   /**
-   * Refunds an allowed decision, because `refundIf` matched or an inner limit denied the request.
+   * Refunds an allowed decision, because of `refundIf`, a handler's `refund`, or a denial by an inner limit.
    *
    * @param key - The key that was checked.
    * @param decision - The decision to refund.
    * @returns The number of permits refunded.
    */
   refund(key: Key, decision: Decision): MaybePromise<number>;
+  /**
+   * Replaces the cost of an allowed decision with the actual cost. Only the middleware's `settle` calls it.
+   *
+   * @param key - The key that was checked.
+   * @param decision - The decision that took the estimate.
+   * @param cost - The actual number of permits, at least 1.
+   */
+  settle?(key: Key, decision: Decision, cost: number): unknown;
   /** Forgets all keys. Only `clearLimits` calls it. */
   clear?(): unknown;
 }

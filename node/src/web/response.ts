@@ -24,11 +24,15 @@ const LISTS = ["ratelimit-policy", "ratelimit"];
 /** The legacy headers, which only make sense as a set. */
 const LEGACY = ["x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"];
 
-/** Returns the headers to set. Items forwarded from an upstream server are kept, after ours. */
+/**
+ * Returns the headers to set. Items forwarded from an upstream server are kept, after ours. A `Retry-After` from
+ * `onDenied` replaces ours.
+ */
 export function joined(headers: Headers, fields: readonly Header[]): Header[] {
   const hasLegacy = fields.some(([name]) => LEGACY.includes(name)) && LEGACY.some((name) => headers.has(name));
   return fields.flatMap(([name, value]): Header[] => {
     if (hasLegacy && LEGACY.includes(name)) return [];
+    if (name === "retry-after" && headers.has(name)) return [];
     const given = LISTS.includes(name) ? headers.get(name)?.trim() : undefined;
     return [[name, given ? `${value}, ${given}` : value]];
   });
