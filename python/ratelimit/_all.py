@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from ._handle import Handle, Key
+from ._held import Held
 from ._ratelimit import Decision, Decisions, _check_all, _consume_all
 from ._sleep import finish, finish_in_loop
 
@@ -15,14 +16,20 @@ Part: TypeAlias = tuple[Handle, Key] | tuple[Handle, Key, int]
 class AllDecisions:
     """The result of `check_all` and `consume_all`. It is truthy if every part was allowed.
 
+    Each part of an allowed result is open until `settle` or `cancel` closes it, so no part is corrected twice, even
+    by concurrent threads. Without either call the estimate stays. A pickled or deep copy has no open parts.
+
     Args:
         decisions: One decision per part, or none after a denial.
         refusal: The denial with the longest wait, or None.
         index: The index of the denied part, or None.
     """
 
+    # A slot keeps the open parts out of `vars`, and so out of pickles and JSON.
+    __slots__ = ("__dict__", "__weakref__", "_parts")
+
     decisions: Decisions
-    """One decision per part, in order, for use with `settle` or `refund`. Empty after a denial."""
+    """One decision per part, in order. Empty after a denial."""
     refusal: Decision | None
     """The denial with the longest wait, or None if every part was allowed."""
     index: int | None
@@ -35,6 +42,82 @@ class AllDecisions:
 
     def __bool__(self) -> bool:
         return self.allowed
+
+    def settle(self, limiter: Handle, cost: int) -> int:
+        """Settles each open part of a limiter to its actual cost, charging or refunding the difference.
+
+        That closes the part, even if its store fails, so a second call does nothing. A denial has no open parts.
+
+        Args:
+            limiter: The same object as in the parts. For a view, pass the view.
+            cost: The actual cost in permits, 0 to 2**32 - 1.
+
+        Returns:
+            The total change in permits taken: negative for a refund, and 0 if no part was open.
+
+        Raises:
+            ValueError: The limiter is in no part, or the cost is out of range. The parts stay open.
+            TypeError: An argument has the wrong type. The parts stay open.
+
+        Examples:
+            >>> tokens = Limiter("bucket 10000 + 1/day")
+            >>> held = check_all((tokens, "ada", 4000))
+            >>> held.settle(tokens, 500), held.settle(tokens, 500), tokens.remaining("ada")
+            (-3500, 0, 9500)
+        """
+        return self._held.settle(self._held.select(limiter, cost), cost)
+
+    async def asettle(self, limiter: Handle, cost: int) -> int:
+        """Settles each open part of a limiter to its actual cost, without blocking the event loop.
+
+        That closes the part, so a second call does nothing. If the task is cancelled, settling continues in the
+        background.
+
+        Args:
+            limiter: The same object as in the parts. For a view, pass the view.
+            cost: The actual cost in permits, 0 to 2**32 - 1.
+
+        Returns:
+            The total change in permits taken: negative for a refund, and 0 if no part was open.
+
+        Raises:
+            ValueError: The limiter is in no part, or the cost is out of range. The parts stay open.
+            TypeError: An argument has the wrong type. The parts stay open.
+        """
+        return await self._held.asettle(self._held.select(limiter, cost), cost)
+
+    def cancel(self) -> int:
+        """Settles all open parts to 0, because the work was not done.
+
+        Returns:
+            The total change in permits taken: negative, or 0 if no part was open.
+
+        Raises:
+            ValueError: The store of a part is a function, which cannot refund. The other parts are settled.
+        """
+        return self._held.settle(self._held.all(), 0)
+
+    async def acancel(self) -> int:
+        """Settles all open parts to 0, without blocking the event loop. It also works in a cancelled task.
+
+        Returns:
+            The total change in permits taken: negative, or 0 if no part was open.
+
+        Raises:
+            ValueError: The store of a part is a function, which cannot refund. The other parts are settled.
+        """
+        return await self._held.asettle(self._held.all(), 0)
+
+    @property
+    def _held(self) -> Held:
+        return getattr(self, "_parts", None) or Held((), ())
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self)
+
+    def __copy__(self) -> "AllDecisions":
+        # A shallow copy shares the open parts.
+        return self
 
 
 def check_all(*parts: Part) -> AllDecisions:
@@ -59,7 +142,7 @@ def check_all(*parts: Part) -> AllDecisions:
     """
     request = Parts(parts)
     request.require_sync("check_all")
-    return AllDecisions(**finish(_check_all(request.parts), request))
+    return request.result(finish(_check_all(request.parts), request))
 
 
 async def acheck_all(*parts: Part) -> AllDecisions:
@@ -75,7 +158,7 @@ async def acheck_all(*parts: Part) -> AllDecisions:
         The combined result, which is truthy if every part was allowed.
     """
     request = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_check_all(request.parts), request))
+    return request.result(await finish_in_loop(_check_all(request.parts), request))
 
 
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -100,7 +183,7 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """
     request = Parts(parts)
     request.require_sync("consume_all")
-    return AllDecisions(**finish(_consume_all(request.parts, timeout), request))
+    return request.result(finish(_consume_all(request.parts, timeout), request))
 
 
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -119,7 +202,7 @@ async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
         RuntimeError: A limiter is closed, or its `max_waiters` calls are already waiting.
     """
     request = Parts(parts)
-    return AllDecisions(**await finish_in_loop(_consume_all(request.parts, timeout), request))
+    return request.result(await finish_in_loop(_consume_all(request.parts, timeout), request))
 
 
 class Parts:
@@ -130,6 +213,11 @@ class Parts:
         # Only the last part can have a function store.
         self._function = self.parts[-1][0]._function if given else None
         self._clients = tuple(client for limiter, _, _ in self.parts for client in limiter._clients)
+
+    def result(self, fields: dict[str, Any]) -> AllDecisions:
+        result = AllDecisions(**fields)
+        object.__setattr__(result, "_parts", Held(self.parts, result.decisions))
+        return result
 
     def require_sync(self, name: str) -> None:
         if self._function is not None and self._function.is_async:

@@ -1,21 +1,15 @@
-"""The interfaces that raise on a denial: the context manager and the decorator."""
+"""The context manager that raises on a denial, and its exception."""
 
 import ast
-import functools
-import inspect
 import re
 import warnings
-from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any
 
-from ._ratelimit import Decision, _Handle
+from ._ratelimit import Decision
 
 if TYPE_CHECKING:
     from ._handle import Handle, Key
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 
 class RateLimited(Exception):
@@ -122,59 +116,3 @@ def require(decision: Decision, key: "Key") -> Decision:
     if not decision:
         raise RateLimited(decision, key)
     return decision
-
-
-def decorate(
-    limiter: "Handle | Callable[..., Handle]",
-    function: Callable[P, R],
-    key: "Key | Callable[..., Key] | None",
-    cost: int | Callable[..., int],
-) -> Callable[P, R]:
-    """Wraps a function so that each call takes permits first."""
-    if not callable(function):
-        raise TypeError(f"function is {type(function).__name__}, must be callable")
-    given = name_of(function) if key is None else key
-
-    def read(args: tuple[Any, ...], options: dict[str, Any]) -> "tuple[Handle, Key, int]":
-        chosen = limiter(*args, **options) if callable(limiter) else limiter
-        if not isinstance(chosen, _Handle):
-            raise TypeError(f"policies returned {type(chosen).__name__}, must return a limiter: api.with_limits(text)")
-        call_key = given(*args, **options) if callable(given) else given
-        return chosen, call_key, cost(*args, **options) if callable(cost) else cost
-
-    if inspect.iscoroutinefunction(function):
-
-        @functools.wraps(function)
-        async def limited_coroutine(*args: P.args, **options: P.kwargs) -> Any:
-            chosen, call_key, permits = read(args, options)
-            require(await chosen.acheck(call_key, permits), call_key)
-            return await function(*args, **options)
-
-        return cast(Callable[P, R], limited_coroutine)
-
-    @functools.wraps(function)
-    def limited(*args: P.args, **options: P.kwargs) -> R:
-        chosen, call_key, permits = read(args, options)
-        require(chosen.check(call_key, permits), call_key)
-        return function(*args, **options)
-
-    return limited
-
-
-# Maps a qualified name to the file and first line of each function that has it.
-definitions: dict[str, list[tuple[str, int]]] = {}
-
-
-def name_of(function: Callable[..., Any]) -> str:
-    """Returns a function's default key: its qualified name, numbered if an earlier function has the same name."""
-    try:
-        name = f"{function.__module__}.{function.__qualname__}"
-    except AttributeError:
-        raise TypeError(f"key is left out, must be given: {type(function).__name__} has no name to count by") from None
-    code = getattr(inspect.unwrap(function), "__code__", None)
-    location = (code.co_filename, code.co_firstlineno) if code else ("", 0)
-    locations = definitions.setdefault(name, [])
-    if location not in locations:
-        locations.append(location)
-    number = locations.index(location) + 1
-    return name if number == 1 else f"{name}-{number}"

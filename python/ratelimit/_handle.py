@@ -3,7 +3,8 @@
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, SupportsIndex, TypeAlias, TypeVar
 
-from ._guard import Guard, decorate
+from ._decorate import Timeout, decorate
+from ._guard import Guard
 from ._ratelimit import Decision, Decisions, _Handle
 from ._sleep import finish, finish_in_loop, is_ready
 
@@ -398,7 +399,11 @@ class Handle(_Handle):
         return Guard(self, key, cost)
 
     def limit(
-        self, *wrong: NoReturn, key: Key | Callable[..., Key] | None = None, cost: int | Callable[..., int] = 1
+        self,
+        *wrong: NoReturn,
+        key: Key | Callable[..., Key] | None = None,
+        cost: int | Callable[..., int] = 1,
+        timeout: Timeout = ...,
     ) -> Callable[[Callable[P, R]], Callable[P, R]]:
         """Returns a decorator for a sync or async function: each call takes permits first, or raises `RateLimited`.
 
@@ -408,6 +413,8 @@ class Handle(_Handle):
                 function share one counter. On a web handler that means all clients, so use `ratelimit.web` there.
             cost: The number of permits per call, or a function that receives the call's arguments and returns it.
                 Defaults to 1.
+            timeout: How long a call waits for its permits before it raises, in seconds, or None to wait indefinitely.
+                By default a call does not wait.
 
         Examples:
             >>> limiter = Limiter("2/hour")
@@ -430,6 +437,6 @@ class Handle(_Handle):
             raise TypeError(rule)
 
         def decorator(function: Callable[P, R]) -> Callable[P, R]:
-            return decorate(self, function, key, cost)
+            return decorate(self, function, key, cost, timeout)
 
         return decorator

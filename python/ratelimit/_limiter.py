@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, ParamSpec, TypeAlias, TypeVar
 
 from . import _ratelimit
-from ._guard import decorate
+from ._decorate import Timeout, decorate
 from ._handle import Handle
 from ._handle import Key as Key
 from ._handle import Part as Part
@@ -227,6 +227,7 @@ def limit(
     *,
     key: Key | Callable[..., Key] | None = None,
     cost: int | Callable[..., int] = 1,
+    timeout: Timeout = ...,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: ManualClock | None = None,
     lockout_ms: int | None = None,
@@ -241,6 +242,8 @@ def limit(
             function share one counter. On a web handler that means all clients, so use `ratelimit.web` there.
         cost: The number of permits per call, or a function that receives the call's arguments and returns it. Defaults
             to 1.
+        timeout: How long a call waits for its permits before it raises, in seconds, or None to wait indefinitely. By
+            default a call does not wait.
         max_identities: The maximum number of keys of the new limiter. Defaults to 100,000.
         clock: A `ManualClock` for the new limiter. Defaults to the system clock.
         lockout_ms: How long a denied call blocks its key in the new limiter, in milliseconds. Defaults to no lockout.
@@ -264,7 +267,7 @@ def limit(
         # This also catches the decorator used without parentheses.
         raise TypeError('policies is a function, which needs key. For one limit write @ratelimit.limit("5/minute")')
     limiter = policies
-    return lambda function: decorate(limiter, function, key, cost)
+    return lambda function: decorate(limiter, function, key, cost, timeout)
 
 
 def fixed_window(

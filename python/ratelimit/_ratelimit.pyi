@@ -331,6 +331,8 @@ class _Handle:
     def _reset(self, key: Key) -> bool | _Call[bool]: ...
     def _clear(self) -> _Call[None] | None: ...
     def _ready(self, timeout: float | None) -> _Call[None] | None: ...
+    @staticmethod
+    def _validate_timeout(timeout: float | None) -> None: ...
     def _counts(self) -> list[int]:
         """Returns the decision counts: allowed, denied, saturated, exceeds_limit, then busy and failed among those."""
     def _size(self) -> tuple[int, int] | None:
@@ -508,7 +510,7 @@ class Decision:
     """The result of a check: whether it was allowed, how many permits remain, and when to retry.
 
     A decision is truthy if the call was allowed. A denial takes no permits. Waits are measured from the time of the
-    call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests.
+    call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests and `to_dict`.
 
     Args:
         kind: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
@@ -623,6 +625,17 @@ class Decision:
 
         `"store"`: the limiter's store, including a cached denial. `"local"`: the local fallback. `"nobody"`: the
         limiter failed open or closed.
+        """
+    def to_dict(self) -> dict[str, Any]:
+        """Returns the fields as a dict of JSON types, from which `Decision(**fields)` rebuilds an equal decision.
+
+        Use it to pass a decision through a job queue, for a later `settle` or `refund` in another process.
+
+        Examples:
+            >>> import json
+            >>> decision = Limiter("5/day").check("ada")
+            >>> Decision(**json.loads(json.dumps(decision.to_dict()))) == decision
+            True
         """
     def __bool__(self) -> bool: ...
     def __eq__(self, other: object, /) -> bool: ...

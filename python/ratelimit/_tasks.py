@@ -271,6 +271,28 @@ async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
         start_jobs(stores)
 
 
+async def shield(function: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    """Awaits `function()` in a separate task, which runs to completion even if the current one is cancelled."""
+    scheduler = current()
+    done = scheduler.make_event()
+    results: list[T] = []
+    errors: list[Exception] = []
+
+    async def run() -> None:
+        try:
+            results.append(await function())
+        except Exception as error:
+            errors.append(error)
+        finally:
+            scheduler.set_event(done)
+
+    scheduler.start(run)
+    await scheduler.wait(done)
+    if not results:
+        raise errors.pop() if errors else RuntimeError("the event loop cancelled the call")
+    return results[0]
+
+
 def start_jobs(stores: Stores | None) -> None:
     """Starts this thread's queued jobs for user-supplied Redis clients.
 

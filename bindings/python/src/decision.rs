@@ -15,7 +15,7 @@ const LAST_POLICY: u64 = 3;
 /// The result of a check: whether it was allowed, how many permits remain, and when to retry.
 ///
 /// A decision is truthy if the call was allowed. A denial takes no permits. Waits are measured from the time of the
-/// call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests.
+/// call. Decisions are immutable, comparable, hashable and picklable. The constructor is for tests and `to_dict`.
 ///
 /// Args:
 ///     kind: `"allowed"`, `"denied"`, `"saturated"` or `"exceeds_limit"`.
@@ -223,7 +223,16 @@ impl Decision {
         )
     }
 
-    fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<(Bound<'py, PyTuple>, Bound<'py, PyDict>)> {
+    /// Returns the fields as a dict of JSON types, from which `Decision(**fields)` rebuilds an equal decision.
+    ///
+    /// Use it to pass a decision through a job queue, for a later `settle` or `refund` in another process.
+    ///
+    /// Examples:
+    ///     >>> import json
+    ///     >>> decision = Limiter("5/day").check("ada")
+    ///     >>> Decision(**json.loads(json.dumps(decision.to_dict()))) == decision
+    ///     True
+    fn to_dict<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         let fields = PyDict::new(py);
         fields.set_item("kind", self.kind(py))?;
         fields.set_item("policy", self.0.policy)?;
@@ -233,17 +242,25 @@ impl Decision {
         fields.set_item("reset_after_ms", self.0.reset_after_ms)?;
         fields.set_item("retry_after_ms", self.0.retry_after_ms)?;
         fields.set_item("at_ms", self.0.at_ms)?;
-        if self.0.degraded {
-            fields.set_item("degraded", true)?;
-        }
-        if self.0.timed_out {
-            fields.set_item("timed_out", true)?;
-        }
-        if self.0.blocked {
-            fields.set_item("blocked", true)?;
-        }
-        if self.0.decided_by != DecidedBy::Store {
-            fields.set_item("decided_by", self.decided_by())?;
+        fields.set_item("degraded", self.0.degraded)?;
+        fields.set_item("timed_out", self.0.timed_out)?;
+        fields.set_item("blocked", self.0.blocked)?;
+        fields.set_item("decided_by", self.decided_by())?;
+        Ok(fields)
+    }
+
+    fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<(Bound<'py, PyTuple>, Bound<'py, PyDict>)> {
+        let fields = self.to_dict(py)?;
+        // Defaults are left out, so that versions from before these fields can read the pickle.
+        for (name, is_default) in [
+            ("degraded", !self.0.degraded),
+            ("timed_out", !self.0.timed_out),
+            ("blocked", !self.0.blocked),
+            ("decided_by", self.0.decided_by == DecidedBy::Store),
+        ] {
+            if is_default {
+                fields.del_item(name)?;
+            }
         }
         Ok((PyTuple::empty(py), fields))
     }

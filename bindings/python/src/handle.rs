@@ -142,6 +142,11 @@ impl Handle {
         PendingCall::begin(timeout.py(), self.handle.start_ready(number::timeout(timeout)?), |()| None::<bool>)
     }
 
+    #[staticmethod]
+    fn _validate_timeout(timeout: &Bound<'_, PyAny>) -> PyResult<()> {
+        number::timeout(timeout).map(drop)
+    }
+
     /// Cancels all calls that are waiting for permits.
     ///
     /// They raise `RuntimeError`, as does every later call that waits. Other methods keep working.

@@ -1,0 +1,86 @@
+"""The permits that an allowed `check_all` or `consume_all` holds until they are settled."""
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ._handle import Handle, Key
+from ._ratelimit import Decision, _Call
+from ._sleep import finish
+from ._store import NEEDS_AWAIT
+from ._tasks import finish as finish_in_loop
+from ._tasks import shield
+
+MAX_COST = 2**32 - 1
+
+
+class Held:
+    """The parts of one result. Each is open until it is settled."""
+
+    def __init__(self, parts: Sequence[tuple[Handle, Key, int]], decisions: Iterable[Decision]) -> None:
+        self._limiters = [limiter for limiter, _, _ in parts]
+        self._open = {index: (snapshot(parts[index][1]), decision) for index, decision in enumerate(decisions)}
+
+    def select(self, limiter: object, cost: object) -> list[int]:
+        """Validates the arguments of `settle`, and returns the indices of the limiter's parts."""
+        indices = [index for index, own in enumerate(self._limiters) if own is limiter]
+        # A copy of a result does not know its limiters.
+        if not isinstance(limiter, Handle) or (self._limiters and not indices):
+            is_limiter = isinstance(limiter, Handle)
+            error, shown = (ValueError, repr(limiter)) if is_limiter else (TypeError, type(limiter).__name__)
+            raise malformed(error, "limiter", shown, "the limiter object of one of the parts")
+        if isinstance(cost, bool) or not hasattr(cost, "__index__"):
+            raise malformed(TypeError, "cost", repr(cost), f"an integer from 0 to {MAX_COST}")
+        if not 0 <= cost.__index__() <= MAX_COST:  # pyright: ignore[reportAttributeAccessIssue]
+            raise malformed(ValueError, "cost", repr(cost), f"from 0 to {MAX_COST}")
+        return indices
+
+    def all(self) -> range:
+        return range(len(self._limiters))
+
+    def settle(self, indices: Sequence[int], cost: int) -> int:
+        if any(client._is_async for index in indices for client in self._limiters[index]._clients):
+            raise TypeError(NEEDS_AWAIT.format("the client of redis_through"))
+        return total([finish(outcome, limiter) for limiter, outcome in self._start(indices, cost)])
+
+    async def asettle(self, indices: Sequence[int], cost: int) -> int:
+        started = self._start(indices, cost)
+
+        async def finish_all() -> int:
+            return total([await finish_in_loop(outcome, limiter) for limiter, outcome in started])
+
+        # The parts are closed, so nobody could repeat what a cancellation cuts short.
+        return await (shield(finish_all) if any(type(outcome) is _Call for _, outcome in started) else finish_all())
+
+    def _start(self, indices: Sequence[int], cost: int) -> list[tuple[Handle, Any]]:
+        """Closes the open parts among `indices`, and starts settling each. Returns its change, call or error."""
+        started: list[tuple[Handle, Any]] = []
+        for index in indices:
+            # `pop` is atomic, so only one thread gets the part.
+            if part := self._open.pop(index, None):
+                limiter = self._limiters[index]
+                try:
+                    started.append((limiter, limiter._settle(*part, cost)))
+                except ValueError as unsupported:
+                    started.append((limiter, unsupported))
+        return started
+
+
+def total(changes: list[Any]) -> int:
+    """Adds up the changes. An error is raised only now, so that it leaves no other part closed but unsettled."""
+    for change in changes:
+        if isinstance(change, Exception):
+            raise change
+    return int(sum(changes))
+
+
+def snapshot(key: Any) -> Any:
+    """Copies the buffers in a key, which the caller may reuse before it settles."""
+    if isinstance(key, tuple):
+        return tuple(map(snapshot, key))
+    return bytes(key) if isinstance(key, (bytearray, memoryview)) else key
+
+
+def malformed(kind: type[Exception], field: str, value: str, rule: str) -> Exception:
+    error = kind(f"{field} is {value}, must be {rule}")
+    vars(error).update(code=8, name="malformed", field=field, offset=None)
+    return error
