@@ -33,6 +33,22 @@ const answering = (status) => ({
   ),
 })[entry];
 
+const WAIT = { "Retry-After": "120" };
+const answeringWithWait = {
+  express: (_, response) => response.set(WAIT).send("slow down"),
+  fastify: (_, reply) => reply.headers(WAIT).send("slow down"),
+  hono: (context) => context.text("slow down", 429, WAIT),
+  koa: (context) => {
+    context.set(WAIT);
+    context.body = "slow down";
+  },
+  fetch: () => new Response("slow down", { status: 429, headers: WAIT }),
+  nest: (context, decision) => {
+    context.switchToHttp().getResponse().header("Retry-After", "120");
+    return answering()(context, decision);
+  },
+}[entry];
+
 const user = (request) => header(request, "x-user");
 const WORDS = {
   key: {
@@ -42,7 +58,7 @@ const WORDS = {
   cost: { function: (request) => Number(header(request, "x-cost")) },
   skip: { function: (request) => header(request, "x-skip") !== undefined },
   refund_if: { success: (status) => status < 400, throws: fail },
-  on_denied: { body: answering(), status: answering(418) },
+  on_denied: { body: answering(), status: answering(418), retry: answeringWithWait },
 };
 
 /** Makes the limit a function that returns a view of one limiter. */
@@ -59,10 +75,16 @@ function limitOf({ plan, ...given }) {
   return [limit, Object.fromEntries(options)];
 }
 
-const answer = (_, request) => ({
-  status: Number(header(request, "x-status") ?? 200),
-  body: `remaining=${api.decisions(request).map(({ remaining }) => remaining)}`,
-});
+async function answer(_, request, limits) {
+  for (const call of header(request, "x-calls")?.match(/\w[^,]*/g) ?? []) {
+    const [method, index, ...cost] = call.split(" ");
+    await limits[index][method](request, ...cost.map(Number));
+  }
+  return {
+    status: Number(header(request, "x-status") ?? 200),
+    body: `remaining=${api.decisions(request).map(({ remaining }) => remaining)}`,
+  };
+}
 
 const routes = JSON.parse(readFileSync(process.env.ROUTES, "utf8"));
 const server = await serve(api, routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })));

@@ -23,6 +23,7 @@ class Framework(NamedTuple):
 
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
     - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.
+    - `cannot_settle`: a handler cannot settle or refund its request, so the server ignores the header `x-calls`.
     """
 
     command: Callable[[Path], Command]
@@ -69,7 +70,7 @@ FRAMEWORKS = {
     "nest": node("nest"),
     "nest-fastify": node("nest-fastify"),
     # Rust, Go and Java
-    "axum": Framework(lambda _: [AXUM]),
-    "go": Framework(go),
-    "tomcat": Framework(tomcat),
+    "axum": Framework(lambda _: [AXUM], ["cannot_settle"]),
+    "go": Framework(go, ["cannot_settle"]),
+    "tomcat": Framework(tomcat, ["cannot_settle"]),
 }

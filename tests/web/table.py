@@ -48,6 +48,7 @@ def once(*lines: str) -> list[Step]:
 
 
 WAIT = {"retry-after": "#"}
+OWN_WAIT = {"retry-after": "120"}
 LAST = shown(("default", 1, 0))
 POLICY = {"ratelimit-policy": LAST["ratelimit-policy"]}
 LEGACY = LAST | {"x-ratelimit-limit": "1", "x-ratelimit-remaining": "0", "x-ratelimit-reset": "#"}
@@ -85,6 +86,16 @@ RESPONSES = [
     ),
     Row("own-body", [hourly(1, on_denied="body")], [Step(200), Step(429, fields=LAST | WAIT, body="slow down")]),
     Row("own-status", [hourly(1, on_denied="status")], [Step(200), Step(418, fields=LAST | WAIT, body="slow down")]),
+    Row(
+        "own-retry-after",
+        [hourly(5, name="outer"), hourly(1, on_denied="retry")],
+        [Step(200), Step(429, fields=shown(("outer", 5, 4), ("default", 1, 0)) | OWN_WAIT, body="slow down")],
+    ),
+    Row(
+        "own-retry-after-fields-off",
+        [hourly(1, fields="off", on_denied="retry")],
+        [Step(200), Step(429, fields=OWN_WAIT, body="slow down")],
+    ),
     Row(
         "own-body-saturated",
         [hourly(1, key="header", max_identities=1, saturated_status=503, on_denied="body")],
@@ -197,10 +208,23 @@ NESTED = [
         [
             Step(200, ["x-key: a"], fields=shown(("outer", 2, 1), ("inner", 1, 0)), body="remaining=1,0"),
             # The outer limit gets its permit back after each of the next two.
-            Step(429, ["x-key: a"], fields=shown(("outer", 2, 0), ("inner", 1, 0)) | WAIT, body=used_up("inner")),
-            Step(403),
+            Step(429, ["x-key: a"], fields=shown(("outer", 2, 1), ("inner", 1, 0)) | WAIT, body=used_up("inner")),
+            Step(403, fields=shown(("outer", 2, 1))),
             Step(200, ["x-key: b"], body="remaining=0,0"),
             Step(429, ["x-key: c"], fields=shown(("outer", 2, 0)) | WAIT, body=used_up("outer")),
+        ],
+    ),
+    Row(
+        "nested-rolled-back",
+        [hourly(100, name="outer", cost=50, fields="legacy"), hourly(2, name="middle"), hourly(1, name="inner")],
+        [
+            Step(200),
+            Step(
+                429,
+                fields=shown(("outer", 100, 50), ("middle", 2, 1), ("inner", 1, 0))
+                | {"x-ratelimit-limit": "100", "x-ratelimit-remaining": "50", "x-ratelimit-reset": "#"}
+                | WAIT,
+            ),
         ],
     ),
     Row(
@@ -285,6 +309,85 @@ QUOTAS = [
     ),
 ]
 
+
+def costing(cost: int, *calls: str) -> list[str]:
+    """A request with an estimated cost, and the calls that its handler makes."""
+    return [f"x-cost: {cost}", f"x-calls: {', '.join(calls)}"]
+
+
+METERED = hourly(10, cost="function")
+# Without settling the estimate stands, so the same request has the opposite result.
+ELSE_DENIED, ELSE_ALLOWED = {"cannot_settle": 429}, {"cannot_settle": 200}
+
+SETTLING = [
+    Row(
+        "settle-lower",
+        [METERED],
+        [
+            Step(200, costing(8, "settle 0 3"), fields=shown(("default", 10, 2)), body="remaining=2"),
+            Step(429, costing(8)),
+            Step(200, costing(7), but=ELSE_DENIED),
+        ],
+    ),
+    Row(
+        "settle-higher",
+        [METERED],
+        [
+            Step(200, costing(2, "settle 0 6"), fields=shown(("default", 10, 8))),
+            Step(429, costing(5), but=ELSE_ALLOWED),
+            Step(200, costing(4), but=ELSE_DENIED),
+        ],
+    ),
+    Row(
+        "settle-refund",
+        [hourly(1)],
+        [
+            Step(200, ["x-calls: refund 0, settle 0 1"], fields=LAST),
+            Step(200, ["x-calls: settle 0 0"], but=ELSE_DENIED),
+            Step(200, but=ELSE_DENIED),
+            Step(429),
+        ],
+    ),
+    Row(
+        "settle-once",
+        [METERED | {"refund_if": "success"}],
+        [
+            Step(200, costing(8, "settle 0 3", "settle 0 1", "refund 0")),
+            Step(429, costing(8), but=ELSE_ALLOWED),
+            Step(200, costing(7)),
+        ],
+    ),
+    Row(
+        "settle-nested",
+        [hourly(1, name="outer"), hourly(2, name="inner")],
+        [
+            Step(200, ["x-calls: refund 0"], fields=shown(("outer", 1, 0), ("inner", 2, 1))),
+            Step(200, ["x-calls: settle 0 0"], but=ELSE_DENIED),
+            # The inner limit has kept its permits.
+            Step(429),
+        ],
+    ),
+    Row(
+        "settle-plan",
+        [hourly(1, cost="function", plan="function")],
+        [
+            Step(200, [*plan(10), *costing(8, "settle 0 3")]),
+            Step(429, [*plan(10), *costing(8)]),
+            Step(200, [*plan(10), *costing(7)], but=ELSE_DENIED),
+        ],
+    ),
+    Row("settle-skipped", [hourly(1, skip="function")], [unlimited("x-skip: 1", "x-calls: settle 0 5"), *once()]),
+    Row("settle-wrong-cost", [hourly(1)], [Step(500, ["x-calls: settle 0 -1"], but=ELSE_ALLOWED), Step(429)]),
+    Row(
+        "settle-store-down",
+        [hourly(1, name="down", store=BROKEN_STORE)],
+        [Step(200, [f"x-calls: {call}"], fields=DOWN) for call in ("settle 0 5", "refund 0")],
+    ),
+]
+
+BEHIND_DOWN = shown(("middle", 2, 1), ("inner", 1, 0))
+BEHIND_DOWN["ratelimit-policy"] = f"{DOWN['ratelimit-policy']}, {BEHIND_DOWN['ratelimit-policy']}"
+
 STORES = [
     Row("store-down", [hourly(1, name="down", store=BROKEN_STORE)], [Step(200, fields=DOWN), Step(200, fields=DOWN)]),
     Row(
@@ -297,6 +400,16 @@ STORES = [
         [hourly(1, name="local", store=BROKEN_STORE, on_store_error="local")],
         [Step(200, fields=shown(("local", 1, 0))), Step(429, body=used_up("local"))],
     ),
+    # A limit that failed open has nothing to roll back, and no remaining permits to show. One in the fallback has both.
+    Row(
+        "store-down-nested",
+        [
+            hourly(1, name="down", store=BROKEN_STORE),
+            hourly(2, name="middle", store=BROKEN_STORE, on_store_error="local"),
+            hourly(1, name="inner", store=BROKEN_STORE, on_store_error="local"),
+        ],
+        [Step(200), Step(429, fields=BEHIND_DOWN | WAIT), Step(429, fields=BEHIND_DOWN | WAIT)],
+    ),
 ]
 
-ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *STORES]
+ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *SETTLING, *STORES]

@@ -14,6 +14,7 @@ from ratelimit.web import RateLimit, RateLimitMiddleware, by_header, by_ip, deci
 
 METHODS = ["GET", "HEAD", "POST", "OPTIONS"]
 urlpatterns: list[Any] = []
+limits_by_path: dict[str, list[RateLimit]] = {}
 
 
 def fail(_: object) -> None:
@@ -28,8 +29,8 @@ def by_plan(limiter: Limiter) -> Callable[[Any], Limiter]:
     return lambda request: limiter.with_limits(text) if (text := request.headers.get("x-plan")) else limiter
 
 
-def routes(respond: Callable[[str, int], Any]) -> list[tuple[str, list[RateLimit]]]:
-    """Returns each path with its limits. `respond` makes the framework's response of a body and a status."""
+def routes(respond: Callable[[str, int, dict[str, str]], Any]) -> list[tuple[str, list[RateLimit]]]:
+    """Returns each path with its limits. `respond` makes a response of a body, a status and headers."""
     words: dict[str, dict[str, Any]] = {
         "key": {
             "header": by_header("x-key"),
@@ -42,7 +43,11 @@ def routes(respond: Callable[[str, int], Any]) -> list[tuple[str, list[RateLimit
         "cost": {"function": lambda request: int(request.headers["x-cost"])},
         "skip": {"function": lambda request: "x-skip" in request.headers},
         "refund_if": {"success": lambda status: status < 400, "throws": fail},
-        "on_denied": {"body": lambda *_: "slow down", "status": lambda *_: respond("slow down", 418)},
+        "on_denied": {
+            "body": lambda *_: "slow down",
+            "status": lambda *_: respond("slow down", 418, {}),
+            "retry": lambda *_: respond("slow down", 429, {"Retry-After": "120"}),
+        },
     }
 
     def limit(given: dict[str, Any]) -> RateLimit:
@@ -51,10 +56,15 @@ def routes(respond: Callable[[str, int], Any]) -> list[tuple[str, list[RateLimit
         return RateLimit(**{name: words.get(name, {}).get(value, value) for name, value in given.items()})
 
     table = json.loads(Path(os.environ["ROUTES"]).read_text("utf-8"))
-    return [(route["path"], list(map(limit, route["limits"]))) for route in table]
+    limits_by_path.update((route["path"], list(map(limit, route["limits"]))) for route in table)
+    return list(limits_by_path.items())
 
 
 def answer(request: Any) -> tuple[str, int]:
+    limits = limits_by_path[getattr(request, "path", None) or request.url.path]
+    for call in filter(None, request.headers.get("x-calls", "").split(",")):
+        method, index, *cost = call.split()
+        getattr(limits[int(index)], method)(request, *map(int, cost))
     remaining = ",".join(str(decision.remaining) for decision in decisions(request))
     return f"remaining={remaining}", int(request.headers.get("x-status", 200))
 
@@ -97,7 +107,7 @@ def flask() -> Any:
     from flask import Flask, request
 
     app = Flask(__name__)
-    for path, limits in routes(lambda body, status: (body, status)):
+    for path, limits in routes(lambda *response: response):
         view = decorated(lambda: answer(request), [limit.flask for limit in limits])
         app.add_url_rule(path, path, view, methods=METHODS)
     return app
@@ -119,8 +129,8 @@ def django(kind: str) -> Any:
     )
     app = get_asgi_application() if kind == "asgi" else get_wsgi_application()
 
-    def respond(body: str, status: int) -> Any:
-        return HttpResponse(body, status=status, content_type="text/plain")
+    def respond(body: str, status: int, headers: dict[str, str] | None = None) -> Any:
+        return HttpResponse(body, status=status, headers=headers, content_type="text/plain")
 
     def view(request: Any) -> Any:
         return respond(*answer(request))
