@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ManualClock } from "ratelimit-rs";
+import { Limiter, ManualClock, shared } from "ratelimit-rs";
 import * as ours from "ratelimit-rs/express";
 import { seen, served, statuses } from "./servers.mjs";
 import { expectWarnings, warnings } from "./web-warnings.mjs";
@@ -13,7 +13,7 @@ import { expectWarnings, warnings } from "./web-warnings.mjs";
 function serve(context, middlewares, app = express()) {
   app.use(middlewares, (request, response) => {
     const { limit, remaining, key, resetTime } = request.quota ?? request.rateLimit ?? {};
-    response.json({ limit, remaining, key, hasTime: resetTime instanceof Date });
+    response.json({ limit: String(limit), remaining: String(remaining), key, hasTime: resetTime instanceof Date });
   });
   app.use((error, _, response, _next) => response.status(418).send(error.message));
   return served(context, createServer(app));
@@ -29,6 +29,10 @@ const CONFIGURATIONS = {
   "draft 6": { standardHeaders: true, legacyHeaders: false },
   "draft 7": { standardHeaders: "draft-7" },
   max: { limit: undefined, max: 1, validate: false },
+  "limit and max": { max: 1000 },
+  "a numeric string": { limit: "2" },
+  "a numeric string as max": { limit: undefined, max: "3" },
+  "a numeric string from a function": { limit: () => "2" },
   "the default count and window": { limit: undefined, windowMs: undefined, standardHeaders: "draft-6" },
   "a function as limit": { limit: async (request) => request.path.length + 2 },
   requestWasSuccessful: { skipSuccessfulRequests: true, requestWasSuccessful: async (request) => request.query.call < 2 },
@@ -56,6 +60,18 @@ for (const [title, configuration] of Object.entries(CONFIGURATIONS)) {
   });
 }
 
+test("as express-rate-limit: no arguments, and Infinity", async (context) => {
+  for (const given of [[], [{ limit: Infinity }], [{ max: Infinity }], [{ limit: async () => Infinity }]]) {
+    const [expected, found] = await Promise.all([theirs, ours].map(async ({ rateLimit }) => {
+      const app = await serve(context, rateLimit(...given));
+      const { limit, remaining } = JSON.parse((await app.ask("/")).body);
+      // Without options there is no manual clock. Even if a window ends, the default denies one of these.
+      return [limit, remaining, (await statuses(app, "/", 10)).includes(429)];
+    }));
+    assert.deepEqual(found, expected);
+  }
+});
+
 test("a handler that calls next lets the request pass", async (context) => {
   const app = await serve(context, ours.rateLimit({ limit: 0, identifier: "soft", handler: (_, _response, next) => next() }));
   const { status, headers } = await app.ask("/");
@@ -76,10 +92,30 @@ test("resetKey takes request.ip, and ipKeyGenerator gives the same keys", async 
   }
 });
 
+test("resetKey reaches the views, limiters and middleware that a function returns", async (context) => {
+  const [local, stored] = [new Limiter("sliding 9/day"), shared("sliding 9/day", { name: "reset", store: "memory://" })];
+  const plans = [
+    () => local.withLimits("sliding 1/day"), () => ({ limit: stored.withLimits("sliding 1/day") }),
+    ...[new Limiter("sliding 1/day"), ours.rateLimit(() => "sliding 1/day")].map((plan) => () => plan),
+  ];
+  for (const plan of plans) {
+    const limit = ours.rateLimit(plan);
+    const app = await serve(context, limit);
+    assert.deepEqual(await statuses(app, "/", 2), [200, 429]);
+    await limit.resetKey("127.0.0.1");
+    assert.deepEqual(await statuses(app, "/", 2), [200, 429]);
+  }
+  const counted = ours.rateLimit(() => "1/day", { name: "counted", store: () => 1 });
+  await (await serve(context, counted)).ask("/");
+  await counted.resetKey("127.0.0.1");
+  expectWarnings(/^ignored_option: resetKey/);
+});
+
 test("wrong options of express-rate-limit are errors with their own names", () => {
   for (const [options, message] of [
     [{ max: -1 }, /^max is -1/], [{ windowMs: 0, limit: () => 1 }, /^windowMs is 0/], [{ statusCode: "429" }, /^statusCode is "429"/],
-    [{ handler: "no" }, /^handler is "no"/], [{ windowMs: 1000, limit: "5" }, /^limit is "5"/], [undefined, /^limit is undefined/],
+    [{ handler: "no" }, /^handler is "no"/], [{ windowMs: 1000, limit: "" }, /^limit is ""/], [undefined, /^limit is undefined/],
+    [{ limit: -1, max: 5 }, /^limit is -1/], [{ windowMs: "soon", limit: Infinity }, /^windowMs is "soon"/],
   ]) assert.throws(() => ours.rateLimit(options), { message });
 });
 

@@ -167,6 +167,10 @@ const FRAMEWORKS = {
     assert.equal((await app.ask("/quota")).body, '{"remaining":99}');
     await limits(app, "/quota", 99);
   },
+  "Settle the actual cost": onApp(async (app) => {
+    await passes(app, "/chat", 20, post({}));
+    await limits(app, "/chat", 4, post({ prompt: "hi" }));
+  }),
   async "Custom responses"(context) {
     const rows = [...sections.get(`${WEB}#Custom responses`).matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
     assert.equal(rows.length, 6);

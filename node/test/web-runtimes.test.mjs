@@ -27,7 +27,7 @@ const PROGRAM = `
   import { decisions, rateLimit } from "ratelimit-rs/fetch";
   const app = new Hono();
   app.get("/hono", onHono("2/day"), (context) => context.text("hello"));
-  const plain = rateLimit("2/day")((request) => Response.json(decisions(request).length));
+  const plain = rateLimit("2/day")((request) => new Response("limits: " + decisions(request).length));
   const fetch = (request, ...others) =>
     new URL(request.url).pathname === "/hono" ? app.fetch(request, ...others) : plain(request, ...others);
 `;
@@ -59,6 +59,7 @@ for (const [name, serve, ...command] of [
       const [port] = await once(createInterface(server.stdout), "line");
       await expectLimits(async (path, headers) => {
         const { status, headers: fields } = await ask(Number(port), path, { headers });
+        assert.ok(status === 429 || fields["content-type"].startsWith("text/plain"), "a copy keeps the default type");
         return { status, item: fields.ratelimit };
       });
     } finally {

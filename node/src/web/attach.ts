@@ -1,9 +1,10 @@
 // Builds a limit from the arguments of a middleware.
-import { asWritten, attached, show, wrongType } from "../internal.js";
-import { type CompatibleLimit, type CompatibleOptions, isCompatible, separated, translated } from "./compatible.js";
+import { asWritten, attached, originalOf, show, wrongType } from "../internal.js";
+import { type CompatibleLimit, type CompatibleOptions, UNLIMITED, isCompatible, separated, translated } from "./compatible.js";
 import { type Denial, FixedLimit } from "./limit.js";
-import { Plans, type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
+import { type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
+import { Plans } from "./plans.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
 import { type Settlement, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
@@ -45,18 +46,18 @@ export function attach<R, C, O extends Options<R, C>>(
   const all = { ...(isLimiter(limit) ? { enabled: defaults.enabled } : defaults), ...given, ...second } as O;
   const warn = all.enabled === false ? () => {} : warnOnce();
   const options = optionsOf(platform, all, warn);
-  const written = isCompatible(first) && "max" in first ? { limit: ["max", first.max] as const } : {};
+  const written = isCompatible(first) && "max" in first && first.limit === undefined ? { limit: ["max", first.max] as const } : {};
   const source = typeof limit === "function" ? (limit as Choose<R, C>)
     : isLimiter(limit) ? checkLimiter(limit, options, warn)
     : asWritten(written, () => makeLimiter(limit as Policies, options));
-  return new AttachedLimit(platform, source, options, warn);
+  return new AttachedLimit(platform, source, options, warn, "store" in all);
 }
 
 /** Validates the options, and translates those of other libraries to ours. */
-function optionsOf<R, C, O extends Options<R, C>>(platform: Platform<R, C>, given: O, warn: Warn): O {
+function optionsOf<R, C, O extends Options<R, C>>(platform: Platform<R, C>, given: O, warn: Warn, inheritsStore = false): O {
   const [common, own] = platform.translate?.(given, warn) ?? [given, {}];
   const options = translated(common, warn);
-  checkLimitOptions(options, platform, warn);
+  checkLimitOptions(options, platform, warn, inheritsStore);
   return Object.fromEntries(Object.entries({ ...options, ...own }).filter(([, value]) => value !== undefined)) as object as O;
 }
 
@@ -70,14 +71,20 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   readonly #plans: Plans;
   /** This limit, after those that chose it as a plan. */
   readonly #owners: readonly AttachedLimit<R, C, O>[];
+  /** Whether `store` was given, if only as `undefined`. Plans may then set the store's options. */
+  readonly #hasStore: boolean;
+  /** The limiters that plans have used, with each view replaced by its original. */
+  readonly #used = new WeakSet<object>();
 
   constructor(
     platform: Platform<R, C>,
     readonly source: RequestLimiter | Choose<R, C>,
     readonly options: O,
     readonly warn: Warn,
+    hasStore: boolean,
     choosers: readonly AttachedLimit<R, C, O>[] = [],
   ) {
+    this.#hasStore = hasStore;
     this.#owners = [...choosers, this];
     this.#platform = platform;
     this.#plans = new Plans(warn);
@@ -106,9 +113,11 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     });
   }
 
-  /** Returns the limiter, or all those created for plans. */
+  /** Returns the limiter, or all those that plans have used so far and that are still alive. */
   limiters(): RequestLimiter[] {
-    return typeof this.source === "function" ? this.#plans.all() : [this.source];
+    if (typeof this.source !== "function") return [this.source];
+    const all = [...attached.limiters].map((reference) => reference.deref() as RequestLimiter);
+    return all.filter((limiter) => this.#used.has(limiter));
   }
 
   /** Returns whether the request is a CORS preflight, which the browser sends on its own. */
@@ -124,6 +133,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   #decide(request: R, context: C): MaybePromise<Denial<O> | null> {
     if (this.#fixed !== null) return this.#fixed.evaluate(request, context);
     return then((this.source as Choose<R, C>)(request, context), (plan) => {
+      if (plan === UNLIMITED) return this.#platform.unlimited?.(request, this.options) ?? null;
       if (plan) return this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan).evaluate(request, context);
       if (plan === null) return null;
       const instead = 'Write plans[name] ?? "10/minute", or return null for no limit';
@@ -142,7 +152,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     if (isCompatible(plan)) {
       const { limit, ...own } = separated(plan);
       if (isLimiter(limit)) checkLimiter(limit, own as O, this.warn);
-      return this.#add(plan, limit, optionsOf(this.#platform, own as O, this.warn));
+      return this.#add(plan, limit, optionsOf(this.#platform, own as O, this.warn, this.#hasStore && !isLimiter(limit)));
     }
     const limiter = this.#plans.limiterOf(plan as Policies, this.options);
     return this.#chosen.get(limiter) ?? this.#add(limiter, plan, {});
@@ -157,8 +167,10 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     }
     const source = typeof limit === "function" ? (limit as Choose<R, C>)
       : isLimiter(limit) ? checkLimiter(limit, this.options, this.warn)
-      : this.#plans.limiterOf(limit as Policies, options);
-    const made = new AttachedLimit(this.#platform, source, options, this.warn, [...this.#owners, ...returned]);
+      : this.#plans.limiterOf(limit as Policies, options, own.name !== undefined);
+    if (typeof source !== "function") for (const owner of this.#owners) owner.#used.add(originalOf(source));
+    const hasStore = this.#hasStore || own.store !== undefined;
+    const made = new AttachedLimit(this.#platform, source, options, this.warn, hasStore, [...this.#owners, ...returned]);
     this.#chosen.set(plan, made);
     return made;
   }

@@ -49,7 +49,7 @@ export interface CompatibleOptions<R, C> {
 export interface CompatibleLimit<R, C> {
   /** The window length in milliseconds. */
   readonly windowMs: number;
-  /** Requests per window, or a function that returns that number for each request. */
+  /** Requests per window, or a function that returns that number for each request. `Infinity` means no limit. */
   readonly limit: number | ((request: R, context: C) => MaybePromise<number>);
 }
 
@@ -155,14 +155,33 @@ export function isCompatible(limit: unknown): limit is Joined {
   return isObject && !("algorithm" in limit) && !("check" in limit);
 }
 
+/** The plan for a count of `Infinity`. */
+export const UNLIMITED = Symbol.for("ratelimit-rs.unlimited");
+
+/** Converts a numeric string, such as an environment variable, to a number. Other values stay as they are. */
+function numeric(value: unknown): unknown {
+  return typeof value === "string" && value.trim() !== "" && !Number.isNaN(Number(value)) ? Number(value) : value;
+}
+
+/** Fills in the default count and window of express-rate-limit and hono-rate-limiter. */
+export function withDefaults(given: unknown): unknown {
+  if (!isCompatible(given)) return given;
+  const { windowMs = 60_000, limit, max } = given;
+  if (limit === undefined && (max ?? null) === null) return { ...given, windowMs, limit: 5 };
+  return ["number", "function"].includes(typeof numeric(limit ?? max)) ? { ...given, windowMs } : given;
+}
+
 /** Converts the count and the window of such an object into a `limit` of ours. */
 export function separated(given: Joined): { readonly limit: unknown } {
-  const { windowMs, limit, max: count = limit, ...options } = given;
+  const { windowMs, limit, max = limit, ...options } = given;
+  const count = windowMs === undefined ? (limit ?? max) : numeric(limit ?? max);
   if (windowMs === undefined && typeof count !== "number" && count !== undefined) return { ...options, limit: count };
   if (windowMs === undefined || count === undefined) misuse("limit", `the limit is missing: ${LIMIT}`);
-  const policyOf = (limit: unknown) => ({ algorithm: "fixed_window", limit, windowMs }) as FixedWindow;
-  if (typeof count !== "function") return { ...options, limit: policyOf(count) };
+  const policyOf = (limit: unknown) => ({ algorithm: "fixed_window", limit, windowMs: numeric(windowMs) }) as FixedWindow;
+  if (typeof count !== "function" && count !== Infinity) return { ...options, limit: policyOf(count) };
   new Limiter(policyOf(1)); // Throws if the window is wrong.
-  const planOf = (found: unknown) => (found === Infinity ? null : typeof found === "number" ? policyOf(found) : found);
-  return { ...options, limit: (request: unknown, context: unknown) => then(count(request, context), planOf) };
+  if (typeof count !== "function") return { ...options, limit: () => UNLIMITED };
+  const planOf = (found: unknown) => (found === Infinity ? UNLIMITED : typeof found === "number" ? policyOf(found) : found);
+  const choose = (request: unknown, context: unknown) => then(count(request, context), (found) => planOf(numeric(found)));
+  return { ...options, limit: choose };
 }

@@ -5,41 +5,43 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import type { KeyLike } from "../key.js";
 import type { SharedLimiter } from "../shared.js";
+import { countsOnly } from "../internal.js";
 import { Addresses } from "./address.js";
 import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { type CompatibleLimit, bySubnet, isCompatible } from "./compatible.js";
-import { type ExpressOptions, decided, translate } from "./express-options.js";
+import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
+import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
 import { errorOf, node, refundLater, sendDenial, setHeaders, trustsAll, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import type { Settlement } from "./settle.js";
-import { noResponse } from "./warnings.js";
+import { ignored, noResponse } from "./warnings.js";
 
 export * from "./exports.js";
-export type { AugmentedRequest, ExpressOptions, RateLimitInfo } from "./express-options.js";
+export type { RateLimitInfo } from "./compatible-response.js";
+export type { AugmentedRequest, ExpressOptions } from "./express-options.js";
 
-type Count = CompatibleLimit<Request, Response>["limit"];
+type Count = CompatibleLimit<Request, Response>["limit"] | string;
 
 /** A limit and its options in one object. As in express-rate-limit, the default is 5 requests per minute. */
 export interface Options extends ExpressOptions {
   /** The window length in milliseconds, for a numeric `limit`. Defaults to 60,000. */
-  readonly windowMs?: number | undefined;
+  readonly windowMs?: number | string | undefined;
   /**
    * Requests per window, a function that returns that number for each request, or a policy string such as
-   * `"100/minute"`. Defaults to 5.
+   * `"100/minute"`. A numeric string counts as a number, and `Infinity` means no limit. Defaults to 5.
    */
-  readonly limit?: Count | string | undefined;
-  /** Requests per window: express-rate-limit's older name for `limit`. */
+  readonly limit?: Count | undefined;
+  /** Requests per window: express-rate-limit's older name for `limit`, which wins if both are given. */
   readonly max?: Count | undefined;
 }
 
 /** The Express middleware that `rateLimit` returns. */
 export interface RateLimitRequestHandler extends RequestHandler, Settlement<IncomingMessage> {
   /**
-   * Restores a key's full limit.
+   * Restores a key's full limit. With a plan function, it does so in every limiter that this process has used for it.
    *
    * @param key - The key, as in `request.rateLimit.key`. If the limit is keyed by IP address, `request.ip` works too.
    */
@@ -52,6 +54,7 @@ const express: Platform<Request, Response> = {
   trustsAll,
   translate,
   decided,
+  unlimited,
 };
 
 /**
@@ -68,9 +71,11 @@ const express: Platform<Request, Response> = {
  * @throws If the limit or an option is invalid.
  */
 export function rateLimit(
-  ...given: [limit: Limit<Request, Response>, options?: ExpressOptions] | [options: Options]
+  ...given: [limit: Limit<Request, Response>, options?: ExpressOptions] | [options?: Options]
 ): RateLimitRequestHandler {
-  const limit = attach<Request, Response, ExpressOptions>(express, [withDefaults(given[0]), given[1]]);
+  // An explicit `undefined` stays an error, because it is usually a setting that is missing.
+  const first = withDefaults(given.length === 0 ? {} : given[0]);
+  const limit = attach<Request, Response, ExpressOptions>(express, [first, given[1]]);
 
   function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
     if (response.headersSent) return; // Something else responded while the limit was being checked.
@@ -108,19 +113,16 @@ export function rateLimit(
     // Users pass `request.ip`, but an IPv6 client's key is its network.
     const { key: source = byIp() } = limit.options;
     const own = source instanceof Addresses && isIP(key as string) ? source.keyOf(key as string) : key;
-    await Promise.all(limit.limiters().map((limiter) => (limiter as SharedLimiter).reset(own)));
+    await Promise.all(limit.limiters().map((limiter) => {
+      const isPlan = limiter !== limit.source;
+      if (!isPlan || ("reset" in limiter && !countsOnly(limiter))) return (limiter as SharedLimiter).reset(own);
+      return ignored(limit.warn, "resetKey", "a plan's store or limiter cannot reset a key. Remove its count yourself");
+    }));
   };
   return limit.mark(rateLimit);
 }
 
 export default rateLimit;
-
-/** Fills in express-rate-limit's default count and window. */
-function withDefaults(given: unknown): unknown {
-  if (!isCompatible(given)) return given;
-  const { windowMs = 60_000, max, limit = max ?? 5 } = given;
-  return ["number", "function"].includes(typeof limit) ? { ...given, windowMs, limit } : given;
-}
 
 /**
  * Converts an IP address to a key, for use in a custom `keyGenerator`. IPv6 addresses are grouped by network.

@@ -74,7 +74,13 @@ export function limitHandlers<R extends Request, C>(
       const charges = chargesOf(request);
       const isOutermost = charges.enter();
       const denial = await limit.evaluate(request, others[0] as C);
-      const response = (await (denial === null ? handler(request, ...others) : deny(request, denial))) ?? otherwise?.();
+      let response: Response;
+      try {
+        response = (await (denial === null ? handler(request, ...others) : deny(request, denial))) ?? otherwise?.();
+      } catch (error) {
+        await charges.pending;
+        throw error;
+      }
       // In Bun a handler that opens a websocket returns nothing.
       if (!isOutermost || response === undefined) return response;
       if (charges.hasRefunds) charges.refundByStatus(continuesToRoute(response) ? undefined : response.status);

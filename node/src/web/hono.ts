@@ -1,30 +1,33 @@
-import type { Context, MiddlewareHandler } from "hono";
+import type { Context, MiddlewareHandler, Next } from "hono";
 import type { IncomingMessage } from "node:http";
-import type { Decision } from "../decision.js";
-import { type Arguments, attach } from "./attach.js";
-import { chargesOf } from "./charges.js";
+import type { Header } from "../http.js";
+import { attach } from "./attach.js";
+import { type Charges, chargesOf } from "./charges.js";
+import { type CompatibleLimit, withDefaults } from "./compatible.js";
 import { standard } from "./handlers.js";
+import { type HonoOptions, type Responder, decided, translate, unlimited } from "./hono-options.js";
 import type { Denial } from "./limit.js";
 import { linesOf } from "./lines.js";
-import type { LimitOptions } from "./options.js";
+import type { Limit } from "./options.js";
 import type { Platform } from "./platform.js";
-import { headersOf, joined, customDenial } from "./response.js";
+import { customDenial, headersOf, isResponse, joined, withHeaders } from "./response.js";
 import { addressOf, runtime } from "./runtime.js";
 import type { Settlement } from "./settle.js";
-import { noResponse } from "./warnings.js";
+import { type Warn, noResponse } from "./warnings.js";
 
 export * from "./exports.js";
+export type { RateLimitInfo } from "./compatible-response.js";
+export type { HonoOptions } from "./hono-options.js";
 
-/** Options of the Hono middleware. */
-export interface HonoOptions extends LimitOptions<Context, undefined> {
+/** A limit and its options in one object. As in hono-rate-limiter, the default is 5 requests per minute. */
+export interface Options extends HonoOptions {
+  /** The window length in milliseconds, for a numeric `limit`. Defaults to 60,000. */
+  readonly windowMs?: number | undefined;
   /**
-   * Returns a custom response to a denied request. The status is already set on the context, and the rate limit headers
-   * are added afterwards.
-   *
-   * @param context - The context of the denied request.
-   * @param decision - The denial.
+   * Requests per window, a policy string such as `"100/minute"`, policy objects, a limiter, or a function that chooses
+   * per request. Defaults to 5.
    */
-  readonly onDenied?: ((context: Context, decision: Decision) => Response | Promise<Response>) | undefined;
+  readonly limit?: CompatibleLimit<Context, undefined>["limit"] | Limit<Context, undefined> | undefined;
 }
 
 /** What the adapter for Node.js puts into `c.env`. */
@@ -55,6 +58,9 @@ const hono: Platform<Context, undefined> = {
   address,
   peer: address,
   identity: ({ req }) => req,
+  translate,
+  decided,
+  unlimited,
 };
 
 /**
@@ -70,29 +76,56 @@ const hono: Platform<Context, undefined> = {
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.
  */
-export function rateLimit(...given: Arguments<Context, undefined, HonoOptions>): MiddlewareHandler & Settlement<Context> {
-  const limit = attach<Context, undefined, HonoOptions>(hono, given);
-
-  async function deny(context: Context, { refusal, decision, onDenied }: Denial<HonoOptions>): Promise<Response> {
-    context.status(refusal.status as 429);
-    if (onDenied !== undefined && decision !== null) {
-      const own = customDenial(await onDenied(context, decision), refusal);
-      if (own !== undefined) return own;
-      noResponse(limit.warn, '(context) => context.json("slow down")');
-    }
-    return context.body(refusal.body, { headers: headersOf(refusal) });
-  }
-
+export function rateLimit(
+  ...given: [limit: Limit<Context, undefined>, options?: HonoOptions] | [options: Options]
+): MiddlewareHandler & Settlement<Context> {
+  const limit = attach<Context, undefined, HonoOptions>(hono, [withDefaults(given[0]), given[1]]);
   return limit.mark<MiddlewareHandler>(async function rateLimit(context, next) {
     // Middleware such as `bodyLimit` replaces `req.raw`, so `req` carries the charges too.
     const charges = chargesOf(context.req, context.req.raw);
     const isOutermost = charges.enter();
     const denial = await limit.evaluate(context, undefined);
-    if (denial === null) await next();
-    else context.res = await deny(context, denial);
+    try {
+      await (denial === null ? next() : deny(context, next, denial, charges, limit.warn));
+    } catch (error) {
+      // An `HTTPException` may bring a response with its own `Retry-After`.
+      const { res } = Object(error);
+      if (isOutermost && denial !== null) addHeaders(context, isResponse(res) ? joined(res.headers, charges.fields) : charges.fields);
+      throw error;
+    }
     if (!isOutermost) return;
     if (charges.hasRefunds) charges.refundByStatus(context.res.status);
     if (charges.pending !== undefined) await charges.pending;
-    for (const [name, value] of joined(context.res.headers, charges.fields)) context.header(name, value);
+    addHeaders(context, charges.fields);
   });
+}
+
+/** Sets the response to a denied request. */
+async function deny(context: Context, next: Next, denial: Denial<HonoOptions>, charges: Charges, warn: Warn): Promise<void> {
+  const { refusal, decision, onDenied } = denial;
+  const others = charges.fields.filter(([name]) => name !== "retry-after");
+  // Only `onDenied` may replace our `Retry-After`, not a middleware that ran earlier.
+  if (others.length < charges.fields.length) context.header("retry-after", undefined);
+  if (onDenied !== undefined && decision !== null) {
+    let own: unknown;
+    if ("setsStatus" in onDenied) {
+      own = await (onDenied as Responder)(context, decision, refusal.status, () => ((charges.fields = others), next()));
+      if (context.finalized && !isResponse(own)) return;
+    } else {
+      context.status(refusal.status as 429);
+      own = customDenial(await onDenied(context, decision), refusal);
+    }
+    if (isResponse(own)) return void (context.res = own);
+    noResponse(warn, '(context) => context.json("slow down")');
+  }
+  context.res = context.body(refusal.body, { status: refusal.status as 429, headers: headersOf(refusal) });
+}
+
+/** Adds headers to the response or, if there is none yet, to the one that the error handler will create. */
+function addHeaders(context: Context, fields: readonly Header[]): void {
+  if (!context.finalized) return joined(context.res.headers, fields).forEach(([name, value]) => context.header(name, value));
+  const response = withHeaders(context.res, fields);
+  // Otherwise Hono would copy the previous response's headers over ours.
+  context.res = undefined;
+  context.res = response;
 }

@@ -1,12 +1,14 @@
 import type { Context, Middleware } from "koa";
 import type { Decision } from "../decision.js";
+import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
+import type { Denial } from "./limit.js";
 import { node, refundLater, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
 import type { Settlement } from "./settle.js";
-import { noResponse } from "./warnings.js";
+import { type Warn, noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 
@@ -50,29 +52,38 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
     const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
     setHeaders(charges, context.res);
-    if (denial === null) {
+    try {
+      if (denial !== null) return await deny(context, denial, limit.warn);
       refundLater(charges, context.res);
-      return next().catch((error: unknown) => {
-        // Koa's error handler drops the headers already set, and sends those on the error instead.
-        const { fields } = charges;
-        const given = (error as KoaError | null)?.headers;
-        if (error instanceof Error) Object.assign(error, { headers: { ...Object.fromEntries(fields), ...given } });
-        throw error;
-      });
+      return await next();
+    } catch (error) {
+      if (error instanceof Error) keepHeaders(error, charges.fields, context);
+      throw error;
     }
-    const { refusal, decision, onDenied } = denial;
-    context.status = refusal.status;
-    if (onDenied !== undefined && decision !== null) {
-      await onDenied(context, decision);
-      const isWritten = context.headerSent || context.respond === false;
-      if (isWritten || context.body !== undefined || context.status !== refusal.status) return;
-      noResponse(limit.warn, '(context) => { context.body = "slow down"; }');
-    }
-    context.set("content-type", refusal.contentType);
-    context.body = refusal.body;
   });
 }
 
-interface KoaError extends Error {
-  readonly headers?: Record<string, string>;
+async function deny(context: Context, { refusal, decision, onDenied }: Denial<KoaOptions>, warn: Warn): Promise<void> {
+  context.status = refusal.status;
+  if (onDenied !== undefined && decision !== null) {
+    await onDenied(context, decision);
+    const isWritten = context.headerSent || context.respond === false;
+    if (isWritten || context.body !== undefined || context.status !== refusal.status) return;
+    noResponse(warn, '(context) => { context.body = "slow down"; }');
+  }
+  context.set("content-type", refusal.contentType);
+  context.body = refusal.body;
+}
+
+/** For the headers that we put on an error, those that it had before. An error may be thrown for many requests. */
+const originals = new WeakMap<object, object | undefined>();
+
+/** Koa's error handler drops the headers already set, and sends those on the error instead. */
+function keepHeaders(error: Error & { readonly headers?: object }, fields: readonly Header[], { res }: Context): void {
+  const own = error.headers !== undefined && originals.has(error.headers) ? originals.get(error.headers) : error.headers;
+  // `onDenied` may have set its own `Retry-After` before it threw.
+  const ours = fields.map(([name, value]) => [name, name === "retry-after" ? (res.getHeader(name) ?? value) : value]);
+  const headers = { ...Object.fromEntries(ours), ...own };
+  originals.set(headers, own);
+  Reflect.set(error, "headers", headers);
 }

@@ -14,11 +14,15 @@ export function isLimiter(limit: unknown): limit is RequestLimiter {
   return typeof limit === "object" && limit !== null && "check" in limit;
 }
 
+/** Returns the argument, or throws if it has none of the types of policies. */
+export function checkPolicies(policies: Policies): Policies {
+  if (typeof policies === "string" || (typeof policies === "object" && policies !== null)) return policies;
+  return wrongType("limit", policies, 'text such as "100/minute", a policy or a Limiter');
+}
+
 /** Creates a limiter in the configured store, or in memory. */
 export function makeLimiter(policies: Policies, options: Options): RequestLimiter {
-  if (typeof policies !== "string" && (typeof policies !== "object" || policies === null)) {
-    wrongType("limit", policies, 'text such as "100/minute", a policy or a Limiter');
-  }
+  checkPolicies(policies);
   const { store, name, lockoutMs, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
   if (store === undefined || options.enabled === false) return new Limiter(policies, { lockoutMs, maxIdentities, clock });
   if (name === undefined) misuse("name", 'name is missing: it separates limits in a store. Write name: "api"');
@@ -64,41 +68,6 @@ export function canonicalView(limiter: RequestLimiter): RequestLimiter {
   if (known === undefined) views.set(original, (known = new WeakMap()));
   if (!known.has(limiter.policies)) known.set(limiter.policies, limiter);
   return known.get(limiter.policies) as RequestLimiter;
-}
-
-/** More plans than this are probably derived from a value that keeps changing. */
-const MANY_PLANS = 1000;
-
-/** The limiters for a plan function's results. None is evicted, because that would reset its clients' counters. */
-export class Plans {
-  readonly #limiters = new Map<string, RequestLimiter>();
-  readonly #warn: Warn;
-  #count = 0;
-
-  constructor(warn: Warn) {
-    this.#warn = warn;
-  }
-
-  all(): RequestLimiter[] {
-    return [...new Set(this.#limiters.values())];
-  }
-
-  /** Returns the same limiter for equal names, lockouts and policies, however these are written. */
-  limiterOf(policies: Policies, options: Options): RequestLimiter {
-    const prefix = `${options.name ?? ""}\n${options.lockoutMs}\n`;
-    const written = prefix + (typeof policies === "string" ? policies : JSON.stringify(policies));
-    const known = this.#limiters.get(written);
-    if (known !== undefined) return known;
-    const made = makeLimiter(policies, options);
-    const canonical = prefix + String(made);
-    const limiter = this.#limiters.get(canonical) ?? made;
-    this.#limiters.set(written, limiter).set(canonical, limiter);
-    if (++this.#count > MANY_PLANS) {
-      const effect = "Each has its own counts and stays in memory. Return one of a few limits";
-      this.#warn("many_plans", `the function for the limit has returned over ${MANY_PLANS} different limits. ${effect}`);
-    }
-    return limiter;
-  }
 }
 
 /** After this many consecutive limiters that each checked a single request, they are probably created in a handler. */

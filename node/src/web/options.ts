@@ -179,8 +179,8 @@ const NAMES = [
   "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];
 
-/** Throws if an option is invalid. */
-export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platform<R, C>, warn: Warn): void {
+/** Throws if an option is invalid. A plan may inherit its store from the middleware. */
+export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platform<R, C>, warn: Warn, inheritsStore: boolean): void {
   checkOptions(options, ...NAMES, ...(platform.route ? ["perRoute"] : []));
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
   checkTypes(options, "boolean", "dryRun", "countPreflight", "enabled", "perRoute");
@@ -204,7 +204,7 @@ export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platfo
     warn("split_over_workers", "store is undefined, so each isolate counts for itself. Add its binding to Wrangler's file");
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
-  for (const option of "store" in options ? [] : OF_A_STORE) {
+  for (const option of inheritsStore || "store" in options ? [] : OF_A_STORE) {
     const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://"';
     if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }

@@ -48,4 +48,6 @@ export interface Platform<R, C> {
   translate?(options: Options<R, C>, warn: Warn): [common: Options<R, C>, own: object];
   /** Called with each decision, and the policy that it refers to. */
   decided?(taken: Taken<R, C>, policy: Policy, options: Options<R, C>): void;
+  /** Called in place of `decided` if the request's limit is `Infinity`. */
+  unlimited?(request: R, options: Options<R, C>): void;
 }

@@ -1,17 +1,21 @@
 import type { Header, Refusal } from "../http.js";
+import { runtime } from "./runtime.js";
 
 /** Returns the content headers of a denial. The body is ASCII; its length is set explicitly so that HEAD gets it too. */
 export function headersOf({ contentType, body }: Refusal): Record<string, string> {
   return { "content-type": contentType, "content-length": String(body.length) };
 }
 
+/** Not `instanceof`, because adapters replace the class. */
+export function isResponse(value: unknown): value is Response {
+  return typeof (value as Response | undefined)?.headers?.get === "function";
+}
+
 /** Returns the result of `onDenied` if it is a response. A status of 200 is replaced by that of the denial. */
-export function customDenial(result: unknown, { status }: Refusal): Response | undefined {
-  // Not `instanceof`, because adapters replace the class.
-  const response = result as Response | undefined;
-  if (typeof response?.headers?.get !== "function") return undefined;
+export function customDenial(response: unknown, { status }: Refusal): Response | undefined {
+  if (!isResponse(response)) return undefined;
   if (response.status !== 200 || continuesToRoute(response)) return response;
-  return new Response(response.body, { status, headers: response.headers });
+  return new Response(cachedBodyOf(response) ?? response.body, { status, headers: new Headers(response.headers) });
 }
 
 /** Returns whether a Next middleware response lets the request continue to a page or a route. */
@@ -38,17 +42,39 @@ export function joined(headers: Headers, fields: readonly Header[]): Header[] {
   });
 }
 
-/** Adds the headers to a response, copying it if its headers are immutable. */
+/** Returns a response with the headers added. It is a copy, because a handler may return one object to many clients. */
 export function withHeaders(response: Response, fields: readonly Header[]): Response {
+  if (fields.length === 0) return response;
   const all = joined(response.headers, fields);
   try {
-    for (const [name, value] of all) response.headers.set(name, value);
-    return response;
+    // A protocol upgrade cannot be copied, and belongs to one connection.
+    const own = response.status < 200 ? response : copyOf(response);
+    for (const [name, value] of all) own.headers.set(name, value);
+    return own;
   } catch {
-    // Responses from fetch() and Response.redirect() are immutable. A protocol upgrade cannot be copied.
-    if (response.status < 200) return response;
-    const changeable = new Response(response.body, response);
-    for (const [name, value] of all) changeable.headers.set(name, value);
-    return changeable;
+    // The upgrade's headers are immutable, or the body is already being read.
+    return response;
   }
+}
+
+/** Returns a response with its own headers, which takes over the body. */
+function copyOf(response: Response): Response {
+  const cached = cachedBodyOf(response);
+  if (cached !== undefined) return new Response(cached, { status: response.status, headers: new Headers(response.headers) });
+  // A `NextResponse` keeps its class, for the code that wraps ours.
+  if ("cookies" in response) return new (response.constructor as typeof Response)(response.body, response);
+  if (runtime !== "bun") return new Response(response.body, response);
+  // Bun derives the default content type from a string body, which reading `body` would turn into a stream.
+  const copy = response.clone() as Response;
+  response.body?.cancel().catch(() => {}); // Otherwise the original would buffer a whole stream.
+  return copy;
+}
+
+/**
+ * Returns the body as it was given to the `Response` of @hono/node-server. That server can send a constant response many
+ * times, but only until `body` is read. For any other response this returns `undefined`.
+ */
+function cachedBodyOf(response: Response): ConstructorParameters<typeof Response>[0] {
+  const symbol = Object.getOwnPropertySymbols(response).find(({ description }) => description === "cache");
+  return symbol && (response as unknown as Record<symbol, [status: number, body: string | null]>)[symbol]?.[1];
 }

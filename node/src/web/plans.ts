@@ -1,0 +1,74 @@
+// The limiters for the policies that a plan function returns.
+import { Limiter } from "../internal.js";
+import { type Policies, checkPolicies, makeLimiter } from "./limiters.js";
+import type { LimitOptions, RequestLimiter } from "./options.js";
+import { type Warn, ignored } from "./warnings.js";
+
+type Options = LimitOptions<never, never>;
+
+/** More plans than this are probably derived from a value that keeps changing. */
+const MANY_PLANS = 1000;
+
+/** Limiters by their settings and policies, both as written and in canonical form. */
+class Known extends Map<string, { readonly limiter: RequestLimiter; readonly maxIdentities: number | undefined }> {
+  /** How many different plans there are. */
+  count = 0;
+}
+
+/** The limiters for a plan function's results. None is evicted, because that would reset its clients' counters. */
+export class Plans {
+  /** The limiters in memory or at a URL. */
+  readonly #known = new Known();
+  /** The limiters in a store that is an object or a function. A store that is built per request takes them with it. */
+  readonly #byStore = new WeakMap<object, Known>();
+  readonly #warn: Warn;
+
+  constructor(warn: Warn) {
+    this.#warn = warn;
+  }
+
+  /**
+   * Returns the same limiter for equal settings and policies, however these are written. `hasOwnName` is false if the
+   * plan inherits its name from the middleware.
+   */
+  limiterOf(policies: Policies, options: Options, hasOwnName = false): RequestLimiter {
+    const { name, maxIdentities } = options;
+    const store = options.enabled === false ? undefined : options.store;
+    // A function store distinguishes limits by name only.
+    const hasSuffix = typeof store === "function" && name !== undefined && !hasOwnName;
+    const known = this.#knownIn(store);
+    const settings = JSON.stringify([hasSuffix, ...settingsOf({ ...options, store })]);
+    const written = settings + JSON.stringify(policies);
+    let found = known.get(written);
+    if (found === undefined) {
+      const canonical = String(new Limiter(checkPolicies(policies), { maxIdentities: 1 }));
+      // The suffix is part of the storage key, and Python's middleware derives the same one.
+      const named = hasSuffix ? { ...options, name: name + ` ${canonical}`.replace(/\W+/g, "-") } : options;
+      found = known.get(settings + canonical) ?? { limiter: makeLimiter(policies, named), maxIdentities };
+      known.set(written, found).set(settings + canonical, found);
+      if (++known.count > MANY_PLANS) {
+        const effect = "Each has its own counts and stays in memory. Return one of a few limits";
+        this.#warn("many_plans", `the function for the limit has returned over ${MANY_PLANS} different limits. ${effect}`);
+      }
+    }
+    if (found.maxIdentities !== maxIdentities) {
+      ignored(this.#warn, "maxIdentities", "an earlier plan with the same name and limit has set it. Give each plan a name");
+    }
+    return found.limiter;
+  }
+
+  #knownIn(store: Options["store"]): Known {
+    if (Object(store) !== store) return this.#known;
+    if (!this.#byStore.has(store as object)) this.#byStore.set(store as object, new Known());
+    return this.#byStore.get(store as object) as Known;
+  }
+}
+
+/**
+ * Returns the options for which a plan needs a limiter of its own. Limiters in a store still share their counters. In
+ * memory they would not, so only the name and the lockout separate plans there.
+ */
+function settingsOf({ name, lockoutMs, store, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs }: Options): unknown[] {
+  if (store === undefined) return [name, lockoutMs];
+  return [name, lockoutMs, typeof store === "string" && store, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs];
+}
