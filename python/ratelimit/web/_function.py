@@ -3,7 +3,7 @@
 import re
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
-from inspect import isawaitable
+from inspect import isawaitable, signature
 from typing import Any, TypeVar
 
 from ._report import report_once
@@ -12,17 +12,20 @@ T = TypeVar("T")
 
 COMMON_RESULT_TYPES = frozenset({str, bytes, int, bool, tuple, type(None)})
 """Results of these types skip `isawaitable`, which is slow."""
+OF_THE_REQUEST = ("limit", "key", "cost", "skip")
+"""These callbacks may leave out their parameter, as is usual in Flask, whose request is a global."""
 
 
 class Callback:
     """An application callback, with the name of the option it was passed as."""
 
-    __slots__ = ("_needs_thread", "function", "option")
+    __slots__ = ("_needs_thread", "_takes_arguments", "function", "option")
 
     def __init__(self, option: str, function: Callable[..., Any]) -> None:
         self.option = option
         self.function = function
         self._needs_thread = False
+        self._takes_arguments = option not in OF_THE_REQUEST or not takes_no_arguments(function)
 
     def __str__(self) -> str:
         code = getattr(self.function, "__code__", None)
@@ -31,6 +34,8 @@ class Callback:
 
     async def call(self, can_wait: bool, *given: Any) -> Any:
         """Returns the callback's result. `can_wait` is true if an event loop drives the caller, false under `run`."""
+        if not self._takes_arguments:
+            given = ()
         if self._needs_thread and can_wait:
             result = await self._call_in_thread(given)
         else:
@@ -58,6 +63,24 @@ class Callback:
         if result is not True and not isinstance(result, re.Match):
             kind = type(result).__name__
             report_once(f"wrong_result: {self} returned {kind}, which counts as True. Return True or False")
+
+
+def accepts(function: Callable[..., Any], count: int, *, follow_wrapped: bool = False) -> bool:
+    """Returns whether a function can be called with `count` positional arguments; True if it has no signature."""
+    try:
+        parameters = signature(function, follow_wrapped=follow_wrapped)
+    except (TypeError, ValueError):
+        return True
+    try:
+        parameters.bind(*[None] * count)
+    except TypeError:
+        return False
+    return True
+
+
+def takes_no_arguments(function: Callable[..., Any]) -> bool:
+    """Returns whether a function must be called without arguments, also behind a decorator that passes them on."""
+    return accepts(function, 0) and not accepts(function, 1, follow_wrapped=True)
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:

@@ -182,8 +182,8 @@ class Rule:
 
     def _complete(self, chosen: "Rule") -> "Rule":
         """Returns the selected limit with its own counters and options, inheriting the options that it leaves unset."""
-        for name in ("count_preflight", "override_defaults"):
-            if chosen.options.get(name) and not self.options.get(name):
+        for name, default in (("count_preflight", False), ("override_defaults", False), ("overridable", True)):
+            if bool(chosen.options.get(name, default)) != default == bool(self.options.get(name, default)):
                 report_once(
                     f"ignored_option: {name} has no effect on a limit that {self.limit} returns. Give it to the "
                     "RateLimit that has the function"

@@ -14,7 +14,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from .._guard import RateLimited
 from .exchange import Denial, Exchange, as_text
-from .routes import NO_ROUTE, Route, is_marked, is_view_marked
+from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view
 
 if TYPE_CHECKING:
     from fastapi import HTTPException as FrameworkException
@@ -83,19 +83,19 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
             continue
         path = prefix + str(getattr(route, "path", None) or getattr(route, "host", ""))
         apps = list(layers(getattr(route, "app", None)))
-        is_exempt = any(map(is_marked, apps))
+        exemption = exemption_of(*apps)
         # A Mount does not see the routes of an application that is wrapped in a middleware.
         if inner := next((app.routes for app in apps if isinstance(app, (Starlette, Router))), None):
             found = route_among(inner, {**scope, **child_scope}, path)
-            return found._replace(is_exempt=is_exempt or found.is_exempt)
+            return found._replace(exemption=max(exemption, found.exemption))
         view = getattr(route, "endpoint", None)
-        is_exempt = (
-            is_exempt
-            or is_view_marked(view, view if isinstance(view, type) else None, scope.get("method", "GET"))
-            or any(map(is_marked, dependencies_of(getattr(route, "dependant", None))))
+        exemption = max(
+            exemption,
+            exemption_of_view(view, view if isinstance(view, type) else None, scope.get("method", "GET")),
+            exemption_of(*dependencies_of(getattr(route, "dependant", None))),
         )
         name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
-        return Route(name, is_exempt, any(isinstance(app, StaticFiles) for app in apps))
+        return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps))
     return NO_ROUTE
 
 

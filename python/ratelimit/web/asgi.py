@@ -10,6 +10,7 @@ from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._report import report_if_dropped, report_once
 from ._request import ScopeRequest
+from ._targets import check_target
 from .exchange import FINISHED, NAME, Denial, Exchange
 from .limit import RateLimit, limit_of
 from .options import Options
@@ -138,7 +139,7 @@ class RateLimitMiddleware:
     def __init__(
         self,
         app: App,
-        limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[[Any], Any] | None" = NOT_GIVEN,
+        limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[..., Any] | None" = NOT_GIVEN,
         **options: "Unpack[Options]",
     ) -> None:
         self.app = app
@@ -150,6 +151,7 @@ class RateLimitMiddleware:
         if limit is None and not options:
             report_once(LIMIT_IS_NONE)
         try:
+            check_target("asgi", app)
             self.limit = limit_of(None if limit is NOT_GIVEN else limit, options)
         except Exception as error:
             # Starlette builds its middleware during the lifespan call. Servers take an exception there to mean that

@@ -11,6 +11,8 @@ from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpRequest, HttpResponse, HttpResponseBase
 from django.http.response import ResponseHeaders
 from django.urls import Resolver404, get_resolver
+from django.utils.decorators import method_decorator
+from django.views import View
 from django.views.static import serve
 
 from .._guard import RateLimited
@@ -18,9 +20,10 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
+from ._results import Results, results_of
 from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit, limit_of
-from .routes import NO_ROUTE, Route, is_view_marked
+from .routes import NO_ROUTE, Exemption, Route, exemption_of_view
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -60,7 +63,7 @@ class DjangoRequest(EnvironRequest):
         method = getattr(view, "actions", {}).get(self.method.lower(), self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
         limits = (
-            [getattr(throttle, "__self__", None) for throttle in throttles]
+            [getattr(throttle, "__self__", None) or getattr(throttle, "_limit", None) for throttle in throttles]
             if isinstance(throttles, (list, tuple))
             else []
         )
@@ -68,7 +71,19 @@ class DjangoRequest(EnvironRequest):
         is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
         # i18n_patterns prefixes the route with the language, which would give each language its own counter.
         name = match.route.removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
-        return Route(f"/{name}", is_replaced or is_view_marked(view, view_class, method), is_static)
+        of_throttles = Exemption.OVERRIDABLE if is_replaced else Exemption.NONE
+        return Route(f"/{name}", max(of_throttles, exemption_of_view(view, view_class, method)), is_static)
+
+
+class AnsweredRequest(RateLimited):
+    """The denial of a function that is not a view. `decision` and `key` are None if the request has no key."""
+
+    def __init__(self, denial: Denial) -> None:
+        super().__init__(denial.decision, denial.key)
+        self.denial = denial
+
+    def __str__(self) -> str:
+        return "the request has no key" if self.decision is None else super().__str__()
 
 
 class RateLimitMiddleware:
@@ -110,7 +125,7 @@ class RateLimitMiddleware:
             if hasattr(settings, "ROOT_URLCONF"):
                 _ = get_resolver().url_patterns
             self._has_views = True
-        coroutine = handle_request(request, self.limit, self.get_response, self.is_async, is_default=True)
+        coroutine = handle_request(request, self.limit, self.get_response, self.is_async)
         return coroutine if self.is_async else run(coroutine)
 
     def process_exception(self, request: HttpRequest, raised: Exception) -> Any:
@@ -123,6 +138,8 @@ class RateLimitMiddleware:
         Returns:
             The response, or None if the exception is not a denial.
         """
+        if isinstance(raised, AnsweredRequest):
+            return response_of(raised.denial)
         if not isinstance(raised, (RateLimited, RateLimitException)):
             return None
         exchange = carrier(request)[NAME]
@@ -141,19 +158,31 @@ def limit_of_settings() -> RateLimit | None:
         raise ImproperlyConfigured(f"RATELIMIT: {error}") from error
 
 
-def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
+def limit_target(limit: RateLimit, target: Any) -> Any:
     """Implements `RateLimit.django`."""
+    if isinstance(target, type) and issubclass(target, View):
+        return method_decorator(limit.django, name="dispatch")(target)
+    return limit_view(limit, cast(Any, target))
+
+
+def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
+    """Wraps a function so that each call is checked first."""
     is_async = iscoroutinefunction(view)
+    results = results_of(view)
     # In an async class-based view, `dispatch` is a sync function that returns a coroutine.
     is_dispatch = getattr(view, "__name__", "") == "dispatch"
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
         # In a class-based view, `self` precedes the request.
-        request = next(value for value in args if hasattr(value, "META"))
-        can_wait = is_async or (is_dispatch and is_of_async_class(view, args[0]))
+        request = next((value for value in (*args, *options.values()) if hasattr(value, "META")), None)
+        if request is None:
+            raise TypeError(
+                f"{results.name} has @limit.django, but was called without the request. Pass it the request"
+            )
+        can_wait = is_async or (is_dispatch and is_of_async_class(view, (*args, request)[0]))
         coroutine = handle_request(
-            cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, is_default=False
+            cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, results
         )
         return coroutine if can_wait else run(coroutine)
 
@@ -175,15 +204,17 @@ async def handle_request(
     limit: RateLimit | None,
     get_response: Callable[[HttpRequest], Any],
     can_wait: bool,
-    *,
-    is_default: bool,
+    results: Results | None = None,
 ) -> Any:
-    """Applies a limit to a request and returns the response. Without an event loop, `get_response` is sync."""
+    """Applies a limit to a request and returns the response. Without an event loop, `get_response` is sync.
+
+    `results` describes a decorated function. It is None for the middleware.
+    """
+    is_default = results is None
     held = carrier(request)
-    exchange = held.get(NAME)
-    is_outermost = exchange is None
-    if exchange is None:
-        exchange = held[NAME] = Exchange()
+    exchange = held.get(NAME) or held.setdefault(NAME, Exchange())
+    is_outermost = not exchange.has_sender
+    if is_outermost:
         exchange.has_sender = exchange.will_flush = True
         if not is_default:
             check_setting_is_used()
@@ -192,9 +223,21 @@ async def handle_request(
         if limit is not None:
             denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default)
         if denial is None:
-            response = get_response(request)
-            if not isinstance(response, HttpResponseBase) and isawaitable(response):
-                response = await response
+            try:
+                response = get_response(request)
+                if not isinstance(response, HttpResponseBase) and isawaitable(response):
+                    response = await response
+            except AnsweredRequest as raised:
+                # Without the middleware, a view responds in its place.
+                if not (is_outermost and results and results.are_responses):
+                    raise
+                response = response_of(raised.denial)
+            if results and not results.record(isinstance(response, HttpResponseBase)):
+                # A later call may have a response to add the headers to.
+                exchange.has_sender = not is_outermost
+                return response
+        elif results and results.are_responses is False:
+            raise AnsweredRequest(denial)
         else:
             response = response_of(denial)
             # Django renders a template response only if a view returns it.

@@ -1,6 +1,6 @@
 """The throttle for Django REST framework views."""
 
-from typing import Any
+from typing import Any, NoReturn
 
 from rest_framework.exceptions import PermissionDenied, Throttled
 from rest_framework.request import Request
@@ -32,6 +32,14 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
     def __init__(self, limit: RateLimit) -> None:
         self._limit = limit
         self._wait: float | None = None
+
+    def __call__(self, *wrong: NoReturn) -> "RateLimitThrottle":
+        """Creates the throttle for one request, so that `throttle_classes = [limit.drf()]` works too.
+
+        Args:
+            *wrong: Do not pass arguments. This parameter only catches the use of `limit.drf()` as a decorator.
+        """
+        return self._limit.drf(*wrong)
 
     def allow_request(self, request: Request, view: Any) -> bool:
         """Checks a request against the limit, and returns whether it is allowed.

@@ -94,7 +94,7 @@ class Exchange:
         self.has_custom_denial = False
         """Whether `on_denied` supplied the response."""
         self.has_default = False
-        """Whether an application-wide limit applies."""
+        """Whether an overridable application-wide limit applies."""
         self.denial_headers: list[HeaderPair] | None = None
         """The headers of the denial, or None if no limit denied the request."""
         self.has_sender = False

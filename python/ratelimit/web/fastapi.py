@@ -5,12 +5,13 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, cast
 
 from anyio import from_thread
-from fastapi import Depends, FastAPI
+from fastapi import FastAPI, params
 from starlette.requests import HTTPConnection
 
 from .._guard import RateLimited
 from ._report import report_once
 from ._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
+from ._targets import wrong_target
 from .asgi import AsgiRequest, Receive, Scope, Send, add_headers, respond, with_method
 from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit
@@ -61,7 +62,20 @@ async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
     return DenialResponse(with_handler(denial, exchange, connection.scope), exchange)
 
 
-def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
+class Dependency(params.Depends):
+    """A limit as a dependency. It works with or without parentheses, and with or without `Depends` around it."""
+
+    # FastAPI injects the connection only for exactly this annotation.
+    def __call__(self, connection: HTTPConnection = None) -> Any:  # type: ignore[assignment]
+        if connection is None:
+            return self
+        if not isinstance(connection, HTTPConnection):
+            raise wrong_target("fastapi", connection)
+        # Used as Depends(limit.fastapi), so FastAPI calls this for each request, in a worker thread.
+        return from_thread.run(cast(Any, self.dependency), connection)
+
+
+def dependency_of(limit: RateLimit) -> Callable[[], Any]:
     """Implements `RateLimit.fastapi`."""
     document_denials()
     # A dependency cannot tell whether it covers one route or many, but `per_route` implies many.
@@ -82,17 +96,12 @@ def dependency_maker(limit: RateLimit) -> Callable[[], Any]:
             handlers.setdefault(AnsweredRequest, rate_limited)
             raise RefusedRequest(denial, exchange) if denial.custom is None else AnsweredRequest(denial)
 
-    def make(connection: HTTPConnection = None) -> Any:  # type: ignore[assignment]  # FastAPI knows this type only.
-        if connection is None:
-            # Not cached: a limit that is attached twice counts twice.
-            return Depends(check_limit, use_cache=False)
-        # Used as Depends(limit.fastapi), so FastAPI calls this for each request, in a worker thread.
-        return from_thread.run(check_limit, connection)
-
-    for function in (check_limit, make):
+    # Not cached: a limit that is attached twice counts twice.
+    dependency = Dependency(check_limit, use_cache=False)
+    for function in (check_limit, dependency):
         vars(function)["is_rate_limit"] = True
         limit._mark(function)
-    return cast(Callable[[], Any], make)
+    return cast(Callable[[], Any], dependency)
 
 
 @functools.cache

@@ -9,16 +9,17 @@ from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, request, request_started
-from werkzeug.exceptions import TooManyRequests
+from flask.views import View
+from werkzeug.exceptions import HTTPException, TooManyRequests
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
-from ._function import run
+from ._function import is_loop_running, run
 from ._report import report_once
 from ._request import EnvironRequest
 from .exchange import NAME, NAMES, Denial, Exchange, as_text
 from .limit import RateLimit
-from .routes import NO_ROUTE, Route, is_marked, is_view_marked
+from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -26,6 +27,7 @@ R = TypeVar("R")
 wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDictionary()
 """Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
 checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
+bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 
 
 class FlaskRequest(EnvironRequest):
@@ -40,15 +42,15 @@ class FlaskRequest(EnvironRequest):
         if endpoint is None:
             return NO_ROUTE
         view = current_app.view_functions.get(endpoint)
-        is_exempt = is_view_marked(view, getattr(view, "view_class", None), self.method)
+        exemption = exemption_of_view(view, getattr(view, "view_class", None), self.method)
         # The innermost blueprint is the first.
         for name in request.blueprints if "." in endpoint else ():
             blueprint = current_app.blueprints.get(name)
             if blueprint is self.group:
                 break
-            is_exempt = is_exempt or is_marked(blueprint)
+            exemption = max(exemption, exemption_of(blueprint))
         is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
-        return Route(endpoint, is_exempt, is_static)
+        return Route(endpoint, exemption, is_static)
 
 
 class RefusedRequest(TooManyRequests):
@@ -63,10 +65,42 @@ class RefusedRequest(TooManyRequests):
         self.key = denial.key
 
 
+class AnsweredRequest(RateLimited, HTTPException):
+    """Aborts a denied request whose response is already chosen. `decision` and `key` are None if it has no key."""
+
+    def __init__(self, denial: Denial) -> None:
+        self.response = response = response_of(denial)
+        self.code = response.status_code
+        self.decision = denial.decision
+        self.key = denial.key
+        self.description = str(self)
+
+    def __str__(self) -> str:
+        return "the request has no key" if self.decision is None else super().__str__()
+
+
+def limit_target(limit: RateLimit, target: Any) -> Any:
+    """Implements `RateLimit.flask`."""
+    limit.need_plain_functions("Flask")
+    if isinstance(target, (Flask, Blueprint)):
+        limit_app(limit, target)
+    elif isinstance(target, type) and issubclass(target, View):
+        # A new list, because the old one may belong to a base class.
+        target.decorators = [*target.decorators, limit.flask]
+    else:
+        return limit_view(limit, target)
+    return target
+
+
 def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
     """Implements `RateLimit.init_app`."""
     limit.need_plain_functions("Flask")
-    app.before_request(functools.partial(check, limit, app))
+
+    def check_group() -> Response | None:
+        denial = check(limit, app)
+        return None if denial is None else response_of(denial)
+
+    app.before_request(check_group)
     for raised in (RateLimited, RateLimitException):
         if raised not in app.error_handler_spec[None][None]:
             app.register_error_handler(raised, rate_limited)
@@ -86,6 +120,8 @@ def catch_denials(app: Any) -> None:
     def dispatch_request(*context: Any) -> Any:
         try:
             return dispatch(*context)
+        except AnsweredRequest as raised:
+            return raised.response
         except (RateLimited, RateLimitException) as raised:
             return type(app).handle_user_exception(app, *context, raised)
 
@@ -93,15 +129,47 @@ def catch_denials(app: Any) -> None:
     app.dispatch_request = dispatch_request
 
 
+def bypass_error_handlers(app: Any) -> None:
+    """Sends the response of an `AnsweredRequest`, which error handlers and extensions would replace or report.
+
+    Extensions such as Flask-RESTful wrap the same two methods. This runs after setup, so it wraps theirs.
+    """
+    if app in bypassing_apps:
+        return
+
+    def bypass(handle: Callable[..., Any], finish: Callable[..., Any]) -> Callable[..., Any]:
+        def handle_exception(*arguments: Any) -> Any:
+            *context, raised = arguments
+            if not isinstance(raised, AnsweredRequest):
+                try:
+                    return handle(*arguments)
+                except AnsweredRequest as of_handler:
+                    raised = of_handler
+            return finish(*context, raised.response)
+
+        return handle_exception
+
+    app.handle_user_exception = bypass(app.handle_user_exception, lambda *arguments: arguments[-1])
+    app.handle_exception = bypass(
+        app.handle_exception, functools.partial(app.finalize_request, from_error_handler=True)
+    )
+    bypassing_apps.add(app)
+
+
 def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
-    """Implements `RateLimit.flask`."""
-    limit.need_plain_functions("Flask")
+    """Wraps a function so that each call is checked first."""
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
-        denied = check(limit)
-        return current_app.ensure_sync(view)(*args, **options) if denied is None else denied
+        if denial := check(limit):
+            # The limit may have been attached after this request started.
+            bypass_error_handlers(cast(Any, current_app)._get_current_object())
+            # Not returned: the caller may not be Flask, and would take the response for a truthy result.
+            raise AnsweredRequest(denial)
+        # In an async view, the caller awaits an async function itself.
+        return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
 
+    request_started.connect(bypass_error_handlers)
     limit._mark(limited)
     for function in layers(view):
         wrappers[function] = weakref.ref(limited)
@@ -127,13 +195,12 @@ def layers(view: Any) -> Iterator[Any]:
         view = getattr(view, "__wrapped__", None)
 
 
-def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Response | None:
-    """Checks the current request against the limit of a view or `group`. Returns the response if it is denied."""
+def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Denial | None:
+    """Checks the current request against the limit of a view or `group`. Returns the denial, if any."""
     exchange, flask_request = current(group)
-    if limit._override_defaults and group is not None and flask_request.route().is_exempt:
+    if limit._override_defaults and group is not None and limit._is_waived(flask_request):
         return None
-    denial = run(limit.decide(flask_request, exchange, group is not None))
-    return None if denial is None else response_of(denial)
+    return run(limit.decide(flask_request, exchange, group is not None))
 
 
 def rate_limited(raised: Exception) -> Response:

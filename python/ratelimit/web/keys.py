@@ -157,7 +157,7 @@ class ByFunction(KeySource):
 
     is_awaited = True
 
-    def __init__(self, function: Callable[[Any], Any]) -> None:
+    def __init__(self, function: Callable[..., Any]) -> None:
         if not callable(function):
             raise TypeError(f"key is {type(function).__name__}, must be by_ip, by_header(name), a function or a list")
         self.is_async = is_async(function)
@@ -170,12 +170,17 @@ class ByFunction(KeySource):
         return self._function.call(request.can_wait, request.given())
 
 
-def by(function: Callable[[Any], Key | Awaitable[Key | None] | None]) -> KeySource:
+FoundKey: TypeAlias = Key | None
+
+
+def by(
+    function: Callable[[Any], FoundKey | Awaitable[FoundKey]] | Callable[[], FoundKey | Awaitable[FoundKey]],
+) -> KeySource:
     """Limits by the key that a function derives from the request.
 
     Args:
-        function: Receives the framework's request and returns a str, int, bytes or a tuple of these. If it returns
-            None, `on_missing_key` applies. It may be async under an async server.
+        function: Receives the framework's request, unless it has no parameters, and returns a str, int, bytes, UUID or
+            a tuple of these. If it returns None, `on_missing_key` applies. It may be async under an async server.
 
     Returns:
         A value for the `key` option of `RateLimit`.
@@ -210,7 +215,8 @@ class ByAll(KeySource):
         return tuple(parts)
 
 
-AnyKey: TypeAlias = KeySource | Callable[[Any], Any] | Sequence[KeySource | Callable[[Any], Any]]
+OneKey: TypeAlias = KeySource | Callable[[Any], Any] | Callable[[], Any]
+AnyKey: TypeAlias = OneKey | Sequence[OneKey]
 """What `key=` takes: `by_ip`, `by_header(name)`, `by(function)`, a function, or a list of these."""
 
 

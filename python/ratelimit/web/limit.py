@@ -1,7 +1,7 @@
 """`RateLimit`: a limit for HTTP requests, and the methods that attach it to each framework."""
 
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, overload
 
 from .._limiter import Limiter
 from .._shared import SharedLimiter
@@ -12,9 +12,10 @@ from ._limiters import Limiters, Policies, has_async_client
 from ._report import report_once
 from ._request import Request
 from ._rule import Rule
+from ._targets import check_target, wrong_target
 from .exchange import Denial, Exchange, close_charges
 from .options import Options, check_options
-from .routes import MARK, Marks
+from .routes import MARK, Exemption, Marks
 
 if TYPE_CHECKING:
     from flask import Blueprint, Flask
@@ -26,8 +27,11 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 R = TypeVar("R")
+FlaskTarget = TypeVar("FlaskTarget", bound="type[Any] | Flask | Blueprint")
+ViewClass = TypeVar("ViewClass", bound=type[Any])
 
 Choice: TypeAlias = "Policies | Limiter | SharedLimiter | RateLimit | None"
+Plans: TypeAlias = "Callable[[Any], Choice | Awaitable[Choice]] | Callable[[], Choice | Awaitable[Choice]]"
 
 NOT_REPLACED = (
     "ignored_option: override_defaults has no effect, because the default limit cannot see this limit. Attach it "
@@ -42,7 +46,7 @@ class RateLimit:
     """A rate limit for HTTP requests. Create it once at startup, and attach it to an application or to routes.
 
     All routes that use the same `RateLimit` share its counters. Callbacks receive the framework's request, and may be
-    async under an async server.
+    async under an async server. Those for the limit, `key`, `cost` and `skip` may also take no arguments.
 
     Without a `store`, each worker process has its own counters. With one, the limit fails open by default; set
     `on_store_error="local"` in production so that it still applies during an outage.
@@ -79,6 +83,8 @@ class RateLimit:
             False.
         override_defaults (bool): On a route, whether this limit replaces the application-wide limits. Defaults to
             False.
+        overridable (bool): Whether a route's `override_defaults` replaces this limit. `@exempt` always does. Defaults
+            to True.
         store (str | Cluster | RedisThrough | Callable): The store that shares the counters between processes: a URL
             such as `"redis://cache:6379"`, or any other store that `ratelimit.shared` accepts. It requires `name`. By
             default counters are in process.
@@ -104,13 +110,14 @@ class RateLimit:
 
     def __init__(
         self,
-        limit: "Policies | Limiter | SharedLimiter | Callable[[Any], Choice | Awaitable[Choice]]",
+        limit: "Policies | Limiter | SharedLimiter | Plans",
         **options: "Unpack[Options]",
     ) -> None:
         check_options(options)
         self.enabled = options.get("enabled", True)
         """Whether the limit is active. It can be changed at runtime."""
         self._override_defaults = options.get("override_defaults", False)
+        self._waived_by = Exemption.OVERRIDABLE if options.get("overridable", True) else Exemption.ALL
         limiters = Limiters(options)
         if isinstance(limit, (Limiter, SharedLimiter)):
             if limiters.options:
@@ -178,6 +185,9 @@ class RateLimit:
 
         Returns:
             The wrapped application, which must be served in place of `app`.
+
+        Raises:
+            TypeError: `app` is not an ASGI application.
         """
         from .asgi import RateLimitMiddleware
 
@@ -193,7 +203,8 @@ class RateLimit:
             The wrapped application, which must be served in place of `app`.
 
         Raises:
-            TypeError: The limit has an async callback or store, or uses `per_route` or `override_defaults`.
+            TypeError: `app` is not a WSGI application, or the limit has an async callback or store, or uses `per_route`
+                or `override_defaults`.
         """
         from .wsgi import WsgiMiddleware
 
@@ -206,22 +217,29 @@ class RateLimit:
         Also add `RateLimitMiddleware`, with or without a limit of its own: it sends the rate limit headers and applies
         `refund_if`. The OpenAPI schema lists status 429 for the route.
         """
-        from .fastapi import dependency_maker
+        from .fastapi import dependency_of
 
-        return dependency_maker(self)
+        return dependency_of(self)
 
-    def flask(self, view: Callable[P, R]) -> Callable[P, R]:
-        """Limits one Flask view. Put `@limit.flask` below the route decorator.
+    @overload
+    def flask(self, view: FlaskTarget) -> FlaskTarget: ...  # type: ignore[overload-overlap]
+    @overload
+    def flask(self, view: Callable[P, R]) -> Callable[P, R]: ...
+    def flask(self, view: Any) -> Any:
+        """Limits one Flask view, or a function that views call. Put `@limit.flask` below the route decorator.
+
+        A denial is raised as a `RateLimited`, which becomes the 429 response unless the application catches it.
 
         Args:
-            view: The view function.
+            view: A function or a `View` class. For an application or a blueprint, this is the same as `init_app`.
 
         Raises:
-            TypeError: The limit has an async callback or store.
+            TypeError: `view` is none of these, or the limit has an async callback or store.
         """
-        from .flask import limit_view
+        check_target("flask", view)
+        from .flask import limit_target
 
-        return limit_view(self, view)
+        return limit_target(self, view)
 
     def init_app(self, app: "Flask | Blueprint") -> None:
         """Limits every request to a Flask application or blueprint.
@@ -232,24 +250,42 @@ class RateLimit:
             app: The application or blueprint.
 
         Raises:
-            TypeError: The limit has an async callback or store.
+            TypeError: `app` is neither, or the limit has an async callback or store.
         """
+        check_target("init_app", app)
         from .flask import limit_app
 
         limit_app(self, app)
 
-    def django(self, view: Callable[P, R]) -> Callable[P, R]:
+    @overload
+    def django(self, view: ViewClass) -> ViewClass: ...
+    @overload
+    def django(self, view: Callable[P, R]) -> Callable[P, R]: ...
+    def django(self, view: Any) -> Any:
         """Limits one Django view: `@limit.django`, or `limit.django(view)` in `urlpatterns`.
 
+        A denied view returns its 429. A function that has returned anything but a response, or is annotated to return
+        `bool`, is not a view: a warning is logged, and its denials are raised as `RateLimited`.
+
         Args:
-            view: The view function, sync or async.
+            view: The view function, sync or async, or a `View` class.
+
+        Raises:
+            TypeError: `view` is neither.
         """
-        from .django import limit_view
+        check_target("django", view)
+        from .django import limit_target
 
-        return limit_view(self, view)
+        return limit_target(self, view)
 
-    def drf(self) -> "RateLimitThrottle":
-        """Creates a Django REST framework throttle. List it without calling it: `throttle_classes = [limit.drf]`."""
+    def drf(self, *wrong: NoReturn) -> "RateLimitThrottle":
+        """Creates a Django REST framework throttle. List it without calling it: `throttle_classes = [limit.drf]`.
+
+        Args:
+            *wrong: Do not pass arguments. This parameter only catches the use of `limit.drf` as a decorator.
+        """
+        if wrong:
+            raise wrong_target("drf", wrong[0])
         from .drf import RateLimitThrottle
 
         return RateLimitThrottle(self)
@@ -288,12 +324,17 @@ class RateLimit:
             if exchange.has_default and self._is_replacing:
                 report_once(NOT_REPLACED)
         elif is_default:
-            if Marks.exist and request.route().is_exempt:
+            if Marks.exist and self._is_waived(request):
                 return rule.bypass(exchange)
-            exchange.has_default = True
+            if self._waived_by is Exemption.OVERRIDABLE:
+                exchange.has_default = True
         if rule.per_route and request.route().is_static:
             return rule.bypass(exchange)
         return rule.decide(request, exchange, (self,))
+
+    def _is_waived(self, request: Request) -> bool:
+        """Returns whether the request's route is exempt from this limit as a default."""
+        return request.route().exemption >= self._waived_by
 
     @property
     def _is_replacing(self) -> bool:
@@ -307,7 +348,7 @@ class RateLimit:
 
 
 def limit_of(
-    limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[[Any], Any] | None", options: Options
+    limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[..., Any] | None", options: Options
 ) -> RateLimit | None:
     """Converts a middleware's arguments to a `RateLimit`, or to None if it has no limit."""
     if isinstance(limit, RateLimit) or limit is None:

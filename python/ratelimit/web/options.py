@@ -19,7 +19,7 @@ class Options(TypedDict, total=False):
 
     key: AnyKey
     """Who is limited: `by_ip` (the default), `by_header(name)`, a function of the request, or a list of these."""
-    cost: int | Callable[[Any], int | Awaitable[int]]
+    cost: int | Callable[[Any], int | Awaitable[int]] | Callable[[], int | Awaitable[int]]
     """The permits per request, or a function of the request that returns them (0 is free). Defaults to 1."""
     name: str | None
     """The limit's name in the response headers and in a store. Defaults to `"default"`; `store` requires one."""
@@ -27,7 +27,7 @@ class Options(TypedDict, total=False):
     """One name per policy for the response headers, instead of `name`."""
     refund_if: RefundIf | None
     """Which responses are refunded: a function of the status, or statuses such as `range(200, 400)`."""
-    skip: Callable[[Any], bool | Awaitable[bool]] | None
+    skip: Callable[[Any], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]] | None
     """A function of the request that returns True to bypass the limit."""
     on_denied: Callable[[Any, Decision], Any] | None
     """A function of the request and the decision that returns a custom response or body (str, bytes, dict or list), or
@@ -57,6 +57,8 @@ class Options(TypedDict, total=False):
     """Whether each route has separate counters. Static files are then not counted. Defaults to False."""
     override_defaults: bool
     """On a route, whether this limit replaces the application-wide limits. Defaults to False."""
+    overridable: bool
+    """Whether a route's `override_defaults` replaces this limit. `@exempt` always does. Defaults to True."""
     store: str | Cluster | RedisThrough | Callable[[str, int, int], Any] | None
     """The store that shares the counters between processes: a URL such as `"redis://cache:6379"`, or any other store
     that `ratelimit.shared` accepts. It requires `name`. By default counters are in process.
@@ -98,6 +100,7 @@ def check_types(options: Mapping[str, Any]) -> None:
         "enabled": switch,
         "per_route": switch,
         "override_defaults": switch,
+        "overridable": switch,
     }
     for name, (is_right, rule) in rules.items():
         if name in options and not is_right(options[name]):

@@ -2,6 +2,7 @@
 
 import inspect
 import sys
+from enum import IntEnum
 from typing import Any, ClassVar, NamedTuple, TypeVar
 
 T = TypeVar("T")
@@ -19,12 +20,22 @@ class Marks:
     exist: ClassVar[bool] = False
 
 
+class Exemption(IntEnum):
+    """Which default limits do not apply to a route. Of several marks, the highest counts."""
+
+    NONE = 0
+    OVERRIDABLE = 1
+    """The route has a limit with `override_defaults`."""
+    ALL = 2
+    """The route has `@exempt`."""
+
+
 class Route(NamedTuple):
     """The route of a request."""
 
     name: str
     """Identical in all processes, and independent of the values of path parameters."""
-    is_exempt: bool = False
+    exemption: Exemption = Exemption.NONE
     is_static: bool = False
 
 
@@ -62,17 +73,21 @@ def exempt(view: T) -> T:
     return view
 
 
-def is_marked(view: Any) -> bool:
-    """Returns whether a view is exempt. Subclasses do not inherit the mark, or they would silently lose their limit."""
-    mark = getattr(view, "__dict__", {}).get(MARK)
-    return mark is not None and (mark is True or bool(mark._is_replacing))
+def exemption_of(*views: Any) -> Exemption:
+    """Returns the highest exemption among objects. Subclasses do not inherit one, or they would lose their limit."""
+    found = Exemption.NONE
+    for view in views:
+        mark = getattr(view, "__dict__", {}).get(MARK)
+        if mark is True:
+            return Exemption.ALL
+        if mark is not None and mark._is_replacing:
+            found = Exemption.OVERRIDABLE
+    return found
 
 
-def is_view_marked(view: Any, view_class: Any, method: str) -> bool:
-    """Returns whether a view, its class, or the class's handler for the HTTP method is exempt."""
-    if is_marked(view):
-        return True
+def exemption_of_view(view: Any, view_class: Any, method: str) -> Exemption:
+    """Returns the exemption of a view, its class, or the class's handler for the HTTP method."""
     if view_class is None:
-        return False
+        return exemption_of(view)
     name = "get" if method == "HEAD" and not hasattr(view_class, "head") else method.lower()
-    return is_marked(view_class) or is_marked(getattr(view_class, name, None))
+    return exemption_of(view, view_class, getattr(view_class, name, None))

@@ -9,6 +9,7 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_if_dropped
 from ._request import EnvironRequest
+from ._targets import check_target
 from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit
 
@@ -26,6 +27,7 @@ class WsgiMiddleware:
     """
 
     def __init__(self, app: App, limit: RateLimit) -> None:
+        check_target("wsgi", app)
         limit.need_plain_functions("WSGI")
         for name in ("per_route", "override_defaults"):
             if limit._rule.options.get(name):

@@ -119,6 +119,20 @@ def test_a_limit_that_refuses_nothing_replaces_nothing(make: Any, options: Any) 
     assert passed(make(hourly(2), hourly(5, override_defaults=True, **options)), "/a/own") == 2
 
 
+def test_a_limit_that_is_not_overridable_yields_only_to_exempt(make: Any, caplog: Any) -> None:
+    app = make(hourly(7, overridable=False), hourly(5, override_defaults=True))
+    with warns(caplog):
+        assert [passed(app, url) for url in ("/a/free", "/a/own", "/a/items/1", "/b/free")] == [ALL, 5, 2, ALL]
+
+
+def test_overridable_belongs_to_the_limit_that_is_attached(caplog: Any) -> None:
+    with pytest.raises(TypeError, match="overridable is 'no', must be True or False"):
+        hourly(2, overridable="no")
+    plan = hourly(2, overridable=False)
+    with warns(caplog, "ignored_option"):
+        assert passed(RateLimit(lambda _: plan).asgi(Response())) == 2
+
+
 def test_an_exempt_route_keeps_its_own_limit() -> None:
     own = [Middleware(RateLimitMiddleware, limit=hourly(5))]
     assert passed(hourly(2).asgi(Starlette(routes=[Route("/", exempt(lambda _: Response()), middleware=own)]))) == 5

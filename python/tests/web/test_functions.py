@@ -1,13 +1,14 @@
 """Each function that users give works, or fails the request, or warns once: async, raising, or with odd results."""
 
 import asyncio
+import functools
 from typing import Any
 
 import pytest
 from fastapi import Body, FastAPI, HTTPException, Response
 from interfaces import INTERFACES, Request, call, passed, warns
 
-from ratelimit import Policy
+from ratelimit import Limiter, Policy
 from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
 
 TWO = "sliding 2/hour"
@@ -109,6 +110,18 @@ def test_a_plan_that_is_made_for_each_request_is_reported(caplog: Any) -> None:
 def test_wrong_options_beside_a_plan_function_are_reported_at_the_start(caplog: Any) -> None:
     with warns(caplog, "wrong_option"):
         RateLimit(lambda _: TWO, fields="old")
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_functions_may_leave_out_the_request(interface: str) -> None:
+    def user() -> str:
+        return "ada"
+
+    decorated = functools.wraps(user)(lambda *given: user(*given))
+    limiter = Limiter("sliding 9/hour")
+    key = [user, decorated, lambda request=None: str(request is None)]
+    INTERFACES[interface]([RateLimit(lambda: limiter, key=key, cost=lambda: 2, skip=lambda: False)], Request())
+    assert limiter.remaining(("ada", "ada", "False")) == 7
 
 
 def test_a_handler_may_refund_its_request() -> None:

@@ -293,7 +293,7 @@ def hello(_: Any) -> HttpResponse:
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
 def test_the_views_of_django(load: Load, server: str) -> None:
     page, migrating = load(WEB), load(MIGRATING)
-    api = type("Api", (APIView,), page.inline("throttle_classes", "dict({})") | {"post": staticmethod(hello)})
+    api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
     views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), migrating["view"], hello]
     views += [migrating.with_option(option).django(hello) for option in ("skip=lambda", "key=by_header")]
     urls = [path(str(number), view) for number, view in enumerate(views)]
