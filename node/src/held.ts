@@ -64,7 +64,8 @@ export function hold(decisions: Decisions, parts: readonly PackedPart[], isAsync
   function settle(limiter: unknown, cost: number): number | Promise<number> {
     const chosen = parts.filter(({ counts }) => counts.limiter === limiter);
     if (chosen.length === 0) malformed("limiter", limiter, "the limiter object of one of the parts");
-    if (!Number.isInteger(cost) || cost < 0 || cost >= 2 ** 32) malformed("cost", cost, "from 0 to 4294967295");
+    if (!Number.isInteger(cost)) malformed("cost", cost, "an integer from 0 to 4294967295");
+    if (cost < 0 || cost >= 2 ** 32) malformed("cost", cost, "from 0 to 4294967295");
     return close(chosen, cost);
   }
 

@@ -62,7 +62,7 @@ for (const [build, { Limiter, ManualClock, checkAll, consumeAll, shared }] of bu
       const held = await checkAll([[tokens, "ada", 4000]]);
       const fails = tokens instanceof Limiter ? assert.throws : assert.rejects;
       for (const cost of [-1, 1.5, NaN, 2 ** 32, undefined, null]) {
-        const message = `cost is ${cost}, must be from 0 to 4294967295`;
+        const message = `cost is ${cost}, must be ${Number.isInteger(cost) ? "" : "an integer "}from 0 to 4294967295`;
         await fails(() => held.settle(tokens, cost), { code: "malformed", number: 8, field: "cost", message });
       }
       for (const other of [new Limiter(BUCKET), tokens.withLimits(SLIDING), "ada", undefined]) {
