@@ -3,12 +3,14 @@ import { Application, Converter, ReflectionKind as Kind } from "typedoc";
 import manifest from "../node/package.json" with { type: "json" };
 
 // "./wasm" has the same types as the main entry.
-const frameworks = Object.keys(manifest.exports).filter((entry) => ![".", "./wasm", "./package.json"].includes(entry));
+const sources = Object.entries(manifest.exports)
+  .filter(([entry]) => ![".", "./wasm", "./package.json"].includes(entry))
+  .map(([, conditions]) => conditions.import.types.replace(/^.*\/esm\/(.*)\.d\.ts$/, "../node/src/$1.ts"));
 
 /** Names each module by its import path. */
 function importPaths(app) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const module of project.children) module.name = module.name.replace(/^(index|web)/, manifest.name);
+    for (const module of project.children) module.name = module.name.replace(/^(index|web|metrics)/, manifest.name);
   });
 }
 
@@ -30,7 +32,7 @@ function requireDescriptions(app) {
 }
 
 export default {
-  entryPoints: ["../node/src/index.ts", ...frameworks.map((entry) => `../node/src/web/${entry}.ts`)],
+  entryPoints: ["../node/src/index.ts", ...sources],
   tsconfig: "tsconfig.json",
   plugin: ["typedoc-plugin-markdown", "typedoc-plugin-missing-exports", importPaths, requireDescriptions],
   // The package's own compiler checks the types.

@@ -1,4 +1,5 @@
 // The FFI boundary between this package and its Rust code, for both the native addon and WebAssembly.
+import type { ClusterStatus } from "./cluster.js";
 import type { Engine as Generated } from "./generated/bindings.js";
 
 type CamelCased<Name> = Name extends `${infer Head}_${infer Rest}` ? `${Head}${Capitalize<CamelCased<Rest>>}` : Name;
@@ -29,6 +30,7 @@ export interface Native {
   inCluster(policies: Float64Array, options: Uint8Array, membership: object): number;
   join(addresses: readonly string[], options: Uint8Array, maxIdentities: number | undefined): object;
   leave(membership: object, deadlineMs: number): number;
+  clusterStatus(limiter: number): ClusterStatus | null;
   share(limiter: number): number;
   openShared(handle: number): number;
   /** Subscribes to events from other threads. */

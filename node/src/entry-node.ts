@@ -30,6 +30,7 @@ try {
   platform.advice =
     `which was not found (${why}). Install ratelimit-rs with its optional dependencies, and keep it out of bundles: ` +
     '--external:ratelimit-rs in esbuild, externals in webpack, serverExternalPackages: ["ratelimit-rs"] in Next. ' +
-    "Or bundle it, with esbuild by --loader:.node=copy --conditions=ratelimit-addon, or copy ratelimit.node beside the bundle";
+    "Or bundle it, with esbuild by --loader:.node=copy --conditions=ratelimit-addon, or copy ratelimit.node beside the bundle" +
+    ", or run ratelimit-rs-copy on the build's directory, as for SvelteKit";
   useWasm(module);
 }

@@ -24,8 +24,9 @@ export function addonPackages(): string[] {
  */
 export function loadersFromBundle(): (() => unknown)[] {
   const from = (file: string) => process.getBuiltinModule("module").createRequire(file);
-  // A bundle that is an ES module has no __filename.
-  return [() => from(__filename), () => from(process.argv[1] as string)].flatMap((beside) => [
+  const main = process.argv[1] as string;
+  // A bundle that is an ES module has no __filename. After `node build`, `main` is a directory until it is resolved.
+  return [() => from(__filename), () => from(main), () => from(from(main).resolve(main))].flatMap((beside) => [
     () => beside()("./ratelimit.node"),
     ...addonPackages().map((name) => () => from(beside().resolve("ratelimit-rs"))(name)),
   ]);

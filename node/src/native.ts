@@ -4,11 +4,11 @@ import { type Hot, type Native, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
 import { trustRootsOfNode } from "./roots.js";
 
-type WithEngine = "inFile" | "inCluster" | "leave" | "share" | "openShared";
+type WithEngine = "inFile" | "inCluster" | "leave" | "clusterStatus" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
 export type Addon = {
-  [Name in WithEngine]: (engine: object, ...values: Parameters<Native[Name]>) => number;
+  [Name in WithEngine]: (engine: object, ...values: Parameters<Native[Name]>) => ReturnType<Native[Name]>;
 } & {
   VERSION: string;
   Engine: new () => object;
@@ -43,6 +43,7 @@ export function useAddon(addon: Addon): void {
     inFile: guard(addon.inFile.bind(addon, engine)),
     inCluster: guard(addon.inCluster.bind(addon, engine)),
     leave: guard(addon.leave.bind(addon, engine)),
+    clusterStatus: guard((limiter: number) => addon.clusterStatus(engine, limiter)),
     share: guard(addon.share.bind(addon, engine)),
     openShared: guard(addon.openShared.bind(addon, engine)),
     join: guard(addon.join),

@@ -1,7 +1,8 @@
 import { callAsync, poll } from "./calls.js";
+import type { ClusterStatus } from "./cluster.js";
 import type { Counts } from "./counts.js";
 import type { Decision } from "./decision.js";
-import { engine, hot } from "./engine.js";
+import { engine, hot, platform } from "./engine.js";
 import { integer } from "./error.js";
 import type { KeyLike } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
@@ -79,6 +80,18 @@ export class StoredLimiter implements SharedLimiter {
 
   stats(): Stats {
     return this.#counts.stats();
+  }
+
+  /** For metrics. A store behind a network has no cap, and is not queried. */
+  async keyCounts(): Promise<{ size?: number; maxIdentities?: number }> {
+    const maxIdentities = engine.maxIdentities(this.#counts.number);
+    if (maxIdentities === Infinity) return {};
+    return { size: await callAsync(this.#counts, () => poll(engine.size(this.#counts.number))), maxIdentities };
+  }
+
+  /** For metrics. Returns `undefined` unless the store is a cluster. */
+  clusterStatus(): ClusterStatus | undefined {
+    return platform.native?.clusterStatus(this.#counts.number) ?? undefined;
   }
 
   toString(): string {

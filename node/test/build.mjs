@@ -75,9 +75,23 @@ async function middlewares(format) {
   });
 }
 
-async function command() {
+/** Builds the metrics exporters. They use the program's own engine, through the middlewares' `internal`. */
+function exporters(format) {
+  const extension = format === "esm" ? ".mjs" : ".cjs";
+  const internal = {
+    name: "internal",
+    setup: (build) => build.onResolve({ filter: /\/internal\.js$/ }, () => ({ path: `../web/internal${extension}`, external: true })),
+  };
+  return build({
+    entryPoints: ["prometheus", "opentelemetry"].map((name) => join(node, "src/metrics", `${name}.ts`)),
+    outdir: join(dist, "metrics"), outExtension: { ".js": extension }, packages: "external", plugins: [internal], define,
+    bundle: true, format, target: "es2022", platform: "neutral", charset: "utf8", logLevel: "warning",
+  });
+}
+
+async function command(name) {
   await build({
-    entryPoints: [join(node, "src/entry-command.ts")], outfile: join(dist, "command.mjs"), define,
+    entryPoints: [join(node, `src/entry-${name}.ts`)], outfile: join(dist, `${name}.mjs`), define,
     bundle: true, format: "esm", target: "es2022", platform: "node", charset: "utf8", logLevel: "warning",
   });
 }
@@ -130,7 +144,7 @@ function types() {
   // The compiler looks for the types of frameworks in the folders above the sources.
   const modules = join(node, "node_modules");
   if (!existsSync(modules)) symlinkSync(join(test, "node_modules"), modules, "junction");
-  for (const project of [node, join(node, "src/web")]) {
+  for (const project of [node, join(node, "src/web"), join(node, "src/metrics")]) {
     run(process.execPath, [join(test, "node_modules/typescript/bin/tsc"), "--pretty", "false", "--project", project]);
   }
   // Both module systems have the same declarations. The package.json beside them says which system it is.
@@ -146,5 +160,5 @@ for (const file of ["bindings.js", "bindings.d.ts"]) cpSync(join(target, "wasm",
 types();
 addonFiles();
 await code();
-for (const format of ["esm", "cjs"]) await middlewares(format);
-await command();
+for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format)]);
+for (const name of ["command", "copy"]) await command(name);

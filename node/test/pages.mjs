@@ -21,10 +21,14 @@ export function programOf(blocks) {
 
 function kindOf(code) {
   if (code.includes('"cloudflare:workers"')) return "worker";
-  return /"ratelimit-rs\/(?!wasm)/.test(code) ? "web" : "plain";
+  if (/"\$app\/|"h3"/.test(code)) return "framework";
+  return /"ratelimit-rs\/(?!wasm|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
 }
 
-/** Returns name and text of the pages of a kind: `plain` needs only this package, `web` a framework, `worker` workerd. */
+/**
+ * Returns name and text of the pages of a kind: `plain` needs no framework, `web` has middleware, `framework` needs a
+ * build with SvelteKit or Nitro, and `worker` needs workerd.
+ */
 export function pagesOf(kind) {
   return execFileSync("git", git, { cwd: root, encoding: "utf8" })
     .split("\0")

@@ -1,7 +1,8 @@
-// Runs the JavaScript of the pages without frameworks. Each page is one program in a project that has only this package.
+// Runs the JavaScript of the pages without frameworks. Each page is one program in a project with this package and the
+// libraries that it integrates with.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { blocksOf, pagesOf, programOf } from "./pages.mjs";
@@ -34,7 +35,8 @@ const folder = join(modules, ".pages");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-const { node } = await project({});
+const { node, folder: installed } = await project({});
+for (const name of ["prom-client", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", text);
 
 test("the JavaScript of every page runs", async () => {

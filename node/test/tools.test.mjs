@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { build as esbuild } from "esbuild";
 import { execFile } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import webpack from "webpack";
-import { modules, project } from "./project.mjs";
+import { archives, modules, project } from "./project.mjs";
 import { startRedis } from "./redis.mjs";
 import { packed } from "./stage.mjs";
 
@@ -100,6 +100,10 @@ for (const [name, bundle] of Object.entries({
     await withWebpack("address.mjs")(path);
     cpSync(join(packed, "addon-here/ratelimit.node"), join(path, "ratelimit.node"));
   },
+  "esbuild with the output of ratelimit-rs-copy": async (path) => {
+    await withEsbuild("address.mjs")(path);
+    await node("node_modules/.bin/ratelimit-rs-copy", path);
+  },
   "esbuild with redisThrough": withEsbuild("client.mjs"),
 })) {
   test(`a bundle of ${name} counts in Redis`, async (context) => {
@@ -117,6 +121,24 @@ for (const [name, bundle] of Object.entries({ esbuild: withEsbuild("address.mjs"
     });
   });
 }
+
+test("ratelimit-rs-copy finds the published addon, and a bundle finds it when it is started by its directory", async (context) => {
+  const published = await project({}, [archives.package, archives.addon]);
+  const path = mkdtempSync(join(tmpdir(), "ratelimit-deployed-"));
+  context.after(() => rmSync(path, { recursive: true }));
+  await withEsbuild("address.mjs", { format: "esm", outfile: join(path, "index.js") })(path);
+  writeFileSync(join(path, "package.json"), '{ "type": "module" }');
+  await published.node("node_modules/.bin/ratelimit-rs-copy", path);
+  assert.deepEqual({ ...(await node(path, "directory")) }, { stdout: "200\n", stderr: "" });
+});
+
+test("ratelimit-rs-copy says what is wrong", async () => {
+  const withoutAddon = await project({}, [archives.package]);
+  for (const [run, args, stderr] of [
+    [node, [], /give one directory/], [node, ["missing"], /"missing", must be a directory/], [node, ["."], /the project itself/],
+    [withoutAddon.node, ["node_modules"], /no native addon is installed/],
+  ]) await assert.rejects(run("node_modules/.bin/ratelimit-rs-copy", ...args), { code: 2, stderr });
+});
 
 test("jest runs several files in one process, with real and fake timers, and ends", async () => {
   const flags = ["--runInBand", "--json", "--testTimeout=20000", `--cacheDirectory=${join(folder, "cache")}`];
