@@ -28,15 +28,26 @@ pub struct Status {
     pub missing: Vec<String>,
 }
 
+impl From<ClusterStatus> for Status {
+    fn from(ClusterStatus { leader, is_leader, connected, missing, .. }: ClusterStatus) -> Status {
+        Status { leader, is_leader, connected, missing }
+    }
+}
+
 #[napi]
 impl Membership {
     /// Returns the leader and the connected and missing members.
     #[napi(catch_unwind)]
     #[must_use]
     pub fn status(&self) -> Status {
-        let ClusterStatus { leader, is_leader, connected, missing, .. } = self.cluster.status();
-        Status { leader, is_leader, connected, missing }
+        self.cluster.status().into()
     }
+}
+
+/// Returns the status of a limiter's cluster, or `None` for another store. A `cluster://` URL has no `Membership`.
+#[napi(catch_unwind)]
+pub fn cluster_status(engine: &Engine, limiter: u32) -> Result<Option<Status>> {
+    Ok(engine.handle(limiter)?.cluster_status().map(Status::from))
 }
 
 /// Joins a cluster. The options are a packed list of names and values.
