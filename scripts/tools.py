@@ -36,7 +36,7 @@ def with_libraries(probe: str, apt: str, brew: str = "") -> Tool:
 # Maven's plugins and the libraries of pom.xml. So the tests need no other registry.
 JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java junit5 libtomcat10-embed-java
     libtomcat10-java libsurefire-java libmaven-compiler-plugin-java libmaven-resources-plugin-java
-    libmaven-jar-plugin-java libmaven-install-plugin-java"""
+    libmaven-jar-plugin-java libmaven-install-plugin-java libjackson2-databind-java"""
 DEBIAN_RUST = "rustc-web cargo-web rust-web-src lld-19"
 NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(a * 1000 + +b < 20019 ? 1 : 0)'"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
