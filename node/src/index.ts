@@ -3,6 +3,7 @@ export { ManualClock, type Clock } from "./clock.js";
 export { Cluster, type ClusterOptions, type ClusterStatus } from "./cluster.js";
 export type { Decision, Kind } from "./decision.js";
 export type { Details } from "./error.js";
+export type { Held } from "./held.js";
 export type { Key, KeyLike } from "./key.js";
 export { Limiter, Limiter as default } from "./limiter.js";
 export {

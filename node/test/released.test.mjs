@@ -15,6 +15,7 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
 
 for (const [name, ...flags] of [
   ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
+  ["held", "--types", ""],
 ]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);
