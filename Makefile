@@ -112,7 +112,7 @@ test-ruby: ## Ruby over the C library
 test-php: ## PHP over the C library
 test-luajit: ## LuaJIT and nginx over the C library
 test-languages-page: ## The Ruby, PHP and LuaJIT examples in the manual
-test-runtimes: ## The npm package in Bun, Deno, workerd, Next and Chromium
+test-runtimes: ## The npm package in Bun, Deno, workerd, Next, SvelteKit, Nitro and Chromium
 test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
 test-no-std: ## The core crate without the standard library

@@ -69,6 +69,7 @@ nav:
       - docs/languages/python-web.md
       - docs/languages/javascript.md
       - docs/languages/javascript-web.md
+      - docs/languages/javascript-frameworks.md
       - docs/languages/rust.md
       - docs/languages/*
   - Reference:
