@@ -16,6 +16,7 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
 for (const [name, ...flags] of [
   ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
   ["held", "--types", ""],
+  ["metrics", "--types", "node", "--skipLibCheck"],
 ]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);
