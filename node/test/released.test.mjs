@@ -17,6 +17,7 @@ for (const [name, ...flags] of [
   ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
   ["held", "--types", ""],
   ["metrics", "--types", "node", "--skipLibCheck"],
+  ["web-settle", "--types", "node", "--skipLibCheck"],
 ]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);

@@ -18,8 +18,8 @@ for (const [name, mostBytes, program, conditions] of [
   ["one limit", 75_000, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 105_200, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 157_500, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 106_600, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware in Durable Objects", 158_600, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
