@@ -49,8 +49,9 @@ class WsgiMiddleware:
             return respond(denial, environ, start_response)
         try:
             return self.app(environ, start_response)
-        except (RateLimited, RateLimitException) as raised:
-            if exchange.is_finalized:
+        except Exception as raised:
+            run(exchange.flush(False))
+            if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
             denial = run(exchange.deny_raised(raised, EnvironRequest(environ, environ)))
             return respond(denial, environ, start_response)
@@ -58,10 +59,11 @@ class WsgiMiddleware:
 
 def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:
     """Wraps `start_response` to add the rate limit headers."""
-    exchange.has_sender = True
+    exchange.has_sender = exchange.will_flush = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
         limit_headers = as_text(run(exchange.finalize(int(status[:3]), False)))
+        exchange.stop_flushing()
         return start_response(status, exchange.merge(limit_headers, headers), *exc_info)
 
     return start_with_headers

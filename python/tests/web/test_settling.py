@@ -23,7 +23,17 @@ from ratelimit.web import RateLimit, RateLimitMiddleware
 
 HUNDRED = "sliding 100/day"
 PEER = "192.0.2.1"
-PLACES = ["fastapi", "fastapi async", "wsgi", "flask", "flask async", "django wsgi", "django asgi async", "drf"]
+PLACES = [
+    "fastapi",
+    "fastapi async",
+    "wsgi",
+    "flask",
+    "flask async",
+    "flask async in wsgi",
+    "django wsgi",
+    "django asgi async",
+    "drf",
+]
 
 
 @pytest.fixture
@@ -59,9 +69,10 @@ def site(place: str, limit: RateLimit, sites: ExitStack, early: Any = id, late: 
         app.get("/", dependencies=[limit.fastapi()], response_model=None)(handler(StreamingResponse))
         return app
     if "flask" in place:
-        app, view = flask.Flask("app"), limit.flask(handler(flask.Response))
+        app, view = flask.Flask("app"), handler(flask.Response)
+        view = app.ensure_sync(view) if "wsgi" in place else limit.flask(view)
         app.get("/")(lambda: view(flask.request.environ))
-        return app
+        return limit.wsgi(app) if "wsgi" in place else app
     if place == "wsgi":
         return limit.wsgi(lambda environ, start: handler(werkzeug.Response)(environ)(environ, start))
     view = handler(StreamingHttpResponse)
