@@ -16,11 +16,11 @@ Examples:
     (True, 3)
 """
 
-from . import _interpreter  # noqa: F401  Must precede every import of the native module.
+from . import _process  # noqa: F401  Must precede every import of the native module.
 
 # isort: split
 # Imported eagerly: a lazy import during a call could fail if the process is out of file descriptors.
-from . import _green, _process, _tasks, _trio  # noqa: F401
+from . import _green, _tasks, _trio  # noqa: F401
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster, ClusterStatus
 from ._guard import Guard, RateLimited
@@ -92,7 +92,3 @@ for _public in (
     Stats,
 ):
     _public.__module__ = __name__
-
-_process.count_forks()
-_process.register_exit_hooks()
-_process.warn_of_package_conflict()

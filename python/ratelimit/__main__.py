@@ -6,6 +6,7 @@
 import signal
 import sys
 
+from . import _process  # noqa: F401  Warns if another package has replaced `__init__.py`.
 from ._ratelimit import _command
 
 

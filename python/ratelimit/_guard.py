@@ -6,6 +6,7 @@ import warnings
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
+from . import _process  # noqa: F401  Also sets up the process if another package has replaced `__init__.py`.
 from ._ratelimit import Decision
 
 if TYPE_CHECKING:
@@ -73,7 +74,7 @@ class Guard:
 
     Args:
         limiter: The limiter to take permits from.
-        key: Who or what is limited: a str, int, bytes, or a tuple of these.
+        key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
         cost: The number of permits per entry.
         **timeout: Pass `timeout=seconds` or `timeout=None` to wait for the permits. By default entry does not wait.
     """

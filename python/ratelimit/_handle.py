@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, SupportsIndex, TypeAlias, TypeVar
+from uuid import UUID
 
 from ._decorate import Timeout, decorate
 from ._guard import Guard
@@ -15,9 +16,9 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R")
 
-Part: TypeAlias = str | int | bytes | bytearray | memoryview
+Part: TypeAlias = str | int | bytes | bytearray | memoryview | UUID
 Key: TypeAlias = Part | tuple[Part, ...]
-"""Who or what is limited: a str (as its UTF-8 bytes), an int (as its digits), bytes, or a tuple of these."""
+"""Who or what is limited: a str (as its UTF-8 bytes), an int or UUID (as its `str`), bytes, or a tuple of these."""
 
 
 class Kinds(NamedTuple):
@@ -66,7 +67,7 @@ class Handle(_Handle):
         """Takes `cost` permits if they are available. It waits for the store's reply, but not for permits.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -84,7 +85,7 @@ class Handle(_Handle):
         """Takes `cost` permits if they are available, without blocking the event loop or waiting for permits.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -113,7 +114,7 @@ class Handle(_Handle):
         """Previews a check without taking any permits or blocking the event loop.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -125,7 +126,7 @@ class Handle(_Handle):
         """Returns the number of permits available to a key, without taking any or blocking the event loop.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             The largest cost that `check` would allow now. Other callers can take these permits before you do.
@@ -151,7 +152,7 @@ class Handle(_Handle):
         """Deletes a key's counters and lifts its block, without blocking the event loop.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             Whether the key was stored.
@@ -168,7 +169,7 @@ class Handle(_Handle):
         A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits to charge, 1 to 2**32 - 1.
 
         Returns:
@@ -187,7 +188,7 @@ class Handle(_Handle):
         A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits to charge, 1 to 2**32 - 1.
 
         Returns:
@@ -237,7 +238,7 @@ class Handle(_Handle):
         Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
             ms: The duration in milliseconds, up to 366 days.
 
@@ -257,7 +258,7 @@ class Handle(_Handle):
         Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
             ms: The duration in milliseconds, up to 366 days.
 
@@ -319,7 +320,7 @@ class Handle(_Handle):
         returns immediately.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
             timeout: The longest wait in seconds, or None to wait indefinitely. Required.
 
@@ -345,7 +346,7 @@ class Handle(_Handle):
         a process. A call whose wait is known to exceed its timeout returns immediately.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
             timeout: The longest wait in seconds, or None to wait indefinitely. Required.
 
@@ -369,7 +370,7 @@ class Handle(_Handle):
         It supports `with` and `async with`, and yields the decision.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
             timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required. It does not limit
                 how long the block runs.
@@ -387,7 +388,7 @@ class Handle(_Handle):
         It supports `with` and `async with`, and yields the decision.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Examples:

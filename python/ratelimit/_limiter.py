@@ -89,8 +89,6 @@ class Limiter(_ratelimit.Limiter, Handle):
         ValueError: policies: expected a number or a unit: ms, s, m, h or d (at offset 6)
     """
 
-    __slots__ = ()
-
     def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "Limiter":
         """Returns a view: a limiter that applies different limits to the same counters.
 
@@ -118,7 +116,7 @@ class Limiter(_ratelimit.Limiter, Handle):
         A token bucket carries the debt forward; a window drops it when it ends. Charges do not appear in `stats`.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
             cost: The number of permits to charge, 1 to 2**32 - 1.
 
@@ -149,7 +147,7 @@ class Limiter(_ratelimit.Limiter, Handle):
         Blocks neither add up nor shorten each other, and they leave the counters unchanged. `reset` lifts a block.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
             seconds: The duration in seconds, up to 366 days. Pass either this or `ms`.
             ms: The duration in milliseconds, up to 366 days.
@@ -215,8 +213,6 @@ class Limiter(_ratelimit.Limiter, Handle):
 
 class View(Limiter):
     """The limiter that `with_limits` returns."""
-
-    __slots__ = ("_original",)
 
     def __repr__(self) -> str:
         return f"{self._original!r}.with_limits('{'; '.join(map(str, self.policies))}')"

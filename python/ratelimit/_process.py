@@ -3,8 +3,10 @@
 import atexit
 import logging
 import os
+import sys
 from pathlib import Path
 
+from . import _interpreter  # noqa: F401  Must precede every import of the native module.
 from ._ratelimit import Cluster, _detach, _forked
 
 logger = logging.getLogger("ratelimit")
@@ -32,3 +34,16 @@ def warn_of_package_conflict(site: Path = Path(__file__).parents[1]) -> None:
             site,
             extra={"ratelimit_warning": "two_packages"},
         )
+    # Without `__init__.py`, the directory is imported as a namespace package.
+    elif getattr(sys.modules.get("ratelimit"), "__file__", "") is None:
+        logger.warning(
+            "files of ratelimit-rs are missing in %s, as after uninstalling the package ratelimit: "
+            "uninstall ratelimit-rs, then install it again",
+            site,
+            extra={"ratelimit_warning": "two_packages"},
+        )
+
+
+count_forks()
+register_exit_hooks()
+warn_of_package_conflict()

@@ -1,6 +1,6 @@
 # Type stubs for the native module. The docstrings are repeated here for editors; a test keeps both copies identical.
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar, final, overload, type_check_only
 
@@ -67,8 +67,9 @@ class _Array(Protocol):
 class Limiter(_Handle):
     """The native base class of `ratelimit.Limiter`."""
 
-    def __new__(
-        cls,
+    def __new__(cls, *args: Any, **options: Any) -> Self: ...
+    def __init__(
+        self,
         policies: str | Policy | Iterable[Policy],
         /,
         *,
@@ -80,13 +81,15 @@ class Limiter(_Handle):
         deadline_ms: int = 1000,
         on_store_error: Literal["allow", "deny", "local"] = "allow",
         lockout_ms: int | None = None,
-    ) -> Self: ...
+    ) -> None: ...
+    @staticmethod
+    def _open(*args: Any, **options: Any) -> _Handle: ...
     def check(self, key: Key, cost: int = 1) -> Decision:
         """Takes `cost` permits if they are available, without waiting.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these. A str is the same key as its UTF-8
-                bytes, and an int the same as its digits.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these. A str is the same key as its
+                UTF-8 bytes, and an int or UUID the same as its `str`.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -108,7 +111,7 @@ class Limiter(_Handle):
         keys until then, or until `clear` is called.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
@@ -123,7 +126,7 @@ class Limiter(_Handle):
         """Takes `cost` permits if they are available, and returns whether the call is allowed.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Examples:
@@ -158,7 +161,7 @@ class Limiter(_Handle):
         """Previews a check without taking any permits.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -173,7 +176,7 @@ class Limiter(_Handle):
         """Previews a check at the time `now_ms` without taking any permits.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
@@ -186,7 +189,7 @@ class Limiter(_Handle):
         It is 0 for a new key while the limiter is saturated.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             The largest cost that `check` would allow now. Other callers can take these permits before you do.
@@ -200,7 +203,7 @@ class Limiter(_Handle):
         """Returns the number of permits available to a key at the time `now_ms`, without taking any.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
         """
     def refund(self, key: Key, decision: Decision) -> int:
@@ -240,7 +243,7 @@ class Limiter(_Handle):
         """Deletes a key's counters and lifts its block.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             Whether the key was stored.
@@ -311,7 +314,11 @@ class Limiter(_Handle):
 class _Handle:
     """A limiter on any store. Its methods return the result if it is available immediately, otherwise a `_Call`."""
 
-    def __new__(cls, policies: str | Policy | Iterable[Policy], options: dict[str, Any]) -> Self: ...
+    def __new__(cls, policies: str | Policy | Iterable[Policy] | _Handle, options: dict[str, Any]) -> Self: ...
+    def __init__(self, *args: Any, **options: Any) -> None: ...
+    @staticmethod
+    def _deferred(open: Callable[..., _Handle], /, *args: Any, **options: Any) -> _Handle:  # noqa: A002
+        """Returns a limiter that `__init__` opens, or else `open(*args, **options)` on first use."""
     def _check(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _check_many(self, keys: Iterable[Key], cost: int) -> Decisions | _Call[Decisions]: ...
     def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]: ...

@@ -5,7 +5,15 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from ._cluster import Cluster
 from ._handle import Handle, Key
-from ._ratelimit import DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, Decision, Decisions, Policy
+from ._ratelimit import (
+    DEFAULT_DEADLINE_MS,
+    DEFAULT_MAX_IDENTITIES,
+    DEFAULT_MAX_WAITERS,
+    Decision,
+    Decisions,
+    Policy,
+    _Handle,
+)
 from ._sleep import finish
 from ._store import StoreFunction
 from ._through import RedisThrough
@@ -31,17 +39,27 @@ class SharedLimiter(Handle):
         **options: The options of `shared` by name.
     """
 
-    def __new__(cls, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> "Self":
-        options.update(zip(POSITIONAL, values, strict=False))
-        store = options["store"]
-        if isinstance(store, RedisThrough):
-            options["store"] = store._outbox
-        limiter = super().__new__(cls, policies, options)
-        if isinstance(store, RedisThrough):
-            limiter._clients = (store,)
-        elif callable(store):
-            limiter._function = StoreFunction(store)
+    def __new__(cls, *args: Any, **options: Any) -> "Self":
+        # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open`.
+        is_deferred = cls.__init__ is not _Handle.__init__
+        inner = _Handle._deferred(open_store, *args, **options) if is_deferred else open_store(*args, **options)
+        limiter = super().__new__(cls, inner, {})
+        limiter._attach(args, options)
         return limiter
+
+    if TYPE_CHECKING:
+
+        def __init__(self, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> None: ...
+
+    def _open(self, *args: Any, **options: Any) -> _Handle:
+        self._attach(args, options)
+        return open_store(*args, **options)
+
+    def _attach(self, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+        """Keeps the user code that callers must run for the store."""
+        store = by_name(args[1:], options).get("store")
+        self._clients = (store,) if isinstance(store, RedisThrough) else ()
+        self._function = StoreFunction(store) if callable(store) else None
 
     @property
     def name(self) -> str:
@@ -67,14 +85,14 @@ class SharedLimiter(Handle):
             ValueError: The policies are not compatible with this limiter's.
         """
         view = Handle.__new__(SharedLimiter, self._view(policies), {})
-        vars(view).update(vars(self), _original=self._original or self)
+        view._function, view._clients, view._original = self._function, self._clients, self._original or self
         return view
 
     def allow(self, key: Key, cost: int = 1) -> bool:
         """Takes `cost` permits if they are available, and returns whether the call is allowed.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
         """
         return bool(self.check(key, cost))
@@ -97,7 +115,7 @@ class SharedLimiter(Handle):
         """Previews a check without taking any permits.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
             cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
 
         Returns:
@@ -111,7 +129,7 @@ class SharedLimiter(Handle):
         It is 0 while the limiter fails open or closed.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             The largest cost that `check` would allow now. Other callers can take these permits before you do.
@@ -137,7 +155,7 @@ class SharedLimiter(Handle):
         """Deletes a key's counters from the store and lifts its block.
 
         Args:
-            key: Who or what is limited: a str, int, bytes, or a tuple of these.
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
 
         Returns:
             Whether the key was stored.
@@ -153,6 +171,19 @@ class SharedLimiter(Handle):
         if self._original:
             return f"{self._original!r}.with_limits('{text}')"
         return f"SharedLimiter('{text}', name={self.name!r})"
+
+
+def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
+    return {**options, **dict(zip(POSITIONAL, values, strict=False))}
+
+
+def open_store(policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> _Handle:
+    options = by_name(values, options)
+    if "store" not in options:
+        raise TypeError('store is missing, must be a URL such as "redis://localhost", a Cluster or a function')
+    if isinstance(options["store"], RedisThrough):
+        options["store"] = options["store"]._outbox
+    return _Handle(policies, options)
 
 
 def shared(

@@ -3,6 +3,7 @@
 import gc
 import hashlib
 import threading
+import uuid
 import weakref
 from collections.abc import Callable
 from typing import Any
@@ -72,6 +73,16 @@ def test_text_and_its_bytes_are_the_same_key(form: ratelimit.Key) -> None:
     limiter.check("text é")
     assert limiter.check(form).remaining == 7
     assert len(limiter) == 1
+
+
+def test_a_uuid_is_the_same_key_as_its_string() -> None:
+    key = uuid.uuid4()
+    for limiter in (Limiter("sliding 9/day"), ratelimit.shared("sliding 9/day", name=key.hex, store="memory://")):
+        limiter.refund(key, limiter.check(key))
+        limiter.check_many([key, ("user", key)])
+        limiter.limit(key=key)(abs)(limiter.allow(key))
+        ratelimit.check_all((limiter, key)).settle(limiter, 2)
+        assert [limiter.remaining(text) for text in (str(key), ("user", str(key)), key.hex)] == [4, 8, 9]
 
 
 def test_a_memoryview_is_the_same_key_as_its_bytes() -> None:
@@ -374,8 +385,8 @@ def test_an_unused_limiter_is_garbage_collected() -> None:
     assert gone() is None
 
 
-def test_no_attribute_can_be_set() -> None:
-    things: list[Any] = [Limiter("1/day"), Policy("1/day"), ManualClock(), Limiter("1/day").check("a")]
+def test_no_attribute_of_a_value_can_be_set() -> None:
+    things: list[Any] = [Policy("1/day"), ManualClock(), Limiter("1/day").check("a")]
     for thing in things:
         with pytest.raises(AttributeError):
             thing.kind = "allowed"

@@ -3,6 +3,9 @@
 import logging
 import multiprocessing
 import os
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -195,6 +198,28 @@ def test_an_installation_of_the_older_package_causes_a_warning(
     [record] = caplog.records
     assert (record.name, vars(record)["ratelimit_warning"]) == ("ratelimit", "two_packages")
     assert "uninstall both, then install ratelimit-rs" in record.getMessage()
+
+
+START_PYTEST = "import pytest; pytest.main(['-s', 'test_own.py'])"
+
+
+@pytest.mark.parametrize("is_uninstalled", [False, True])
+def test_submodules_say_that_the_older_package_replaced_our_files(is_uninstalled: bool, tmp_path: Path) -> None:
+    shutil.copytree(Path(ratelimit.__file__).parent, tmp_path / "ratelimit")
+    for name in ("__init__.py", "decorators.py", "exception.py"):
+        file = tmp_path / "ratelimit" / name
+        file.unlink() if is_uninstalled else file.write_text("class RateLimitException(Exception): pass")
+    if not is_uninstalled:
+        (tmp_path / "ratelimit-2.2.1.dist-info").mkdir()
+    (tmp_path / "test_own.py").write_text("def test(manual_clock): pass")
+    # A package later on the path would win over a namespace package.
+    first = "import sys, importlib.machinery as m, importlib.util as u"
+    first += "; sys.modules['ratelimit'] = u.module_from_spec(m.PathFinder.find_spec('ratelimit', ['.']))"
+    for program in ("import ratelimit.web", "import ratelimit.metrics", "import ratelimit.__main__", START_PYTEST):
+        command = [sys.executable, "-c", f"{first}; {program}"]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+        assert done.stderr.count("uninstall ratelimit-rs" if is_uninstalled else "uninstall both") == 1, done.stderr
+    assert "1 passed" in done.stdout
 
 
 def test_the_import_loads_no_unneeded_library() -> None:

@@ -43,11 +43,12 @@ fn begin(
     let keys = given.iter().map(|(_, key, _)| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
     let mut parts = Vec::with_capacity(given.len());
     for ((limiter, _, cost), key) in given.iter().zip(&keys) {
-        limiter.get().warner.warn_if_forked(py);
+        let opened = limiter.get().0.get()?;
+        opened.warner.warn_if_forked(py);
         if key.as_key().bytes().is_empty() {
             warn_of_empty_key(py);
         }
-        parts.push((&limiter.get().handle, key.as_key(), integer(cost, Field::Cost)?));
+        parts.push((&opened.handle, key.as_key(), integer(cost, Field::Cost)?));
     }
     PendingCall::begin(py, start(&parts), |result| AllDecisionsFields {
         decisions: Decisions(result.decisions),

@@ -1,5 +1,6 @@
 //! Batches of keys and decisions as numpy arrays, without copying.
 
+use crate::exit;
 use crate::failure::raise_call;
 use numpy::{IntoPyArray, PyArray1, PyArrayMethods, PyReadonlyArray1};
 use pyo3::exceptions::{PyTypeError, PyValueError};
@@ -105,6 +106,7 @@ pub(crate) struct Array<'py> {
 /// Returns the value as an exact `ndarray`, or `None` if it is not an array. No value is an array if numpy has not been
 /// imported, or while another thread is still importing it.
 pub(crate) fn as_array<'py>(given: &Bound<'py, PyAny>) -> PyResult<Option<Array<'py>>> {
+    exit::protect_thread();
     let py = given.py();
     let modules = py.import(intern!(py, "sys"))?.getattr(intern!(py, "modules"))?.cast_into::<PyDict>()?;
     let Some(numpy) = modules.get_item(intern!(py, "numpy"))?.filter(|numpy| !numpy.is_none()) else {

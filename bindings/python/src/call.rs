@@ -1,6 +1,7 @@
 //! Pending calls, which wait for permits or for a store.
 
 use crate::decision::seconds;
+use crate::exit;
 use crate::failure::raise_call;
 use crate::wake::Notifier;
 use pyo3::IntoPyObjectExt;
@@ -56,6 +57,7 @@ impl PendingCall {
         call: driver::Call<Result<T, CallError>>,
         convert: fn(T) -> U,
     ) -> PyResult<Py<PyAny>> {
+        exit::protect_thread();
         let mut work = Converted(call, convert);
         // The no-op waker loses no wake-up, because the caller polls again before it sleeps.
         let first = match work.poll(py, Waker::noop())? {
@@ -88,6 +90,7 @@ impl PendingCall {
     /// A float is the longest time to sleep, in seconds. A tuple asks the caller to run the store function: it holds
     /// the timeout in seconds, followed by the function's arguments.
     fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+        exit::protect_thread();
         let mut state = self.lock();
         let State { work: Some(work), first, waker, .. } = &mut *state else { return Ok(py.None()) };
         match first.take().map_or_else(|| work.poll(py, waker.get_or_insert_with(thread_waker)), Ok)? {

@@ -1,5 +1,6 @@
 //! The result of a check.
 
+use crate::exit;
 use crate::failure::wrong_type;
 use crate::number::below;
 use pyo3::exceptions::PyValueError;
@@ -233,6 +234,7 @@ impl Decision {
     ///     >>> Decision(**json.loads(json.dumps(decision.to_dict()))) == decision
     ///     True
     fn to_dict<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        exit::protect_thread();
         let fields = PyDict::new(py);
         fields.set_item("kind", self.kind(py))?;
         fields.set_item("policy", self.0.policy)?;

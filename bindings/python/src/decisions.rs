@@ -1,6 +1,7 @@
 //! The decisions of a batch, converted to Python objects lazily.
 
 use crate::decision::Decision;
+use crate::exit;
 use pyo3::exceptions::PyIndexError;
 use pyo3::prelude::*;
 use pyo3::types::{PyIterator, PyList, PyType};
@@ -24,6 +25,7 @@ impl Decisions {
     }
 
     fn __getitem__<'py>(&self, index: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        exit::protect_thread();
         let Ok(at) = index.extract::<isize>() else {
             return self.list(index.py())?.as_any().get_item(index);
         };
@@ -56,6 +58,7 @@ impl Decisions {
 
 impl Decisions {
     fn list<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        exit::protect_thread();
         PyList::new(py, self.0.iter().copied().map(Decision))
     }
 }

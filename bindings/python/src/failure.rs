@@ -1,5 +1,6 @@
 //! Core's errors as Python exceptions.
 
+use crate::exit;
 use pyo3::exceptions::{PyConnectionError, PyRuntimeError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyIterator;
@@ -10,6 +11,7 @@ use ratelimit_core::{Error, RestoreError};
 ///
 /// A value of the wrong type is a `TypeError`, everything else a `ValueError`.
 pub(crate) fn raise(py: Python<'_>, error: &Error) -> PyErr {
+    exit::protect_thread();
     let message = error.to_string();
     let raised = match error {
         Error::NotAnInteger { .. } => PyTypeError::new_err(message),
@@ -40,6 +42,7 @@ pub(crate) fn raise_call(py: Python<'_>, error: &CallError) -> PyErr {
 }
 
 fn with_code(py: Python<'_>, raised: PyErr, code: u16, name: &str) -> PyErr {
+    exit::protect_thread();
     let value = raised.value(py);
     let set_attributes = || {
         value.setattr("code", code)?;
@@ -75,6 +78,7 @@ impl<T> OrRaise<T> for Result<T, Error> {
 
 /// Creates the `TypeError` for an argument: `NAME is TYPE, must be RULE`.
 pub(crate) fn wrong_type(name: &str, given: &Bound<'_, PyAny>, rule: &str) -> PyErr {
+    exit::protect_thread();
     match given.get_type().name() {
         Ok(kind) => PyTypeError::new_err(format!("{name} is {kind}, must be {rule}")),
         Err(failed) => failed,
@@ -83,6 +87,7 @@ pub(crate) fn wrong_type(name: &str, given: &Bound<'_, PyAny>, rule: &str) -> Py
 
 /// Returns an iterator, or a `TypeError` if the value is not iterable. Other exceptions from `__iter__` propagate.
 pub(crate) fn items<'py>(name: &str, given: &Bound<'py, PyAny>, rule: &str) -> PyResult<Bound<'py, PyIterator>> {
+    exit::protect_thread();
     given.try_iter().map_err(|error| match error.is_instance_of::<PyTypeError>(given.py()) {
         true => wrong_type(name, given, rule),
         false => error,

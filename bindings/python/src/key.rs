@@ -1,11 +1,13 @@
-//! Keys from Python: a string, an integer, bytes, or a tuple of these.
+//! Keys from Python: a string, an integer, bytes, a UUID, or a tuple of these.
 
+use crate::exit;
 use crate::failure::{items, wrong_type};
 use crate::warning;
 use pyo3::exceptions::{PyMemoryError, PyTypeError};
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyByteArray, PyBytes, PyInt, PyMemoryView, PyString, PyTuple};
+use pyo3::sync::PyOnceLock;
+use pyo3::types::{PyBool, PyByteArray, PyBytes, PyInt, PyMemoryView, PyString, PyTuple, PyType};
 use ratelimit_core::{AsKey, Key, KeyRef};
 use std::borrow::Cow;
 use std::hint::black_box;
@@ -14,8 +16,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Allocations up to this size are assumed to succeed.
 const SMALL: usize = 1 << 20;
 
-const PART: &str = "str, int, bytes, bytearray or memoryview";
-const KEY: &str = "str, int, bytes, bytearray, memoryview or a tuple of these";
+const PART: &str = "str, int, bytes, bytearray, memoryview or UUID";
+const KEY: &str = "str, int, bytes, bytearray, memoryview, UUID or a tuple of these";
+
+static UUID: PyOnceLock<Py<PyType>> = PyOnceLock::new();
 
 /// Calls `run` with the key. A value of another type is a `TypeError`.
 ///
@@ -59,6 +63,7 @@ pub(crate) enum GivenKey<'a> {
 impl<'a> GivenKey<'a> {
     /// Reads a key. A value of another type is a `TypeError`.
     pub(crate) fn read(given: &'a Bound<'_, PyAny>) -> PyResult<GivenKey<'a>> {
+        exit::protect_thread();
         if let Some(bytes) = bytes(given)? {
             return Ok(GivenKey::Plain(bytes));
         }
@@ -103,7 +108,7 @@ fn is_single_key(given: &Bound<'_, PyAny>) -> bool {
         || given.is_instance_of::<PyMemoryView>()
 }
 
-/// Returns the bytes of a string, an integer's digits or a bytes-like object; `None` for any other type.
+/// Returns the bytes of a string, an integer's digits, a UUID's string or a bytes-like object; `None` for any other type.
 fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
     if let Ok(text) = given.cast::<PyString>() {
         return utf8(text).map(Some);
@@ -123,6 +128,9 @@ fn bytes<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Option<Cow<'a, [u8]>>> {
         // Uses `int.__repr__`, because a subclass such as an enum overrides it.
         let digits = given.py().get_type::<PyInt>().call_method1(intern!(given.py(), "__repr__"), (given,))?;
         return Ok(Some(Cow::Owned(digits.extract::<String>()?.into_bytes())));
+    }
+    if !given.is_instance_of::<PyTuple>() && given.is_instance(UUID.import(given.py(), "uuid", "UUID")?)? {
+        return Ok(Some(Cow::Owned(utf8(&given.str()?)?.into_owned())));
     }
     Ok(None)
 }

@@ -3,15 +3,16 @@
 use crate::arrays::{self, KeyArray};
 use crate::decision::Decision;
 use crate::decisions::Decisions;
+use crate::exit;
 use crate::failure::{self, OrRaise, raise_call, wrong_type};
-use crate::fork::ForkWarner;
 use crate::handle::{Handle, refund};
 use crate::key::{self, GivenKey};
 use crate::number::{Cost, integer, time};
+use crate::opening::{Opening, has_own_init};
 use crate::options;
-use pyo3::exceptions::PyValueError;
+use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple};
+use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple, PyType};
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef};
 use std::sync::Arc;
@@ -20,36 +21,49 @@ use std::sync::Arc;
 #[pyclass(frozen, subclass, extends = Handle, module = "ratelimit._ratelimit")]
 #[derive(Debug)]
 pub(crate) struct Limiter {
-    /// A clone of the base class's handle. Its store is memory or a file store, so calls complete immediately.
-    limiter: ratelimit_any::Handle,
-    warner: Arc<ForkWarner>,
+    /// The base class's state. Its store is memory or a file store, so calls complete immediately.
+    opening: Arc<Opening>,
 }
 
 #[pymethods]
 impl Limiter {
     #[new]
+    #[classmethod]
     #[pyo3(
-        signature = (policies, /, *more, **options),
+        signature = (*args, **options),
         text_signature = "(policies, /, *, max_identities=100000, max_waiters=10000, clock=None, name=None, \
             path=None, deadline_ms=1000, on_store_error='allow', lockout_ms=None)"
     )]
-    fn new<'py>(
-        policies: &Bound<'py, PyAny>,
-        more: &Bound<'py, PyTuple>,
-        options: Option<&Bound<'py, PyDict>>,
+    fn new(
+        class: &Bound<'_, PyType>,
+        args: &Bound<'_, PyTuple>,
+        options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<PyClassInitializer<Limiter>> {
-        let options = options::of_limiter(policies.py(), options)?;
-        options::reject_positional(policies, more)?;
-        let base = Handle::new(policies, &options)?;
-        let limiter = Limiter { limiter: base.handle.clone(), warner: Arc::clone(&base.warner) };
+        exit::protect_thread();
+        let base = match has_own_init(class)? {
+            true => Handle::_deferred(&class.getattr("_open")?, args, options)?,
+            false => Limiter::_open(args, options)?,
+        };
+        let limiter = Limiter { opening: Arc::clone(&base.0) };
         Ok(PyClassInitializer::from(base).add_subclass(limiter))
+    }
+
+    #[staticmethod]
+    #[pyo3(signature = (*args, **options))]
+    fn _open<'py>(args: &Bound<'py, PyTuple>, options: Option<&Bound<'py, PyDict>>) -> PyResult<Handle> {
+        let missing =
+            |_| PyTypeError::new_err("policies is missing, must be the first argument: Limiter(\"5/minute\")");
+        let policies = args.get_item(0).map_err(missing)?;
+        let options = options::of_limiter(args.py(), options)?;
+        options::reject_positional(&policies, &args.get_slice(1, args.len()))?;
+        Handle::new(&policies, &options)
     }
 
     /// Takes `cost` permits if they are available, without waiting.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these. A str is the same key as its UTF-8
-    ///         bytes, and an int the same as its digits.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these. A str is the same key as its
+    ///         UTF-8 bytes, and an int or UUID the same as its `str`.
     ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
     /// Returns:
@@ -65,10 +79,9 @@ impl Limiter {
     ///     (True, False, True)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn check<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
-        let Some(limiter) = self.limiter.memory() else {
+        let Some(limiter) = self.handle(key.py())?.memory() else {
             return Decision::object(key.py(), self.decide(key, None, &cost, true)?);
         };
-        self.warner.warn_if_forked(key.py());
         key::with(key, |given| match cost.is_omitted() {
             true => Decision::object(key.py(), limiter.check(given)),
             false => Decision::object(key.py(), limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
@@ -81,7 +94,7 @@ impl Limiter {
     /// keys until then, or until `clear` is called.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
     ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
@@ -104,7 +117,7 @@ impl Limiter {
     /// Takes `cost` permits if they are available, and returns whether the call is allowed.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
     /// Examples:
@@ -113,8 +126,7 @@ impl Limiter {
     ///     (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
-        self.warner.warn_if_forked(key.py());
-        match (self.limiter.memory(), cost.is_omitted()) {
+        match (self.handle(key.py())?.memory(), cost.is_omitted()) {
             (Some(limiter), true) => key::with(key, |given| Ok(limiter.allow(given))),
             (Some(limiter), false) => key::with(key, |given| {
                 limiter.check_cost(given, cost.read()?).map(|decision| decision.is_allowed()).or_raise(key.py())
@@ -144,23 +156,24 @@ impl Limiter {
     #[pyo3(signature = (keys, cost = Cost(None)), text_signature = "($self, keys, cost=1)")]
     fn check_many<'py>(&self, keys: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
         let py = keys.py();
-        self.warner.warn_if_forked(py);
+        exit::protect_thread();
+        let handle = self.handle(py)?;
         if let Ok(list) = keys.cast::<PyList>() {
-            return self.check_list(&list.to_tuple(), &cost);
+            return check_list(handle, &list.to_tuple(), &cost);
         }
         if let Some(array) = arrays::as_array(keys)? {
             // Read the cost first: its `__index__` can run code that reallocates the array.
             let cost = cost.read()?;
             let array = KeyArray::read(&array)?;
-            return Ok(Bound::new(py, arrays::check_many(&self.limiter, &array, cost)?)?.into_any());
+            return Ok(Bound::new(py, arrays::check_many(handle, &array, cost)?)?.into_any());
         }
-        self.check_list(&PyTuple::new(py, key::many(keys)?)?, &cost)
+        check_list(handle, &PyTuple::new(py, key::many(keys)?)?, &cost)
     }
 
     /// Previews a check without taking any permits.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
     /// Returns:
@@ -178,7 +191,7 @@ impl Limiter {
     /// Previews a check at the time `now_ms` without taking any permits.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
     ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
     ///
@@ -199,7 +212,7 @@ impl Limiter {
     /// It is 0 for a new key while the limiter is saturated.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///
     /// Returns:
     ///     The largest cost that `check` would allow now. Other callers can take these permits before you do.
@@ -215,7 +228,7 @@ impl Limiter {
     /// Returns the number of permits available to a key at the time `now_ms`, without taking any.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///     now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1. Never use untrusted input.
     fn remaining_at(&self, key: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyAny>) -> PyResult<u32> {
         key::with(key, |given| self.run(key.py(), Operation::Remaining(given), Some(now_ms)).map(Reply::permits))
@@ -266,7 +279,7 @@ impl Limiter {
     /// Deletes a key's counters and lifts its block.
     ///
     /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, or a tuple of these.
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
     ///
     /// Returns:
     ///     Whether the key was stored.
@@ -334,15 +347,13 @@ impl Limiter {
     ///     >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
     ///     (1, 1)
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
-        self.warner.warn_if_forked(py);
-        Ok(PyBytes::new(py, &self.in_memory()?.save()))
+        Ok(PyBytes::new(py, &self.in_memory(py)?.save()))
     }
 
     /// Restores a snapshot. Returns the number of keys now stored and of policies that were reset.
     #[pyo3(signature = (data, now_ms = None))]
     fn _restore(&self, data: &Bound<'_, PyAny>, now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<(u64, usize)> {
-        self.warner.warn_if_forked(data.py());
-        let limiter = self.in_memory()?;
+        let limiter = self.in_memory(data.py())?;
         let bytes = data.cast::<PyBytes>().map_err(|_| wrong_type("data", data, "bytes"))?.as_bytes();
         let restored = match now_ms {
             Some(now_ms) => limiter.restore_at(bytes, integer(now_ms, Field::NowMs)?),
@@ -354,25 +365,25 @@ impl Limiter {
 
     /// The maximum number of keys. At capacity, new keys are denied as `"saturated"`.
     #[getter]
-    fn max_identities(&self) -> u64 {
-        self.limiter.capabilities().max_identities().unwrap_or_default()
+    fn max_identities(&self) -> PyResult<u64> {
+        Ok(self.opening.get()?.handle.capabilities().max_identities().unwrap_or_default())
     }
 
-    fn __len__(&self) -> usize {
-        let keys = self.limiter.start(Operation::Len, None).wait().map_or(0, Reply::count);
-        usize::try_from(keys).unwrap_or(usize::MAX)
+    fn __len__(&self) -> PyResult<usize> {
+        let keys = self.opening.get()?.handle.start(Operation::Len, None).wait().map_or(0, Reply::count);
+        Ok(usize::try_from(keys).unwrap_or(usize::MAX))
     }
 
     fn __bool__(&self) -> bool {
         true
     }
 
-    fn __repr__(slf: &Bound<'_, Limiter>) -> PyResult<String> {
-        let (py, this) = (slf.py(), slf.get());
-        let policies: Vec<String> = this.limiter.policies().iter().map(ToString::to_string).collect();
-        let start = format!("Limiter('{}', max_identities={}", policies.join("; "), this.max_identities());
-        let Ok(options) = &slf.as_super().get().portable else { return Ok(start + ")") };
-        let (name, path) = (PyString::new(py, this.limiter.name()), options.bind(py).as_any().get_item("path")?);
+    fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
+        let opened = self.opening.get()?;
+        let policies: Vec<String> = opened.handle.policies().iter().map(ToString::to_string).collect();
+        let start = format!("Limiter('{}', max_identities={}", policies.join("; "), self.max_identities()?);
+        let Ok(options) = &opened.portable else { return Ok(start + ")") };
+        let (name, path) = (PyString::new(py, opened.handle.name()), options.bind(py).as_any().get_item("path")?);
         Ok(format!("{start}, name={}, path={})", name.repr()?, path.repr()?))
     }
 }
@@ -381,7 +392,16 @@ impl Limiter {
     /// Returns the in-memory limiter for the fast path, unless a fork warning is due.
     #[inline(always)]
     pub(crate) fn plain(&self) -> Option<&ratelimit_core::Limiter> {
-        self.limiter.memory().filter(|_| !self.warner.has_forked())
+        let opened = self.opening.if_open()?;
+        opened.handle.memory().filter(|_| !opened.warner.has_forked())
+    }
+
+    /// Returns the handle for an operation, after the fork warning if it is due.
+    #[inline(always)]
+    fn handle(&self, py: Python<'_>) -> PyResult<&ratelimit_any::Handle> {
+        let opened = self.opening.get()?;
+        opened.warner.warn_if_forked(py);
+        Ok(&opened.handle)
     }
 
     /// Out of line, so that the in-memory path of `allow` does not copy its result.
@@ -399,10 +419,10 @@ impl Limiter {
         cost: &Cost<'_, '_>,
         take: bool,
     ) -> PyResult<ratelimit_core::Decision> {
-        self.warner.warn_if_forked(key.py());
+        let handle = self.handle(key.py())?;
         key::with(key, |given| {
             let at_ms = time(now_ms)?;
-            self.limiter.decide(given, cost.read()?, take, at_ms).wait().map_err(|error| raise_call(key.py(), &error))
+            handle.decide(given, cost.read()?, take, at_ms).wait().map_err(|error| raise_call(key.py(), &error))
         })
     }
 
@@ -412,29 +432,31 @@ impl Limiter {
         operation: Operation<KeyRef<'_>>,
         now_ms: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Reply> {
-        self.warner.warn_if_forked(py);
-        self.limiter.start(operation, time(now_ms)?).wait().map_err(|error| raise_call(py, &error))
+        self.handle(py)?.start(operation, time(now_ms)?).wait().map_err(|error| raise_call(py, &error))
     }
 
     /// Returns the limiter for `save` and `restore`.
-    fn in_memory(&self) -> PyResult<&ratelimit_core::Limiter> {
+    fn in_memory(&self, py: Python<'_>) -> PyResult<&ratelimit_core::Limiter> {
         let rule = "a limiter with a path keeps its counts in that folder, so it cannot be saved or restored";
-        self.limiter.memory().ok_or_else(|| PyValueError::new_err(rule))
+        self.handle(py)?.memory().ok_or_else(|| PyValueError::new_err(rule))
     }
+}
 
-    /// Checks keys in a tuple, which cannot change during the call.
-    fn check_list<'py>(&self, keys: &Bound<'py, PyTuple>, cost: &Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
-        let items: Vec<_> = keys.iter_borrowed().collect();
-        // Preallocated, because `map_while` has no useful size hint.
-        let mut texts = Vec::with_capacity(items.len());
-        texts.extend(items.iter().map_while(|key| key::text(key)));
-        let decisions = if texts.len() == items.len() {
-            self.limiter.check_many(&texts, cost.read()?)
-        } else {
-            let given = items.iter().map(|key| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
-            self.limiter.check_many(&given, cost.read()?)
-        };
-        Ok(Bound::new(keys.py(), Decisions(decisions.wait().map_err(|error| raise_call(keys.py(), &error))?))?
-            .into_any())
-    }
+/// Checks keys in a tuple, which cannot change during the call.
+fn check_list<'py>(
+    handle: &ratelimit_any::Handle,
+    keys: &Bound<'py, PyTuple>,
+    cost: &Cost<'_, '_>,
+) -> PyResult<Bound<'py, PyAny>> {
+    let items: Vec<_> = keys.iter_borrowed().collect();
+    // Preallocated, because `map_while` has no useful size hint.
+    let mut texts = Vec::with_capacity(items.len());
+    texts.extend(items.iter().map_while(|key| key::text(key)));
+    let decisions = if texts.len() == items.len() {
+        handle.check_many(&texts, cost.read()?)
+    } else {
+        let given = items.iter().map(|key| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
+        handle.check_many(&given, cost.read()?)
+    };
+    Ok(Bound::new(keys.py(), Decisions(decisions.wait().map_err(|error| raise_call(keys.py(), &error))?))?.into_any())
 }

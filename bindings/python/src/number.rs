@@ -1,5 +1,6 @@
 //! Numbers from Python, which can have any size and type.
 
+use crate::exit;
 use crate::failure::raise;
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
@@ -62,6 +63,7 @@ pub(crate) fn time(now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Option<u64>> {
 
 /// Reads how long a block lasts, in milliseconds. Seconds are rounded up.
 pub(crate) fn block_ms(seconds: Option<&Bound<'_, PyAny>>, ms: Option<&Bound<'_, PyAny>>) -> PyResult<u64> {
+    exit::protect_thread();
     let given = match (seconds, ms) {
         (None, Some(ms)) => return integer_by_rule(ms, Field::Ms, "from 1 to 31622400000 (366 days)"),
         (Some(seconds), None) => seconds,
@@ -105,6 +107,7 @@ pub(crate) fn seconds(given: &Bound<'_, PyAny>, name: &str, field: Field) -> PyR
 
 /// Reads a waiting call's timeout in seconds. `None` waits indefinitely.
 pub(crate) fn timeout(given: &Bound<'_, PyAny>) -> PyResult<Option<Duration>> {
+    exit::protect_thread();
     if given.is_none() {
         return Ok(None);
     }
@@ -151,6 +154,7 @@ impl Problem {
 }
 
 fn read(given: &Bound<'_, PyAny>) -> Result<u64, Problem> {
+    exit::protect_thread();
     if given.is_instance_of::<PyBool>() {
         return Err(Problem::Type);
     }
@@ -176,6 +180,7 @@ fn nanoseconds(given: &Bound<'_, PyAny>) -> Option<u128> {
 
 /// Returns a value's `repr`, or its type name if `repr` fails.
 fn text(given: &Bound<'_, PyAny>) -> String {
+    exit::protect_thread();
     match given.repr() {
         Ok(text) => text.to_string(),
         Err(_) => given.get_type().name().map_or_else(|_| "an object".to_owned(), |name| name.to_string()),

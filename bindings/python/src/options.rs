@@ -2,6 +2,7 @@
 
 use crate::clock::ManualClock;
 use crate::cluster::Cluster;
+use crate::exit;
 use crate::failure::{raise, wrong_type};
 use crate::number::{below, integer, lockout_ms};
 use crate::through::{Client, Outbox};
@@ -22,6 +23,7 @@ const OF_LIMITER: [&str; 8] =
 
 /// Reads keyword arguments. `path` is replaced by an absolute path, so that it is valid in other processes.
 pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
+    exit::protect_thread();
     warning::forward();
     let (mut options, fail) = (Options::new().on_warning(warn), |error| failed(given.py(), &error));
     for (name, value) in given.copy()? {

@@ -1,5 +1,6 @@
 //! Warnings, which go to Python's logger `ratelimit`.
 
+use crate::exit;
 use log::{LevelFilter, Log, Metadata, Record};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -11,6 +12,7 @@ use tokio::runtime::Handle;
 
 /// Logs a warning with its code. A call never fails because of it.
 pub(crate) fn log(py: Python<'_>, code: &str, message: &str) {
+    exit::protect_thread();
     if let Err(failed) = try_log(py, code, message) {
         failed.write_unraisable(py, None);
     }

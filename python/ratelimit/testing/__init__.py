@@ -17,10 +17,10 @@ Examples:
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+# pytest imports this module at every start. `ratelimit.web` is imported on use, because it needs a file that
+# uninstalling the older `ratelimit` package deletes.
+from .. import _process  # noqa: F401  Warns of that.
 from .._ratelimit import ManualClock
-from ..web._limiters import has_async_client, in_use, only_counts
-from ..web._report import report_once
-from ..web.limit import disabled_blocks
 
 __all__ = ["ManualClock", "clear_limits", "limits_off"]
 
@@ -28,6 +28,8 @@ __all__ = ["ManualClock", "clear_limits", "limits_off"]
 @contextmanager
 def limits_off() -> Iterator[None]:
     """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function."""
+    from ..web.limit import disabled_blocks
+
     disabled_blocks.append(None)
     try:
         yield
@@ -40,6 +42,9 @@ def clear_limits() -> None:
 
     Function stores and async Redis clients cannot be cleared this way; they are skipped with a warning.
     """
+    from ..web._limiters import has_async_client, in_use, only_counts
+    from ..web._report import report_once
+
     for limiter in list(in_use):
         if only_counts(limiter):
             report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")

@@ -1,0 +1,77 @@
+"""The interpreter exits cleanly while a daemon thread runs Python code that the native module has called."""
+
+import pytest
+from interpreter import said
+
+PROGRAM = """
+    import _thread, gc, logging, sys, time, uuid, weakref
+    import ratelimit
+    from ratelimit import *
+
+    limiter = Limiter("5/day")
+    decisions, doomed = limiter.check_many(["ada"]), [Limiter("5/day")]
+    entered = _thread.allocate_lock()
+    entered.acquire()
+
+    def stay(*_, sleep=time.sleep):
+        entered.release()
+        while True:
+            sleep(0.001)
+
+    def staying(method, *bases):
+        return type("Staying", bases, {{method: stay}})
+
+    class SlowExit:
+        def __del__(self, sleep=time.sleep):
+            sleep(0.03)  # The thread wakes during finalization.
+
+    logging.getLogger("ratelimit").addFilter(stay)
+    sys.modules["slow_exit"] = SlowExit()
+    _thread.start_new_thread(lambda: {call}, ())
+    print(entered.acquire(timeout=60))
+"""
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "limiter.check_many(stay() for _ in 'a')",
+        "shared('5/day', name='a', store='memory://').check_many(staying('__iter__')())",
+        "limiter.check('ada', staying('__index__')())",
+        "limiter.check('ada', staying('__repr__')())",
+        "limiter.check(staying('__str__', uuid.UUID)(int=1))",
+        "limiter.consume('ada', timeout=staying('__float__')())",
+        "limiter.block('ada', seconds=staying('__float__')())",
+        "limiter.check('')",
+        "Limiter(stay() for _ in 'a')",
+        "Limiter('5/day', name='a', path=staying('__fspath__')())",
+        "Policy.fixed_window(staying('__index__')(), window_ms=1)",
+        "Cluster.join(stay() for _ in 'a')",
+        "decisions[staying('__index__')()]",
+        "decisions == staying('__eq__')()",
+        "(weakref.ref(doomed[0], stay), doomed.clear())",
+        "shared('5/day', name='a', store=stay).check('ada')",
+        "shared('5/day', name='a', store=redis_through(stay)).check('ada')",
+        "limits(clock=stay)",
+    ],
+)
+def test_a_daemon_thread_below_the_native_module_does_not_abort_the_exit(call: str) -> None:
+    assert said(PROGRAM.format(call=call)) == "True\n"
+
+
+def test_a_native_thread_can_still_end_with_pthread_exit() -> None:
+    program = """
+        import _thread, ctypes, os, time
+        import ratelimit
+
+        def work():
+            ratelimit.Limiter("5/day").check_many(iter(["ada"]))
+            ids.append(_thread.get_native_id())
+            ctypes.CDLL(None).pthread_exit(None)
+
+        ids = []
+        _thread.start_new_thread(work, ())
+        while not ids or os.path.exists(f"/proc/self/task/{ids[0]}"):
+            time.sleep(0.001)
+    """
+    assert said(program) == ""
