@@ -40,9 +40,11 @@ class Answer(NamedTuple):
 
 
 @contextmanager
-def gunicorn(folder: Path, limiter: str, *options: str) -> Iterator[tuple[int, subprocess.Popen[bytes]]]:
+def gunicorn(
+    folder: Path, limiter: str, *options: str, program: str = PROGRAM
+) -> Iterator[tuple[int, subprocess.Popen[bytes]]]:
     """Runs the program with two workers on a free port. What it says goes to the file `log`."""
-    (folder / "service.py").write_text(PROGRAM.format(limiter=limiter), encoding="utf-8")
+    (folder / "service.py").write_text(program.format(limiter=limiter), encoding="utf-8")
     with socket.create_server(("127.0.0.1", 0)) as listener, (folder / "log").open("w") as log:
         port, number = listener.getsockname()[1], listener.fileno()
         command = [sys.executable, "-m", "gunicorn", "--no-control-socket", "--workers=2", f"--bind=fd://{number}"]

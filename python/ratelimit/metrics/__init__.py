@@ -1,4 +1,4 @@
-"""Limiter metrics for Prometheus and OpenTelemetry. They are read at collection time, so checks pay no overhead.
+"""Limiter metrics for Prometheus and OpenTelemetry. They are read from `stats`, so checks pay no overhead.
 
 `ratelimit.metrics.prometheus` requires the extra `ratelimit-rs[prometheus]`, and `ratelimit.metrics.opentelemetry`
 requires `ratelimit-rs[opentelemetry]`. Both report each limiter's decisions by kind, and those made without the store.

@@ -1,9 +1,10 @@
 """Limiter metrics for Prometheus."""
 
+import logging
 from collections.abc import Iterable, Iterator, Mapping
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
-from prometheus_client.registry import Collector
+from prometheus_client.registry import REGISTRY, Collector, CollectorRegistry
 
 from .._handle import Handle
 from . import (
@@ -24,10 +25,42 @@ from . import (
     _cluster_roles,
     _validate,
 )
+from ._multiprocess import Publisher, directory
+
+logger = logging.getLogger("ratelimit")
+
+_publisher: Publisher | None = None
+
+
+def register(limiters: Mapping[str, Handle], registry: CollectorRegistry = REGISTRY) -> None:
+    """Reports the limiters' statistics to Prometheus, from one process or from several workers. Call it once.
+
+    With one process, it registers a `LimiterCollector`. If `PROMETHEUS_MULTIPROC_DIR` is set, a background thread in
+    each process writes the statistics to that directory once a second, for prometheus_client's `MultiProcessCollector`.
+
+    Args:
+        limiters: The limiters, keyed by the value of their `limiter` label. Entries can be added later.
+        registry: The registry for one process. Defaults to the global one. Multiprocess mode does not use it.
+
+    Raises:
+        TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
+        ValueError: Limiters are registered already.
+        OSError: `PROMETHEUS_MULTIPROC_DIR` is not a writable directory.
+    """
+    global _publisher
+    if (path := directory()) is None:
+        registry.register(LimiterCollector(limiters))
+        return
+    _validate(limiters)
+    if _publisher is not None:
+        raise ValueError("limiters are registered already: call register once, and add later limiters to its mapping")
+    publisher = Publisher(limiters, path)
+    publisher.start()
+    _publisher = publisher
 
 
 class LimiterCollector(Collector):
-    """A Prometheus collector that reports the limiters' statistics on each scrape.
+    """A Prometheus collector that reads this process's statistics on each scrape. For several workers, use `register`.
 
     Args:
         limiters: The limiters, keyed by the value of their `limiter` label. The mapping is read on each scrape, so
@@ -52,6 +85,12 @@ class LimiterCollector(Collector):
     def __init__(self, limiters: Mapping[str, Handle]) -> None:
         _validate(limiters)
         self._limiters = limiters
+        if directory() is not None:
+            logger.warning(
+                "PROMETHEUS_MULTIPROC_DIR is set, but a LimiterCollector reports only one worker: "
+                "write ratelimit.metrics.prometheus.register(limiters) instead",
+                extra={"ratelimit_warning": "metrics"},
+            )
 
     def collect(self) -> Iterator[Metric]:
         """Yields the current metrics. Other threads may add limiters concurrently."""
