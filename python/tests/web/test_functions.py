@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import uuid
 from typing import Any
 
 import pytest
@@ -122,6 +123,13 @@ def test_functions_may_leave_out_the_request(interface: str) -> None:
     key = [user, decorated, lambda request=None: str(request is None)]
     INTERFACES[interface]([RateLimit(lambda: limiter, key=key, cost=lambda: 2, skip=lambda: False)], Request())
     assert limiter.remaining(("ada", "ada", "False")) == 7
+
+
+def test_a_uuid_is_the_same_key_as_its_string() -> None:
+    user, limiter = uuid.uuid4(), Limiter(TWO)
+    keys = [lambda: user, lambda: (user, 1), [lambda: user, lambda: 2]]
+    INTERFACES["flask"]([RateLimit(limiter, key=key) for key in keys], Request())
+    assert [limiter.remaining(key) for key in (str(user), (str(user), 1), (str(user), 2))] == [1, 1, 1]
 
 
 def test_a_handler_may_refund_its_request() -> None:
