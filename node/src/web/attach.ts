@@ -46,7 +46,8 @@ export function attach<R, C, O extends Options<R, C>>(
   const all = { ...(isLimiter(limit) ? { enabled: defaults.enabled } : defaults), ...given, ...second } as O;
   const warn = all.enabled === false ? () => {} : warnOnce();
   const options = optionsOf(platform, all, warn);
-  const written = isCompatible(first) && "max" in first && first.limit === undefined ? { limit: ["max", first.max] as const } : {};
+  const isMax = isCompatible(first) && "max" in first && first.limit === undefined;
+  const written = isMax ? { limit: ["max", first.max] as const } : {};
   const source = typeof limit === "function" ? (limit as Choose<R, C>)
     : isLimiter(limit) ? checkLimiter(limit, options, warn)
     : asWritten(written, () => makeLimiter(limit as Policies, options));

@@ -57,7 +57,9 @@ const OLDER_DRAFTS: readonly unknown[] = [true, "draft-6", "draft-7"];
  * Splits the options into those common to all frameworks and those that only the adapter reads. `onDenied` is used if
  * `handler`, `message` or `statusCode` is given.
  */
-export function translateResponse<O extends Given>(given: O, warn: Warn, onDenied: O["onDenied"]): [common: O, own: ResponseOptions] {
+export function translateResponse<O extends Given>(
+  given: O, warn: Warn, onDenied: O["onDenied"],
+): [common: O, own: ResponseOptions] {
   const { handler, message, statusCode, standardHeaders, requestPropertyName, ...rest } = given;
   checkTypes(given, "function", "handler");
   checkTypes(given, "string", "requestPropertyName");

@@ -19,8 +19,9 @@ export type AugmentedRequest = Request & {
 };
 
 /** Options of the Express middleware, including those of express-rate-limit. */
-export interface ExpressOptions extends
-  LimitOptions<Request, Response>, ResponseOptions, Omit<CompatibleOptions<Request, Response>, "standardHeaders" | "legacyHeaders"> {
+export interface ExpressOptions
+  extends LimitOptions<Request, Response>, ResponseOptions,
+    Omit<CompatibleOptions<Request, Response>, "standardHeaders" | "legacyHeaders"> {
   /**
    * Writes a custom response to a denied request. The status and the rate limit headers are already set.
    *

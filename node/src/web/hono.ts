@@ -90,7 +90,8 @@ export function rateLimit(
     } catch (error) {
       // An `HTTPException` may bring a response with its own `Retry-After`.
       const { res } = Object(error);
-      if (isOutermost && denial !== null) addHeaders(context, isResponse(res) ? joined(res.headers, charges.fields) : charges.fields);
+      const fields = isResponse(res) ? joined(res.headers, charges.fields) : charges.fields;
+      if (isOutermost && denial !== null) addHeaders(context, fields);
       throw error;
     }
     if (!isOutermost) return;

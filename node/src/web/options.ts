@@ -180,7 +180,9 @@ const NAMES = [
 ];
 
 /** Throws if an option is invalid. A plan may inherit its store from the middleware. */
-export function checkLimitOptions<R, C>(options: Options<R, C>, platform: Platform<R, C>, warn: Warn, inheritsStore: boolean): void {
+export function checkLimitOptions<R, C>(
+  options: Options<R, C>, platform: Platform<R, C>, warn: Warn, inheritsStore: boolean,
+): void {
   checkOptions(options, ...NAMES, ...(platform.route ? ["perRoute"] : []));
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
   checkTypes(options, "boolean", "dryRun", "countPreflight", "enabled", "perRoute");

@@ -41,7 +41,8 @@ export function settleCharges(owner: object | undefined, request: unknown, cost:
     if (!taken?.isOpen || !limit.owners.includes(owner as object)) return undefined;
     const [{ limiter, warn }, { key, decision }] = [limit, taken];
     if (countsOnly(limiter)) {
-      return ignored(warn, cost === 0 ? "refund" : "settle", 'a function as store only counts requests. Write store: "redis://…"');
+      const why = 'a function as store only counts requests. Write store: "redis://…"';
+      return ignored(warn, cost === 0 ? "refund" : "settle", why);
     }
     if (cost === 0) return charges.close(limit, taken, () => limiter.refund(key, decision));
     if (limiter.settle === undefined) misuse("limit", "the limiter has no method settle. Add settle(key, decision, cost) to it");
