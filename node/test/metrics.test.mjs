@@ -126,9 +126,11 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
   test(`${library}: a middleware reports all its plans, and the keys of the fullest`, async () => {
     const key = ({ url }) => url;
     const planOf = ({ url }) => (url.includes("free") ? "sliding 1/day" : "sliding 5/day");
+    const base = new Limiter("sliding 1/day");
     const all = {
       fixed: rateLimit("sliding 1/day", { key }),
       plans: rateLimit(planOf, { key, maxIdentities: 10 }),
+      views: rateLimit((request) => base.withLimits(planOf(request)), { key }),
     };
     const collect = register(all);
     assert.equal((await collect())["decisions plans allowed"], 0);
@@ -138,6 +140,7 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
     assert.deepEqual(withoutZeros(await collect()), {
       "decisions fixed allowed": 3, "decisions fixed denied": 2, "identities fixed": 3, "max_identities fixed": 100_000,
       "decisions plans allowed": 4, "decisions plans denied": 1, "identities plans": 2, "max_identities plans": 10,
+      "decisions views allowed": 4, "decisions views denied": 1, "identities views": 3, "max_identities views": 100_000,
     });
   });
 
