@@ -55,7 +55,7 @@ def listed(file):
     return {"file": file.file, "name": file.name, "probes": file.probes, "cases": len(file.cases)}
 
 
-def index(files, saved, waiting, quotas, over_http):
+def index(files, saved, waiting, quotas, over_http, pauses):
     """Returns index.json: the files, for readers that cannot list a folder, and what they cover."""
     counts = collections.Counter(case.type for file in files for case in file.cases)
     found = cases_of_faults(files + waiting + over_http)
@@ -65,6 +65,7 @@ def index(files, saved, waiting, quotas, over_http):
         "waiting_files": [listed(file) for file in waiting],
         "quota_files": [listed(file) for file in quotas],
         "http_files": [listed(file) for file in over_http],
+        "pause_files": [listed(file) for file in pauses],
         "totals": {
             "files": len(files),
             "worlds": counts["world"],

@@ -25,6 +25,7 @@ import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import SAVED_THEMES, THEMES, WAITING_THEMES
+from over_http.cases import PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
 from quotas.cases import THEMES as QUOTA_THEMES
 from quotas.traffic import random_quotas
@@ -42,14 +43,16 @@ def outputs():
     files = [VectorFile(number, theme) for number, theme in enumerate(THEMES, 1)]
     saved = [VectorFile(number, theme, "saved-") for number, theme in enumerate(SAVED_THEMES, 1)]
     over_http = [VectorFile(number, theme, "http-") for number, theme in enumerate(HTTP_THEMES, 1)]
+    pauses = [VectorFile(number, theme, "pause-") for number, theme in enumerate(PAUSE_THEMES, 1)]
     waiting = [VectorFile(number, theme, "waiting-") for number, theme in enumerate(WAITING_THEMES, 1)]
     quota = [VectorFile(number, theme, "quota-") for number, theme in enumerate(QUOTA_THEMES, 1)]
-    short = coverage.shortfalls(files + saved + waiting + quota + over_http)
+    every = files + saved + waiting + quota + over_http + pauses
+    short = coverage.shortfalls(every)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
         "quota-schema.json": (quotas.schema.quota_schema(), quota),
-        "http-schema.json": (http_schema.http_schema(), over_http),
+        "http-schema.json": (http_schema.http_schema(), over_http + pauses),
     }
     for form, its_files in forms.values():
         for file in its_files:
@@ -57,8 +60,9 @@ def outputs():
                 short.append(f"{file.file} does not follow the schema")
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
-    texts = {VECTORS / file.file: file.text() for file in files + saved + waiting + quota + over_http}
-    texts[VECTORS / "index.json"] = json.dumps(coverage.index(files, saved, waiting, quota, over_http), indent=1) + "\n"
+    texts = {VECTORS / file.file: file.text() for file in every}
+    index = coverage.index(files, saved, waiting, quota, over_http, pauses)
+    texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)
     texts[TESTS / "vectors_http.inc"] = c_http.include(over_http)

@@ -50,6 +50,11 @@ def cases():
             {"refund_if": {"type": "array", "items": pair}, "outcome": outcome},
             record({"refund": {"type": "boolean"}}),
         ),
+        case(
+            "pause",
+            {"status": COUNT, "headers": {"type": "array", "items": LINES}, "now_ms": COUNT, "max_pause_ms": COUNT},
+            record({"pause_ms": COUNT}),
+        ),
     ]
 
 
@@ -64,7 +69,8 @@ def http_schema():
         "or none. An answer has the fields of a response, outermost limit first, the refusal if the last limit "
         "refused, and a warning if a policy has another name in the response than the user gave it; a limit without a "
         "decision is attached, but was not asked. A missing_key is the refusal of a request without a key. A refund "
-        "says whether a request's permits are refunded after its response. Options that are left out have defaults.",
+        "says whether a request's permits are refunded after its response. A pause is how long a client waits after a "
+        "response, whose headers are pairs of name and value. Options that are left out have defaults.",
         **record({"name": TEXT, "probes": TEXT, "cases": {"type": "array", "items": {"oneOf": cases()}}}),
         "$defs": {
             "bytes": {

@@ -2,7 +2,8 @@
 //!
 //! A middleware derives the request's key ([`ByIp`], [`header_key`], [`join`]), checks it, and sends what [`respond`]
 //! returns. Responses are therefore identical in every framework and language. In this module's names, *field* means an
-//! HTTP header and *refusal* a denial response.
+//! HTTP header and *refusal* a denial response. For HTTP clients, [`pause_ms`] reads how long a server asks them to
+//! wait.
 //!
 //! ```
 //! use ratelimit_core::Limiter;
@@ -29,12 +30,14 @@
 mod accept;
 mod address;
 mod client;
+mod date;
 mod fields;
 mod forwarded;
 mod header;
 mod ip;
 mod names;
 mod network;
+mod pause;
 mod refusal;
 mod statuses;
 mod terms;
@@ -43,6 +46,7 @@ pub use address::{Address, AddressKey};
 pub use client::{ByIp, Client, ClientOptions, TrustedProxies, UNTRUSTED_FIELD};
 pub use fields::{Asked, AttachedLimit, HeaderField, ResponseParts, each_field, fields, respond};
 pub use header::{header_key, join, missing_header_warning};
+pub use pause::{DEFAULT_MAX_PAUSE_MS, pause_ms};
 pub use refusal::{OnMissingKey, Refusal};
 pub use statuses::{Outcome, Statuses};
 pub use terms::{FieldStyle, Terms, TermsOptions};

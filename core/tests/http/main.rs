@@ -1,5 +1,6 @@
-//! Limits over HTTP: the vectors, the syntax of the fields, and addresses.
+//! Limits over HTTP: the vectors, the syntax of the fields, addresses and pauses.
 
 mod addresses;
+mod pauses;
 mod questions;
 mod syntax;

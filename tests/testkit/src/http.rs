@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Result;
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
 use crate::vectors::{malformed, read};
@@ -128,22 +129,35 @@ answers! {
     Answer { fields: Vec<(String, String)>, refusal: Option<Refusal>, warning: Option<String> }
     Refused { refusal: Refusal }
     Refund { refund: bool }
+    Pause { pause_ms: u64 }
+}
+
+/// A response to a paced client, with the pause that it asks for.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[allow(missing_docs, reason = "the schema describes them")]
+pub struct PauseQuestion {
+    pub status: u16,
+    pub headers: Vec<(Bytes, Bytes)>,
+    pub now_ms: u64,
+    pub max_pause_ms: u64,
+    pub expect: Pause,
 }
 
 /// One case.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HttpCase {
+pub struct HttpCase<Q = Question> {
     /// File and name.
     pub place: String,
     /// The reason for the case, printed if it fails.
     pub why: String,
     /// The question, with the expected answer.
-    pub question: Question,
+    pub question: Q,
 }
 
 #[derive(Deserialize)]
 struct Index {
     http_files: Vec<Listed>,
+    pause_files: Vec<Listed>,
 }
 
 #[derive(Deserialize)]
@@ -153,18 +167,19 @@ struct Listed {
 }
 
 #[derive(Deserialize)]
-struct Written {
-    cases: Vec<WrittenCase>,
+#[serde(bound = "Q: DeserializeOwned")]
+struct Written<Q> {
+    cases: Vec<WrittenCase<Q>>,
 }
 
-struct WrittenCase {
+struct WrittenCase<Q> {
     name: String,
     why: String,
-    question: Question,
+    question: Q,
 }
 
-impl<'de> Deserialize<'de> for WrittenCase {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> std::result::Result<WrittenCase, D::Error> {
+impl<'de, Q: DeserializeOwned> Deserialize<'de> for WrittenCase<Q> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> std::result::Result<WrittenCase<Q>, D::Error> {
         let mut case = serde_json::Map::<String, serde_json::Value>::deserialize(from)?;
         let mut text = |name| match case.remove(name) {
             Some(serde_json::Value::String(text)) => text,
@@ -182,12 +197,24 @@ impl<'de> Deserialize<'de> for WrittenCase {
 /// # Errors
 /// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
 pub fn http_cases() -> Result<Vec<HttpCase>> {
+    listed_cases(|index| index.http_files)
+}
+
+/// Reads all cases of the files that `tests/vectors/index.json` lists under `pause_files`.
+///
+/// # Errors
+/// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
+pub fn pause_cases() -> Result<Vec<HttpCase<PauseQuestion>>> {
+    listed_cases(|index| index.pause_files)
+}
+
+fn listed_cases<Q: DeserializeOwned>(files: fn(Index) -> Vec<Listed>) -> Result<Vec<HttpCase<Q>>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../vectors");
     let index: Index = read(&folder.join("index.json"))?;
     let mut cases = Vec::new();
-    for Listed { file, cases: count } in index.http_files {
+    for Listed { file, cases: count } in files(index) {
         let path = fs::canonicalize(folder.join(&file))?;
-        let written: Written = read(&path)?;
+        let written: Written<Q> = read(&path)?;
         if written.cases.len() != count {
             return Err(malformed(&path, "has not as many cases as the index says"));
         }

@@ -1,5 +1,7 @@
 """Holds the cases of limits over HTTP by theme; their place is their file's number."""
 
-from over_http.cases import accept, addresses, answers, clients, forwarded, keys, names, refunds, terms
+from over_http.cases import accept, addresses, answers, clients, forwarded, keys, names, pauses, refunds, terms
 
 THEMES = [addresses, clients, forwarded, keys, answers, accept, terms, refunds, names]
+# Listed apart, because only the languages with paced clients replay them.
+PAUSE_THEMES = [pauses]

@@ -1,0 +1,164 @@
+from over_http.case import pause_case
+
+NAME = "responses"
+PROBES = "How long a response asks its client to pause."
+
+NOW_S = 1_700_000_000
+NOW = "Tue, 14 Nov 2023 22:13:20 GMT"
+HOUR = 3_600_000
+YEAR = 366 * 24 * HOUR
+
+
+def group(name, why, *rows, **options):
+    """Each row is a status, the headers, and the pause."""
+    for number, (status, *lines, says) in enumerate(rows, 1):
+        yield pause_case(f"{name}-{number}", why, status, lines, says, **{"now_ms": NOW_S * 1000, **options})
+
+
+def cases():
+    yield from retry_after()
+    yield from dates()
+    yield from quotas()
+    yield from openai()
+    yield from group("plain", "Only a 429 pauses without a header.", (429, 1000), (200, 0), (403, 0), (503, 0))
+    why = "A pause is never longer than max_pause_ms."
+    yield from group("longest", why, (429, "Retry-After: 999999", HOUR), (429, "Retry-After: " + "9" * 40, HOUR))
+    yield from group("short", why, (429, 300), (200, 'RateLimit: "a";r=0;t=5', 300), max_pause_ms=300)
+    yield from group("never", why, (429, "Retry-After: 5", 0), max_pause_ms=0)
+    why = "A pause is never longer than a block can be."
+    yield from group("year", why, (429, "Retry-After: 99999999", YEAR), max_pause_ms=2 * YEAR)
+
+
+def retry_after():
+    why = "Retry-After counts with the statuses 403, 429 and 503."
+    yield from group("status", why, *((status, "Retry-After: 7", 7000) for status in (403, 429, 503)))
+    yield from group("other-status", why, *((status, "Retry-After: 7", 0) for status in (200, 202, 301, 500)))
+    why = "Seconds can have a fraction, which is rounded up to a millisecond."
+    seconds = {"1.5": 1500, "0": 0, "007": 7000, "0.0001": 1, "2.000": 2000, " 3\t": 3000, f"1.{'0' * 30}1": 1001}
+    yield from group("seconds", why, *((429, f"Retry-After: {text}", ms) for text, ms in seconds.items()))
+    why = "An unreadable value is ignored."
+    wrong = ["nan", "inf", "-5", "+5", "1e3", "5s", ".5", "5.", "1.2.3", "", "0x10", "5 5", "\uff15"]
+    yield from group("unreadable", why, *((429, f"Retry-After: {text}", 1000) for text in wrong))
+    yield from group(
+        "first",
+        "The first readable wait counts: retry-after-ms, then the first Retry-After, then a quota.",
+        (429, "Retry-After: 2", "retry-after-ms: 1250.5", 1251),
+        (429, "retry-after-ms: soon", "RETRY-AFTER: 2", 2000),
+        (200, "retry-after-ms: 20", 0),
+        (429, "Retry-After: 2", "Retry-After: 9", 2000),
+        (429, "Retry-After: 2, 9", 2000),
+        (429, 'RateLimit: "a";r=0;t=60', "Retry-After: 2", 2000),
+        (429, 'RateLimit: "a";r=0;t=60', "Retry-After: 0", 0),
+        (429, 'RateLimit: "a";r=0;t=60', "Retry-After: soon", 60_000),
+    )
+
+
+def dates():
+    why = "A date has one of the three forms of RFC 9110."
+    forms = ["Tue, 14 Nov 2023 22:13:50 GMT", "Tuesday, 14-Nov-23 22:13:50 GMT", "Tue Nov 14 22:13:50 2023"]
+    forms += ["Tue, 14 Nov 2023 22:13:50 UTC", f"{forms[0]}, {NOW}"]
+    yield from group("date", why, *((503, f"Retry-After: {text}", 30_000) for text in forms))
+    why = "A date in the past asks for no pause."
+    past = [NOW, "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "Mon, 01 Jan 1900 00:00:00 GMT"]
+    yield from group("past", why, *((429, f"Retry-After: {text}", 0) for text in past))
+    why = "A date that does not exist, or is in another zone, is ignored."
+    days = ["31 Nov 2023", "29 Feb 2100", "00 Dec 2023", "14 Foo 2024", "14 Nov 20245", "14 Nov 202", "01 Jan 0000"]
+    times = ["24:00:00 GMT", "23:60:00 GMT", "23:00:61 GMT", "23:00 GMT", "23:00:00 CET", "23:00:00"]
+    wrong = [f"{day} 23:00:00 GMT" for day in days] + [f"14 Nov 2023 {time}" for time in times]
+    yield from group("no-date", why, *((429, f"Retry-After: Tue, {text}", 1000) for text in wrong))
+    yield from group(
+        "server-clock",
+        "Absolute times count from the response's Date, so the client's clock may be wrong.",
+        (429, "Date: Wed, 28 Feb 2024 23:59:59 GMT", "Retry-After: Thu, 29 Feb 2024 00:00:09 GMT", 10_000),
+        (429, "Date: Sun, 28 Feb 2100 23:59:59 GMT", "Retry-After: Mon, 01 Mar 2100 00:00:09 GMT", 10_000),
+        (429, "Date: Sun, 31 Dec 2000 23:59:60 GMT", "Retry-After: Mon, 01 Jan 2001 00:00:09 GMT", 9000),
+        (200, f"Date: {NOW}", "X-RateLimit-Remaining: 0", f"X-RateLimit-Reset: {NOW_S + 40}", 40_000),
+        (429, "Date: today", f"Retry-After: {NOW}", 500_000),
+        now_ms=(NOW_S - 500) * 1000,
+    )
+
+
+def quotas():
+    yield from group(
+        "items",
+        "The longest reset of the RateLimit items with nothing left counts.",
+        (200, 'RateLimit: "a";r=5;t=90, "b";a=0;w=17', 17_000),
+        (200, 'RateLimit: "a";r=0;t=5, "b";r=0;t=30, "c";r=0;t=9', 30_000),
+        (200, 'RateLimit: "a";r=0;t=5', 'ratelimit: "b"; t=30; r=0; pk=:YQ==:', 30_000),
+        (200, 'RateLimit: "a";a=0;w=8;r=0;t=8', 8000),
+        (200, "RateLimit: default;r=0;t=8", 8000),
+        (200, 'RateLimit: "a";r=1;t=90', 0),
+        (200, 'RateLimit: "a";r=0, "b";t=90', 0),
+        (200, 'RateLimit: "a";r=;t=90', 0),
+        (429, 'RateLimit: "a";r=0;t=-4', 1000),
+        (200, 'RateLimit-Policy: "a";r=0;w=60', 0),
+    )
+    yield from group(
+        "quoted",
+        "Separators in a quoted name are part of the name.",
+        (200, 'RateLimit: "a;r=0;t=50;";r=5', 0),
+        (200, 'RateLimit: "a";r=0;pk="x,y";t=5', 5000),
+        (200, 'RateLimit: "a\\";r=0;t=50;";r=5', 0),
+        (200, 'RateLimit: "a\\\\";r=0;t=5', 5000),
+        (200, 'RateLimit: "a;r=0;t=5', 0),
+    )
+    yield from group(
+        "rounded",
+        "Servers round waits up, so up to a second is ignored unless the status is 429.",
+        (200, 'RateLimit: "a";r=0;t=1', 0),
+        (503, "RateLimit-Remaining: 0", "RateLimit-Reset: 1", 0),
+        (200, "RateLimit-Remaining: 0", "RateLimit-Reset: 1.001", 1001),
+        (429, "RateLimit-Remaining: 0", "RateLimit-Reset: 0.25", 250),
+        (429, 'RateLimit: "a";r=0;t=0', 0),
+    )
+    why = "A reset is seconds from now, Unix seconds from 10^9, and Unix milliseconds from 10^12."
+    resets = {20: 20_000, 10**9 - 1: HOUR, 10**9: 0, NOW_S + 20: 20_000, f"{NOW_S + 2}.5": 2500}
+    resets |= {10**12 - 1: HOUR, 10**12: 0, NOW_S * 1000 + 2500: 2500, "9" * 30: HOUR, "soon": 0}
+    rows = [(200, "X-RateLimit-Remaining: 0", f"X-RateLimit-Reset: {reset}", ms) for reset, ms in resets.items()]
+    yield from group("reset", why, *rows)
+    yield from group(
+        "pairs",
+        "A reset counts only if its own quota has nothing remaining.",
+        (200, "X-RateLimit-Remaining: 1", "X-RateLimit-Reset: 20", 0),
+        (403, "X-RateLimit-Remaining: 0.0", "X-RateLimit-Reset: 20", 20_000),
+        (200, "X-RateLimit-Reset: 20", 0),
+        (200, "RateLimit-Remaining: 0", "X-RateLimit-Reset: 20", 0),
+        (200, "X-RateLimit-Remaining: 0, 900", "X-RateLimit-Reset: 5, 3000", 5000),
+        (200, "RateLimit-Remaining: 0", "RateLimit-Reset: 20", 'RateLimit: "a";r=0;t=9', 20_000),
+    )
+
+
+def quota(name, remaining, reset):
+    return f"x-ratelimit-remaining-{name}: {remaining}", f"x-ratelimit-reset-{name}: {reset}"
+
+
+def openai():
+    why = "OpenAI's resets are exact durations, so short ones count too."
+    durations = {"6m0s": 360_000, "20ms": 20, "1s": 1000, "1m30.5s": 90_500, "0.5h": HOUR // 2, "0s": 0, "12": 12_000}
+    durations |= {"0h1m2s3ms": 62_003, "1.5ms": 2, f"{'9' * 30}h{'9' * 30}h": HOUR}
+    yield from group("duration", why, *((200, *quota("tokens", 0, text), ms) for text, ms in durations.items()))
+    why = "An unreadable duration is ignored."
+    wrong = ["s", "1m30", "-1s", "5 s", "5S", "5sec", "1d", ""]
+    yield from group("no-duration", why, *((429, *quota("requests", 0, text), 1000) for text in wrong))
+    yield from group(
+        "openai",
+        "The longest reset of OpenAI's exhausted quotas counts.",
+        (200, *quota("requests", 59, "1s"), *quota("tokens", 149_984, "6m0s"), 0),
+        (200, *quota("requests", 0, "2s"), *quota("tokens", 149_984, "6m0s"), 2000),
+        (429, *quota("requests", 0, "2s"), *quota("tokens", 0, "6m0s"), 360_000),
+        (200, *quota("project-tokens", 0, "3s"), 3000),
+        (429, *quota("tokens", -1, "0"), 1000),
+        (429, *quota("requests", 0, "1m0s"), "retry-after-ms: 120", 120),
+    )
+    limit = "x-ratelimit-limit-requests"
+    yield from group(
+        "tenth",
+        "OpenAI's reset restores the whole quota. Before a 429, a tenth of the requests is enough, but not below 500 ms.",
+        (200, f"{limit}: 500", *quota("requests", 0, "1m0s"), 6000),
+        (200, f"{limit}: 10", *quota("requests", 0, "9.001s"), 901),
+        (200, f"{limit}: 500", *quota("requests", 0, "2s"), 500),
+        (200, f"{limit}: 500", *quota("requests", 0, "20ms"), 20),
+        (200, f"{limit}: 9", *quota("requests", 0, "1m0s"), 60_000),
+        (429, f"{limit}: 500", *quota("requests", 0, "1m0s"), 60_000),
+        (200, f"{limit}: 500", *quota("tokens", 0, "1m0s"), 60_000),
+    )
