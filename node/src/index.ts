@@ -9,6 +9,7 @@ export { Limiter, Limiter as default } from "./limiter.js";
 export {
   DEFAULT_MAX_IDENTITIES, type BlockOptions, type ConsumeOptions, type Handle, type Options, type Restored, type Stats,
 } from "./options.js";
+export { RateLimited, pacedFetch, type PacedFetchOptions } from "./paced-fetch.js";
 export {
   fixedWindow, slidingWindow, tokenBucket,
   type FixedWindow, type Policy, type SlidingWindow, type TokenBucket, type Window,

@@ -2,6 +2,7 @@
 // `bindings/wasm/glue/src/reach.rs` lists the methods of each.
 import all from "../dist/all.wasm";
 import http from "../dist/http.wasm";
+import pause from "../dist/pause.wasm";
 import redis from "../dist/redis.wasm";
 import stores from "../dist/stores.wasm";
 import { type Engine, engine, platform } from "./engine.js";
@@ -18,3 +19,6 @@ export const withAll = (): Engine => load(all);
 export const withHttp = (): Engine => (withAll(), load(http));
 export const withStores = (): Engine => (withHttp(), load(stores));
 export const withRedis = (): Engine => (withStores(), load(redis));
+
+// This part needs none of the others.
+export const withPause = (): Engine => load(pause);

@@ -1,8 +1,8 @@
-//! HTTP support for middleware. Lists of strings and of header values are passed packed.
+//! HTTP support for middleware and `pacedFetch`. Lists of strings and of header values are passed packed.
 
 use crate::engine::Engine;
 use crate::failure::Result;
-use crate::number::{decimal, index, whole};
+use crate::number::{decimal, index, to_f64, unsigned, whole};
 use crate::pack::{text, unpack};
 use crate::slots::DECISION_LENGTH;
 use crate::{decision, policy};
@@ -14,7 +14,7 @@ use napi_derive::napi;
 use ratelimit_core::Field;
 use ratelimit_core::http::{
     Address, AttachedLimit, ByIp, ClientOptions, Outcome, Refusal, ResponseParts, Statuses, Terms, TermsOptions,
-    TrustedProxies, header_key, respond,
+    TrustedProxies, header_key, pause_ms, respond,
 };
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
@@ -110,6 +110,13 @@ impl Engine {
             -1 => Outcome::RefusedWithin,
             status => u16::try_from(status).map_or(Outcome::None, Outcome::Status),
         }))
+    }
+
+    /// Returns how many milliseconds a response asks its client to pause. `headers` alternates names and values.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn pause_ms(&self, status: u16, headers: &[u8], now_ms: f64, max_pause_ms: f64) -> Result<f64> {
+        let headers: Vec<_> = unpack(headers)?.as_chunks().0.iter().map(|&[name, value]| (name, value)).collect();
+        Ok(to_f64(pause_ms(status, &headers, unsigned(now_ms), unsigned(max_pause_ms))))
     }
 }
 

@@ -8,16 +8,20 @@ use std::ops::Range;
 use walrus::{ExportItem, Module};
 use wasmparser::{KnownCustom, Linking, Parser, Payload, RelocationType, SymbolInfo};
 
-/// The files, each with the methods of `Engine` that need it. The first has all other exports. Each needs those before it.
-pub const PARTS: [(&str, &str); 5] = [
+/// The files, each with the methods of `Engine` that need it. The first has all other exports. Each needs those before it,
+/// except that [`STANDALONE`] needs only the first.
+pub const PARTS: [(&str, &str); 6] = [
     ("ratelimit", ""),
     ("all", "check_all"),
     ("http", "make_client client header_key make_terms free_terms respond missing_key refunds"),
     ("stores", "at_url in_counter in_records apply_to_record next_request expect_late_replies reply warnings ready"),
     // The engine is never freed.
     ("redis", "in_redis __wbg_engine_free"),
+    ("pause", "pause_ms"),
 ];
 const STORES: usize = 3;
+/// The last part. What it shares with any other part moves to the first.
+const STANDALONE: usize = 5;
 
 /// Functions with these words in their mangled names run only after a store was opened, whoever calls them.
 const NEED_A_STORE: [&str; 4] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange"];
@@ -56,8 +60,17 @@ pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
     }
     let read_only = file.segments.first().ok_or("the module has no data")?;
     let mut owners = Owners { functions: HashMap::new(), constants: vec![None; read_only.len()] };
-    let mut seen = HashSet::new();
+    let (mut seen, mut seen_in_first) = (HashSet::new(), HashSet::new());
     for part in 0..PARTS.len() {
+        match part {
+            1 => seen_in_first = seen.clone(),
+            STANDALONE => seen = seen_in_first.clone(),
+            _ => {}
+        }
+        let owner = |earlier: Option<usize>| match earlier {
+            Some(earlier) if part == STANDALONE && earlier != part => 0,
+            _ => earlier.unwrap_or(part),
+        };
         while let Some(item) = pending[part].pop() {
             let place = match &item {
                 _ if seen.contains(&item) => continue,
@@ -71,12 +84,13 @@ pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
                         pending[STORES].push(item);
                         continue;
                     }
-                    owners.functions.insert(*index, part);
+                    owners.functions.insert(*index, owner(owners.functions.get(index).copied()));
                     body.clone()
                 }
                 Item::Constant(place) => {
                     for at in place.clone().filter(|at| read_only.contains(at)) {
-                        owners.constants[at - read_only.start].get_or_insert(part);
+                        let byte = &mut owners.constants[at - read_only.start];
+                        *byte = Some(owner(*byte));
                     }
                     place.clone()
                 }
