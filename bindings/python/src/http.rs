@@ -1,8 +1,8 @@
-//! Core's HTTP functions for `ratelimit.web`, with Python's `bytes` and `str`.
+//! Core's HTTP functions for `ratelimit.web` and the paced clients, with Python's `bytes` and `str`.
 
 use crate::decision::Decision;
 use crate::failure::OrRaise;
-use crate::number::integer;
+use crate::number::{below, integer};
 use crate::policy;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
@@ -142,6 +142,20 @@ pub(crate) fn denies_missing_key(py: Python<'_>, on_missing_key: &str) -> PyResu
 #[pyo3(name = "_missing_key_refusal")]
 pub(crate) fn missing_key_refusal<'py>(py: Python<'py>, accept: Vec<Bound<'py, PyBytes>>) -> DenialParts<'py> {
     denial_parts(py, &Refusal::missing_key(&borrowed(&accept)))
+}
+
+/// Returns how many milliseconds a response asks its client to pause, or 0. `now_ms` is the Unix time.
+#[pyfunction]
+#[pyo3(name = "_pause_ms")]
+pub(crate) fn pause_ms(
+    status: u16,
+    headers: Vec<(Bound<'_, PyBytes>, Bound<'_, PyBytes>)>,
+    now_ms: u64,
+    max_pause_ms: &Bound<'_, PyAny>,
+) -> PyResult<u64> {
+    let max_pause_ms = below(max_pause_ms, "max_pause_ms", Field::WindowMs.max())?;
+    let headers: Vec<_> = headers.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())).collect();
+    Ok(ratelimit_core::http::pause_ms(status, &headers, now_ms, max_pause_ms))
 }
 
 fn denial_parts<'py>(py: Python<'py>, refusal: &Refusal) -> DenialParts<'py> {

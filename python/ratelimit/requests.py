@@ -1,0 +1,83 @@
+"""An adapter that paces the requests of a `requests.Session`.
+
+Install the client library with `pip install "ratelimit-rs[requests]"`.
+"""
+
+from collections.abc import Callable
+from importlib.util import find_spec
+from typing import Any
+
+if not find_spec("requests"):
+    raise ModuleNotFoundError(
+        'ratelimit.requests needs requests: pip install "ratelimit-rs[requests]"', name="requests"
+    )
+
+from requests import PreparedRequest, Response
+from requests.adapters import BaseAdapter, HTTPAdapter
+
+from ._handle import Handle, Key
+from ._pacing import Pacer
+from ._ratelimit import _DEFAULT_MAX_PAUSE_MS
+
+__all__ = ["PacedAdapter"]
+
+
+class PacedAdapter(BaseAdapter):
+    """An adapter for `requests.Session` that waits for permits before each request, and pauses when the server asks.
+
+    A request is sent once, and its response is returned even if it is a 429. If the response has `Retry-After` or
+    reports an exhausted quota, the key is blocked for that long, in every process that shares the limiter's store. A
+    request whose wait would exceed `timeout` raises `RateLimited` and is not sent.
+
+    Args:
+        limiter: The limiter to take permits from, in this process or shared. Closing the adapter leaves it open.
+        timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
+        key: The key, or a function that receives the prepared request and returns it. Defaults to the host and port,
+            such as "api.example.com:443".
+        cost: The number of permits per request, or a function that receives the prepared request and returns it.
+            Defaults to 1.
+        max_pause_ms: The longest pause that a response can cause, from 0 (never pause) to 366 days. Defaults to an
+            hour.
+        adapter: The adapter that sends the requests, and is closed with this one. Its own retries take no permits.
+            Defaults to an `HTTPAdapter`.
+
+    Examples:
+        >>> import requests
+        >>> from ratelimit.requests import PacedAdapter
+        >>> session = requests.Session()
+        >>> session.mount("https://", PacedAdapter(Limiter("bucket 2 + 100/second"), timeout=30))
+    """
+
+    def __init__(
+        self,
+        limiter: Handle,
+        *,
+        timeout: float | None,
+        key: Key | Callable[[PreparedRequest], Key] | None = None,
+        cost: int | Callable[[PreparedRequest], int] = 1,
+        max_pause_ms: int = _DEFAULT_MAX_PAUSE_MS,
+        adapter: BaseAdapter | None = None,
+    ) -> None:
+        super().__init__()
+        self._pacer = Pacer(limiter, timeout, key, cost, max_pause_ms)
+        if adapter is not None and not isinstance(adapter, BaseAdapter):
+            raise TypeError(f"adapter is {adapter!r}, must be an adapter such as requests.adapters.HTTPAdapter()")
+        self._inner = HTTPAdapter() if adapter is None else adapter
+
+    def send(self, request: PreparedRequest, *args: Any, **options: Any) -> Response:
+        """Waits for permits, and sends the request with the session's options, such as `verify` and `proxies`."""
+        key = self._pacer.acquire(request, request.url or "")
+        response = self._inner.send(request, *args, **options)
+        # Digest authentication sends its second request through this attribute.
+        response.connection = self  # type: ignore[assignment]
+        headers = [(name.encode(), value.encode()) for name, value in response.headers.items()]
+        try:
+            self._pacer.pause(key, response.status_code, headers)
+        except BaseException:
+            response.close()
+            raise
+        return response
+
+    def close(self) -> None:
+        """Closes the inner adapter."""
+        self._inner.close()

@@ -1,0 +1,306 @@
+"""The paced clients, with the real libraries and a server on loopback."""
+
+import asyncio
+import json
+import re
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import httpx
+import httpx2
+import openai
+import pytest
+import requests
+import trio
+from conftest import PATIENCE_S, Redis, eventually, free_port
+from interpreter import said
+
+from ratelimit import Limiter, ManualClock, RateLimited, _ratelimit, shared
+from ratelimit.httpx import AsyncPacedTransport, PacedTransport
+from ratelimit.requests import PacedAdapter
+
+ROOT = Path(__file__).parents[2]
+COMPLETION = {"choices": [{"message": {"content": "hello"}}], "usage": {"total_tokens": 500}}
+
+
+class Api(ThreadingHTTPServer):
+    """Sends the queued `replies`, each a status and headers, and then 200."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.key = f"127.0.0.1:{self.server_port}"
+        self.url = f"http://{self.key}"
+        self.replies: list[tuple[int, dict[str, str]]] = []
+        self.paths: list[str] = []
+
+
+class Handler(BaseHTTPRequestHandler):
+    server: Api
+
+    def do_GET(self) -> None:
+        self.rfile.read(int(self.headers.get("content-length", 0)))
+        self.server.paths.append(self.path)
+        status, headers = self.server.replies.pop(0) if self.server.replies else (200, {})
+        self.send_response(status)
+        for name, value in {**headers, "content-type": "application/json"}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(json.dumps(COMPLETION).encode())
+
+    def do_POST(self) -> None:
+        self.do_GET()
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture
+def api(monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
+    monkeypatch.setenv("no_proxy", "*")
+    with Api() as server:
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        yield server
+        server.shutdown()
+
+
+Get = Callable[..., Any]
+
+
+@pytest.fixture(params=["httpx", "httpx2", "httpx-asyncio", "httpx2-trio", "requests"])
+def get(request: pytest.FixtureRequest) -> Get:
+    """Sends one request with a new paced client."""
+    name, _, loop = request.param.partition("-")
+    library: Any = {"httpx": httpx, "httpx2": httpx2, "requests": requests}[name]
+
+    def send(limiter: Any, url: str, timeout: Any = 0, **options: Any) -> Any:
+        async def send_async() -> Any:
+            transport = AsyncPacedTransport(limiter, timeout=timeout, **options)
+            async with library.AsyncClient(transport=transport, follow_redirects=True) as client:
+                return await client.get(url)
+
+        if loop:
+            return asyncio.run(send_async()) if loop == "asyncio" else trio.run(send_async)
+        if library is requests:
+            with requests.Session() as session:
+                session.mount("http://", PacedAdapter(limiter, timeout=timeout, **options))
+                return session.get(url)
+        with library.Client(transport=PacedTransport(limiter, timeout=timeout, **options)) as client:
+            return client.get(url, follow_redirects=True)
+
+    return send
+
+
+def test_the_pauses_are_those_of_the_model() -> None:
+    def content(data: dict[str, str]) -> bytes:
+        return data["text"].encode() if "text" in data else bytes.fromhex(data["hex"])
+
+    cases = json.loads((ROOT / "tests/vectors/pause-01-responses.json").read_text())["cases"]
+    assert cases
+    for case in cases:
+        headers = [(content(name), content(value)) for name, value in case["headers"]]
+        pause_ms = _ratelimit._pause_ms(
+            case["status"], headers, case["now_ms"], min(case["max_pause_ms"], 31_622_400_000)
+        )
+        assert pause_ms == case["expect"]["pause_ms"], case["name"]
+
+
+def test_each_hop_takes_a_permit_and_a_denied_request_is_not_sent(get: Get, api: Api) -> None:
+    limiter = Limiter("sliding 2/day")
+    api.replies = [(302, {"location": "/moved"})]
+    assert get(limiter, api.url).json() == COMPLETION
+    with pytest.raises(RateLimited) as denied:
+        get(limiter, api.url, timeout=60)
+    assert (denied.value.key, denied.value.decision.timed_out, api.paths) == (api.key, True, ["/", "/moved"])
+
+
+def test_a_request_waits_for_a_pause_to_end(get: Get, api: Api) -> None:
+    limiter = Limiter("100/day")
+    limiter.block(api.key, ms=200)
+    assert get(limiter, api.url, timeout=None).status_code == 200
+    assert not limiter.peek(api.key).blocked
+
+
+def test_a_429_is_returned_and_blocks_the_key_up_to_the_maximum(get: Get, api: Api) -> None:
+    limiter = Limiter("10/day", clock=ManualClock())
+    api.replies = [(429, {"Retry-After": "999999", "x-note": "caf\xe9"})] * 3
+    options = {"key": lambda request: ("path", str(request.url)[-1]), "cost": lambda request: len(request.method)}
+    assert get(limiter, f"{api.url}/a", **options).status_code == 429
+    get(limiter, f"{api.url}/b", max_pause_ms=1500, **options)
+    get(limiter, f"{api.url}/c", max_pause_ms=0, **options)
+    assert [limiter.peek(("path", name)).retry_after_ms for name in "ab"] == [3_600_000, 1500]
+    assert (limiter.remaining(("path", "c")), len(api.paths)) == (7, 3)
+
+
+def test_an_exhausted_quota_pauses_all_who_share_the_store(get: Get, api: Api, redis: Redis) -> None:
+    api.replies = [(200, {"x-ratelimit-remaining-tokens": "0", "x-ratelimit-reset-tokens": "6m0s"})]
+    one, other = (shared("100/day", name="paced", store=redis.url) for _ in range(2))
+    assert get(one, api.url, timeout=PATIENCE_S).status_code == 200
+    assert 300_000 < other.peek(api.key).retry_after_ms <= 360_000
+
+
+def test_the_response_arrives_while_the_store_is_down(get: Get, api: Api) -> None:
+    limiter = shared("100/day", name="down", store=f"redis://127.0.0.1:{free_port()}", on_store_error="local")
+    api.replies = [(429, {"retry-after": "600"})]
+    assert get(limiter, api.url, timeout=PATIENCE_S).json() == COMPLETION
+    with pytest.raises(RateLimited):
+        get(limiter, api.url, timeout=PATIENCE_S)
+
+
+def test_the_response_arrives_if_the_store_cannot_block(get: Get, api: Api, caplog: pytest.LogCaptureFixture) -> None:
+    api.replies = [(429, {})]
+    assert get(shared("100/day", name="own", store=lambda *_: 1), api.url, timeout=PATIENCE_S).status_code == 429
+    assert [record.ratelimit_warning for record in caplog.records if record.name == "ratelimit"] == ["pause_failed"]
+
+
+def test_the_proxy_of_the_environment_is_used(get: Get, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("http_proxy", api.url)
+    for no_proxy in ("", "127.0.0.1"):
+        monkeypatch.setenv("no_proxy", no_proxy)
+        get(Limiter("1/day"), f"{api.url}/a")
+    assert api.paths == [f"{api.url}/a", "/a"]
+
+
+def test_the_default_key_is_host_and_port() -> None:
+    limiter, inner = Limiter("1/day"), httpx.MockTransport(lambda _: httpx.Response(200))
+    keys = {"https://ada:pw@API.example/a": "api.example:443", "http://[::1]/": "[::1]:80"}
+    with httpx.Client(transport=PacedTransport(limiter, timeout=0, transport=inner)) as client:
+        for url, key in keys.items():
+            client.get(url)
+            assert limiter.remaining(key) == 0
+
+
+@pytest.mark.parametrize("create", [PacedTransport, AsyncPacedTransport, PacedAdapter])
+def test_wrong_options_fail_at_once(create: Any) -> None:
+    inner = "adapter" if create is PacedAdapter else "transport"
+    other_kind = httpx.AsyncBaseTransport() if create is PacedTransport else httpx.BaseTransport()
+    wrong = [("limiter", "5/s"), ("timeout", -1), ("timeout", "5"), ("key", 1.5), ("cost", 0), ("cost", None)]
+    for name, value in [*wrong, ("max_pause_ms", -1), ("max_pause_ms", 1.5), (inner, other_kind)]:
+        with pytest.raises((TypeError, ValueError), match=f"^{name} is "):
+            create(**{"limiter": Limiter("5/s"), "timeout": 1, name: value})
+
+
+def test_a_missing_library_is_named_with_its_extra() -> None:
+    program = """
+import sys
+sys.modules.update(httpx=None, httpx2=None, requests=None)
+for name in ("httpx", "requests"):
+    try:
+        __import__(f"ratelimit.{name}")
+    except ImportError as error:
+        print(error)
+del sys.modules["httpx2"]
+import ratelimit.httpx
+"""
+    assert re.findall(r'pip install "ratelimit-rs\[(\w+)]"', said(program)) == ["httpx", "requests"]
+
+
+class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
+    """A body that cannot be read."""
+
+
+def test_bodies_stay_unread_and_closing_reaches_the_inner_transport() -> None:
+    events = []
+
+    class Inner(httpx.BaseTransport, httpx.AsyncBaseTransport, requests.adapters.BaseAdapter):
+        def handle_request(self, request: httpx.Request) -> httpx.Response:
+            events.extend(request.stream)
+            return httpx.Response(429, stream=Body())
+
+        def close(self) -> None:
+            events.append("closed")
+
+        async def aclose(self) -> None:
+            self.close()
+
+    async def close_async() -> None:
+        async with httpx.AsyncClient(transport=AsyncPacedTransport(limiter, timeout=0, transport=Inner())):
+            pass
+        await httpx.AsyncClient(transport=AsyncPacedTransport(limiter, timeout=0, transport=Inner())).aclose()
+
+    limiter = Limiter("5/day")
+    with (
+        httpx.Client(transport=PacedTransport(limiter, timeout=0, transport=Inner())) as client,
+        client.stream("POST", "http://api.example", content=iter([b"upload"])) as response,
+    ):
+        assert response.status_code == 429
+    httpx.Client(transport=PacedTransport(limiter, timeout=0, transport=Inner())).close()
+    asyncio.run(close_async())
+    PacedAdapter(limiter, timeout=0, adapter=Inner()).close()
+    assert events == [b"upload", *["closed"] * 5]
+
+
+def test_the_second_request_of_digest_authentication_is_paced(api: Api) -> None:
+    limiter = Limiter("sliding 5/day")
+    api.replies = [(401, {"www-authenticate": 'Digest realm="a", nonce="b"'})]
+    with requests.Session() as session:
+        session.mount("http://", PacedAdapter(limiter, timeout=0))
+        assert session.get(api.url, auth=requests.auth.HTTPDigestAuth("ada", "pw")).ok
+    assert limiter.remaining(api.key) == 3
+
+
+def test_a_task_that_is_cancelled_while_it_waits_takes_and_sends_nothing(api: Api) -> None:
+    async def main() -> None:
+        transport = AsyncPacedTransport(limiter, timeout=None, cost=lambda request: started.append(request) or 1)
+        async with httpx.AsyncClient(transport=transport) as client:
+            task = asyncio.create_task(client.get(api.url))
+            await eventually(lambda: bool(started))
+            task.cancel()
+            await asyncio.wait([task])
+        assert task.cancelled()
+
+    limiter, started = Limiter("sliding 1/day"), []
+    decision = limiter.check(api.key)
+    asyncio.run(main())
+    limiter.refund(api.key, decision)
+    assert (limiter.remaining(api.key), api.paths) == (1, [])
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_store_that_hangs_in_the_block_loses_no_response(redis: Redis, is_cancelled: bool) -> None:
+    async def main() -> None:
+        def reply(_: httpx.Request) -> httpx.Response:
+            stack.enter_context(redis.stopped())
+            if is_cancelled:
+                asyncio.get_running_loop().call_soon(task.cancel)
+            return response
+
+        limiter = shared("100/day", name=f"hangs-{is_cancelled}", store=redis.url, on_store_error="local")
+        transport = AsyncPacedTransport(limiter, timeout=PATIENCE_S, transport=httpx.MockTransport(reply))
+        task = asyncio.create_task(transport.handle_async_request(httpx.Request("GET", "http://api.example")))
+        await asyncio.wait([task])
+        assert (task.cancelled(), response.is_closed) == (is_cancelled, is_cancelled)
+        assert is_cancelled or task.result() is response
+
+    response = httpx.Response(429, stream=Body())
+    with ExitStack() as stack:
+        asyncio.run(main())
+
+
+def test_openai_retries_a_429_through_the_limiter_and_raises_a_denial_as_it_is(api: Api) -> None:
+    def create() -> Any:
+        return client.chat.completions.create(model="mock", messages=[])
+
+    limiter = Limiter("sliding 2/day")
+    api.replies = [(429, {"retry-after-ms": "20"})]
+    http_client = openai.DefaultHttpxClient(transport=PacedTransport(limiter, timeout=60))
+    with openai.OpenAI(base_url=api.url, api_key="mock", http_client=http_client) as client:
+        assert create().choices[0].message.content == "hello"
+        with pytest.raises(RateLimited):
+            create()
+    assert (len(api.paths), limiter.stats().denied) == (2, 1)
+
+
+def test_the_guide_settles_a_reply_and_cancels_after_a_denial(api: Api, redis: Redis) -> None:
+    blocks = re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/pacing.md").read_text(), re.M | re.S)
+    guide: dict[str, Any] = {"__name__": "guide"}
+    exec("\n".join(blocks).replace("redis://localhost:6379", redis.url).replace("500000/day", "9000 + 1/day"), guide)
+    api.replies = [(200, {"ratelimit": '"day";r=0;t=600'})]
+    with guide["paced_openai"](base_url=api.url, api_key="mock") as client:
+        assert guide["complete"](client, "ada", "mock", "hi") == "hello"
+        with pytest.raises(RateLimited):
+            guide["complete"](client, "ada", "mock", "hi")
+    assert (guide["budgets"].remaining("ada"), len(api.paths)) == (8500, 1)
