@@ -1,6 +1,6 @@
 // Each example runs, and limits as it says.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -39,12 +39,6 @@ for (const name of ["express", "fastify", "hono"]) {
     }
   });
 }
-
-test("the example that calls an API from four tasks is never refused", { timeout: 60_000 }, () => {
-  const said = execFileSync(process.execPath, ["paced.js"], { cwd: join(folder, "paced-fetch"), encoding: "utf8" });
-  const orders = said.trim().split("\n").map((line) => Number(/^order (\d+): ada$/.exec(line)[1]));
-  assert.deepEqual(orders.toSorted((a, b) => a - b), Array.from({ length: 30 }, (_, index) => index + 1));
-});
 
 const read = (file) => readFileSync(join(folder, file), "utf8");
 

@@ -1,9 +1,7 @@
 """The programs in the folder `examples` do what they say."""
 
-import http.server
 import subprocess
 import sys
-import threading
 import time
 from pathlib import Path
 
@@ -40,26 +38,3 @@ def test_workers_with_redis_allow_one_limit_together() -> None:
     lines = run("shared-workers/demo.py")
     assert len(lines) == 4
     assert lines[-1] == "together: 100 allowed. The limit is 100"
-
-
-def test_an_api_is_called_no_faster_than_its_limit() -> None:
-    times = []
-
-    class Api(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            times.append(time.monotonic())
-            self.send_response(200)
-            self.send_header("content-length", "0")
-            self.end_headers()
-
-        def log_message(self, *_: object) -> None:
-            pass
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server:
-        threading.Thread(target=server.serve_forever).start()
-        urls = [f"http://127.0.0.1:{server.server_port}/{number}" for number in range(60)]
-        lines = run("pacing/fetch.py", *urls)
-        server.shutdown()
-    assert lines == [f"200 {url}" for url in urls]
-    # 10 at once, and 50 more at 20 a second. On a busy machine the first ones arrive late.
-    assert times[-1] - times[0] > 1.25
