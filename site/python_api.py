@@ -14,7 +14,7 @@ MODULES: dict[str, list[str]] = {
     "ratelimit.web": [],
     "ratelimit.web.django": ["RateLimitMiddleware"],
     "ratelimit.metrics": [],
-    "ratelimit.metrics.prometheus": ["LimiterCollector"],
+    "ratelimit.metrics.prometheus": ["register", "LimiterCollector"],
     "ratelimit.metrics.opentelemetry": ["observe"],
     "ratelimit.testing": [],
     "ratelimit.testing.plugin": ["manual_clock", "no_rate_limits", "fresh_rate_limits"],
