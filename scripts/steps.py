@@ -124,7 +124,7 @@ FRAMEWORKS = " ".join(
 # A new file in node/test runs without being named here.
 JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
 OTHER_RUNTIME = re.compile('"miniflare"|"playwright-core"|"./workerd.mjs"')
-JS_RUNTIMES = {name for name, text in JS.items() if OTHER_RUNTIME.search(text)} | {"web-next"}
+JS_RUNTIMES = {name for name, text in JS.items() if OTHER_RUNTIME.search(text)} | {"web-next", "frameworks"}
 JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - {"pages"}
 JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
 
