@@ -13,6 +13,8 @@ MODULES: dict[str, list[str]] = {
     "ratelimit": [],
     "ratelimit.web": [],
     "ratelimit.web.django": ["RateLimitMiddleware"],
+    "ratelimit.httpx": [],
+    "ratelimit.requests": [],
     "ratelimit.metrics": [],
     "ratelimit.metrics.prometheus": ["register", "LimiterCollector"],
     "ratelimit.metrics.opentelemetry": ["observe"],

@@ -18,6 +18,7 @@ for (const [name, ...flags] of [
   ["held", "--types", ""],
   ["metrics", "--types", "node", "--skipLibCheck"],
   ["web-settle", "--types", "node", "--skipLibCheck"],
+  ["pacing", "--types", ""],
 ]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);

@@ -15,6 +15,7 @@ __all__ = [
     "DEFAULT_MAX_IDENTITIES",
     "DEFAULT_MAX_WAITERS",
     "NEVER",
+    "_DEFAULT_MAX_PAUSE_MS",
     "_UNTRUSTED_FIELD",
     "Cluster",
     "Decision",
@@ -43,6 +44,7 @@ __all__ = [
     "_http_respond",
     "_missing_header_warning",
     "_missing_key_refusal",
+    "_pause_ms",
 ]
 
 _T = TypeVar("_T")
@@ -53,6 +55,7 @@ DEFAULT_MAX_IDENTITIES: int
 DEFAULT_MAX_WAITERS: int
 NEVER: int
 """The value in `DecisionArrays.retry_after_ms` when waiting cannot help."""
+_DEFAULT_MAX_PAUSE_MS: int
 _UNTRUSTED_FIELD: str
 __version__: str
 """The version of the package."""
@@ -795,6 +798,9 @@ def _denies_missing_key(on_missing_key: str) -> bool:
 
 def _header_key(lines: Sequence[bytes]) -> bytes | None:
     """Returns the key for a header's values, or None if they are missing or blank."""
+
+def _pause_ms(status: int, headers: Sequence[tuple[bytes, bytes]], now_ms: int, max_pause_ms: int) -> int:
+    """Returns how many milliseconds a response asks its client to pause, or 0. `now_ms` is the Unix time."""
 
 def _http_respond(
     attached: Sequence[tuple[_Terms, Decision | None]], accept: Sequence[bytes]

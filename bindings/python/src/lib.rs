@@ -55,7 +55,7 @@ mod _ratelimit {
     #[pymodule_export]
     use super::http::{
         Clients, Statuses, Terms, denies_missing_key, key_of_header, missing_header_warning, missing_key_refusal,
-        respond,
+        pause_ms, respond,
     };
     #[pymodule_export]
     use super::limiter::Limiter;
@@ -74,6 +74,8 @@ mod _ratelimit {
     const DEFAULT_DEADLINE_MS: u64 = ratelimit_core::driver::DEFAULT_DEADLINE_MS;
     #[pymodule_export]
     const DEFAULT_MAX_WAITERS: u32 = ratelimit_core::DEFAULT_MAX_WAITERS;
+    #[pymodule_export]
+    const _DEFAULT_MAX_PAUSE_MS: u64 = ratelimit_core::http::DEFAULT_MAX_PAUSE_MS;
     #[pymodule_export]
     const _UNTRUSTED_FIELD: &str = ratelimit_core::http::UNTRUSTED_FIELD;
     #[pymodule_export]

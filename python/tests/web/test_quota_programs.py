@@ -1,20 +1,15 @@
-"""The examples of plans, true costs and lockouts hold with several processes and Redis."""
+"""The examples of plans and lockouts hold with several processes and Redis."""
 
-import json
-import os
 import sqlite3
-import subprocess
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
-from typing import Any
 
 import pytest
 from conftest import Redis
-from serving import PATIENCE_S, Server, serve, until
+from serving import PATIENCE_S, Server, serve
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
@@ -27,7 +22,7 @@ def two_servers(folder: str, app: str, **environment: str) -> Iterator[list[Serv
         yield [stack.enter_context(serve(command, "/", EXAMPLES / folder, **environment)) for _ in range(2)]
 
 
-@pytest.mark.parametrize("program", ["plans/plans.py", "language-model/client.py", "django-lockout/lockout.py"])
+@pytest.mark.parametrize("program", ["plans/plans.py", "django-lockout/lockout.py"])
 def test_an_example_is_short(program: str) -> None:
     assert len((EXAMPLES / program).read_text(encoding="utf-8").splitlines()) <= 40
 
@@ -65,45 +60,3 @@ def test_a_login_locks_after_five_failures(redis: Redis) -> None:
     assert [answer.status for answer in answers] == [200] * 6 + [401] * 5 + [429, 429, 401]
     # Longer than the window.
     assert all(600 < int(answer.headers["retry-after"]) <= 900 for answer in answers[11:13])
-
-
-@pytest.fixture
-def model() -> Iterator[Server]:
-    with serve(["mock_api", "PORT"], "/usage", EXAMPLES / "language-model") as server:
-        yield server
-
-
-@contextmanager
-def clients(model: Server, redis_url: str) -> Iterator[list[subprocess.Popen[bytes]]]:
-    """Runs three processes with more prompts than the limit lets them ask."""
-    command = [sys.executable, str(EXAMPLES / "language-model/client.py"), *["hello"] * 1000]
-    environment = os.environ | {"API": f"http://127.0.0.1:{model.port}", "REDIS_URL": redis_url, "no_proxy": "*"}
-    with ExitStack() as stack:
-        running = []
-        for _ in range(3):
-            process = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
-            running.append(stack.enter_context(process))
-            stack.callback(process.kill)
-        yield running
-
-
-def usage(model: Server) -> Any:
-    return json.loads(model.ask("/usage").body)
-
-
-def test_clients_with_high_estimates_use_most_of_their_tokens(redis: Redis, model: Server) -> None:
-    with clients(model, f"{redis.url}/3"):
-        # The first 113 chats need no wait.
-        until(lambda: usage(model)["answered"] > 114, lambda: str(usage(model)))
-        until(lambda: (now := usage(model))["used"] >= 0.9 * now["offered"], lambda: str(usage(model)))
-    assert usage(model)["refused"] == 0
-
-
-def test_all_clients_pause_after_one_was_refused(redis: Redis, model: Server) -> None:
-    with clients(model, f"{redis.url}/4") as running:
-        until(lambda: usage(model)["answered"] > 0)
-        model.ask("/overload", "POST", b'{"retry_after": 3600}')
-        # The pause is longer than they are willing to wait.
-        for process in running:
-            assert b"RateLimited: denied: the limit is 600, try again in 3" in process.communicate(None, PATIENCE_S)[1]
-    assert usage(model)["refused"] == 1

@@ -11,6 +11,7 @@ mod custom_store;
 mod errors;
 mod host;
 mod http;
+mod pacing;
 mod queue;
 mod quotas;
 mod saved;
