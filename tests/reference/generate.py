@@ -21,10 +21,11 @@ import coverage
 import http_schema
 import quotas.schema
 import schema
+import string_case
 import waiting_schema
 import world_stream
 from case import Disagreement
-from cases import SAVED_THEMES, THEMES, WAITING_THEMES
+from cases import SAVED_THEMES, STRING_THEMES, THEMES, WAITING_THEMES
 from over_http.cases import PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
 from quotas.cases import THEMES as QUOTA_THEMES
@@ -46,12 +47,14 @@ def outputs():
     pauses = [VectorFile(number, theme, "pause-") for number, theme in enumerate(PAUSE_THEMES, 1)]
     waiting = [VectorFile(number, theme, "waiting-") for number, theme in enumerate(WAITING_THEMES, 1)]
     quota = [VectorFile(number, theme, "quota-") for number, theme in enumerate(QUOTA_THEMES, 1)]
-    every = files + saved + waiting + quota + over_http + pauses
+    strings = [VectorFile(number, theme, "string-") for number, theme in enumerate(STRING_THEMES, 1)]
+    every = files + saved + waiting + quota + over_http + pauses + strings
     short = coverage.shortfalls(every)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
         "quota-schema.json": (quotas.schema.quota_schema(), quota),
+        "string-schema.json": (string_case.string_schema(), strings),
         "http-schema.json": (http_schema.http_schema(), over_http + pauses),
     }
     for form, its_files in forms.values():
@@ -61,7 +64,7 @@ def outputs():
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
-    index = coverage.index(files, saved, waiting, quota, over_http, pauses)
+    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings)
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)

@@ -5,13 +5,19 @@ A policy is plain data, the same dictionary that a vector holds:
     {"algorithm": "fixed_window", "limit": 5, "window_ms": 1000}
     {"algorithm": "sliding_window", "limit": 5, "window_ms": 1000}
     {"algorithm": "token_bucket", "capacity": 5, "refill": 1, "refill_period_ms": 1000}
+
+Only a policy string makes a fixed window with a `calendar`, whose `window_ms` is its longest period, or a sliding
+window with a `step_ms`. Vectors hold those as strings.
 """
 
+from periods import LONGEST_DAYS, Calendar
 from refusal import BUCKET_TOO_LARGE, MALFORMED, NOT_AN_INTEGER, NOT_WHOLE_MILLISECONDS
 from refusal import OUT_OF_RANGE, POLICY_COUNT, SLIDING_LOG_TOO_LONG, Refused
 
 MAX_U32 = 2**32 - 1
-MAX_WINDOW_MS = 366 * 24 * 60 * 60 * 1000
+DAY_MS = 24 * 60 * 60 * 1000
+STEPS_MS = (1000, 60_000, 3_600_000, DAY_MS)
+MAX_WINDOW_MS = 366 * DAY_MS
 MAX_BLOCK_MS = MAX_WINDOW_MS
 MAX_NOW_MS = 2**52 - 1
 MAX_BUCKET_UNITS = 2**52
@@ -39,6 +45,21 @@ FIELDS = {
 }
 
 
+def calendar_window(limit: int, periods: Calendar) -> dict:
+    """Returns the policy of a calendar window. A day in UTC is a plain fixed window."""
+    policy = {"algorithm": "fixed_window", "limit": limit, "window_ms": LONGEST_DAYS[periods.unit] * DAY_MS}
+    return policy if periods == Calendar("day") else {**policy, "calendar": periods}
+
+
+def is_in_whole_steps(window_ms: int, step_ms: int) -> bool:
+    return window_ms % step_ms == 0 and window_ms >= 2 * step_ms
+
+
+def entry_times(policy: dict) -> int:
+    """Returns how many different times the log of a sliding window can hold."""
+    return policy["window_ms"] // policy["step_ms"] + 1 if "step_ms" in policy else policy["window_ms"]
+
+
 def whole_number(field, value):
     """Returns the value as an int; a vector writes as text what no unsigned 64-bit number holds."""
     if type(value) is int:
@@ -60,7 +81,7 @@ def judge_policy(policy):
     algorithm = policy["algorithm"]
     for field in FIELDS[algorithm]:
         judge_number(field, policy[field])
-    if algorithm == "sliding_window" and min(policy["limit"], policy["window_ms"]) > MAX_SLIDING_LOG:
+    if algorithm == "sliding_window" and min(policy["limit"], entry_times(policy)) > MAX_SLIDING_LOG:
         raise Refused(SLIDING_LOG_TOO_LONG, "limit")
     if algorithm == "token_bucket" and policy["capacity"] * policy["refill_period_ms"] > MAX_BUCKET_UNITS:
         raise Refused(BUCKET_TOO_LARGE, "capacity")

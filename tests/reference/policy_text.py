@@ -2,14 +2,23 @@
 
     text = part *( ";" part )                                 1 to 4 parts, none empty
     part = [ "fixed" | "sliding" ] rate | "bucket" rate | "bucket" number "+" rate
+         | "sliding" rate "by" unit                           a second or more; the window is 2 or more whole steps
+         | [ "fixed" ] number ( "/" | "per" ) [ "1" ] period [ "in" offset ]
     rate = number ( "/" | "per" ) [ number ] unit             the second number counts units, 1 if left out
+    period = "day" | "week" [ "from" weekday ] | "month" [ "from" "day" number ] | "year"
+    offset = "UTC" [ ( "+" | "-" ) H[H] [ ":" MM ] ]          one token, up to the next blank or ";"
+
+After "sliding" or "bucket", a week is a unit of 7 days.
 
 A token is a run of ASCII digits, a run of ASCII letters in any case, or one of / + ; and spaces, tabs and
 line breaks may stand around tokens. The grammar of the whole text is checked first, then the number of
 parts, then the values. Offsets count bytes of UTF-8.
 """
 
-from policy import MAX_POLICIES, judge_policy
+import re
+
+from periods import OFFSETS_MINUTES, WEEKDAYS, Calendar
+from policy import DAY_MS, MAX_POLICIES, MAX_WINDOW_MS, STEPS_MS, calendar_window, is_in_whole_steps, judge_policy
 from refusal import POLICY_COUNT, POLICY_SYNTAX, Refused
 
 DIGITS = b"0123456789"
@@ -25,6 +34,13 @@ UNITS = [
     (("ms", "millisecond", "milliseconds"), 1),
 ]
 UNIT_MS = {word: length for words, length in UNITS for word in words}
+ROLLING_UNIT_MS = {**UNIT_MS, "week": 7 * DAY_MS, "weeks": 7 * DAY_MS}
+STEP_MS = {word: length for word, length in UNIT_MS.items() if length in STEPS_MS}
+PERIODS = {
+    **{word: "day" for word, length in UNIT_MS.items() if length == DAY_MS},
+    **{unit + plural: unit for unit in ("week", "month", "year") for plural in ("", "s")},
+}
+OFFSET = re.compile(rb"utc(?:([+-])(\d\d?)(?::([0-5]\d))?)?(?=[ \t\r\n;]|\Z)")
 ALGORITHM_WORDS = {"fixed": "fixed_window", "sliding": "sliding_window", "bucket": "token_bucket"}
 WORDS = {algorithm: word for word, algorithm in ALGORITHM_WORDS.items()}
 
@@ -86,6 +102,43 @@ class Reader:
         # Any number of digits may be written, and forty of them are out of every range already.
         return Number(int(digits[:40] or "0"), offset)
 
+    def take(self, word: str) -> bool:
+        return self.is_at(word) and bool(self.step())
+
+    def start_day(self) -> int:
+        self.expect("day")
+        day = self.number()
+        if not 1 <= day.value <= 31:
+            raise Refused(POLICY_SYNTAX, "policies", day.offset)
+        return day.value
+
+    def offset_minutes(self) -> int:
+        found = OFFSET.match(self.bytes, self.offset)
+        if not found:
+            self.refuse()
+        sign, hours, minutes = found.groups(b"0")
+        offset = (int(hours) * 60 + int(minutes)) * (-1 if sign == b"-" else 1)
+        if offset not in OFFSETS_MINUTES:
+            self.refuse()
+        self.offset = found.end()
+        self._find_token()
+        return offset
+
+    def calendar(self) -> Calendar:
+        unit, start = PERIODS[self.step()], 0
+        if unit == "week" and self.take("from"):
+            start = WEEKDAYS.index(self.expect(*WEEKDAYS))
+        elif unit == "month" and self.take("from"):
+            start = self.start_day() - 1
+        return Calendar(unit, start, self.offset_minutes() if self.take("in") else 0)
+
+    def step_ms(self, window_ms: int) -> int:
+        """Reads the step of a window. A window out of range is left to the check of the values."""
+        in_range = 1 <= window_ms <= MAX_WINDOW_MS
+        if self.is_at(*STEP_MS) and in_range and not is_in_whole_steps(window_ms, STEP_MS[self.token]):
+            self.refuse()
+        return STEP_MS[self.expect(*STEP_MS)]
+
 
 class Part:
     """One policy as read. Its values are not checked yet."""
@@ -100,25 +153,36 @@ class Part:
             self.amount = reader.number()
         reader.expect("/", "per")
         times = reader.number() if reader.kind == "number" else Number(1, reader.offset)
-        self.window = Number(times.value * UNIT_MS[reader.expect(*UNIT_MS)], times.offset)
+        self.window_offset = times.offset
+        self.calendar = self.step_ms = None
+        if word == "fixed" and times.value == 1 and reader.is_at(*PERIODS):
+            self.calendar = reader.calendar()
+            return
+        units = UNIT_MS if word == "fixed" else ROLLING_UNIT_MS
+        self.window_ms = times.value * units[reader.expect(*units)]
+        if word == "sliding" and reader.take("by"):
+            self.step_ms = reader.step_ms(self.window_ms)
 
     def policy(self):
+        if self.calendar:
+            return calendar_window(self.first.value, self.calendar)
         if self.algorithm == "token_bucket":
             return {
                 "algorithm": self.algorithm,
                 "capacity": self.first.value,
                 "refill": self.amount.value,
-                "refill_period_ms": self.window.value,
+                "refill_period_ms": self.window_ms,
             }
-        return {"algorithm": self.algorithm, "limit": self.first.value, "window_ms": self.window.value}
+        step = {"step_ms": self.step_ms} if self.step_ms else {}
+        return {"algorithm": self.algorithm, "limit": self.first.value, "window_ms": self.window_ms, **step}
 
     def judge(self):
         offsets = {
             "limit": self.first.offset,
             "capacity": self.first.offset,
             "refill": self.amount.offset,
-            "window_ms": self.window.offset,
-            "refill_period_ms": self.window.offset,
+            "window_ms": self.window_offset,
+            "refill_period_ms": self.window_offset,
         }
         try:
             judge_policy(self.policy())
@@ -152,7 +216,19 @@ def write_one(policy):
     if word == "bucket":
         amount = f"{policy['capacity']} + {policy['refill']}"
         return f"{word} {amount}/{write_length(policy['refill_period_ms'])}"
-    return f"{word} {policy['limit']}/{write_length(policy['window_ms'])}"
+    if "calendar" in policy:
+        return f"{word} {policy['limit']}/{write_calendar(policy['calendar'])}"
+    step = f" by {write_length(policy['step_ms'])}" if "step_ms" in policy else ""
+    return f"{word} {policy['limit']}/{write_length(policy['window_ms'])}{step}"
+
+
+def write_calendar(periods: Calendar) -> str:
+    text, start, offset = periods
+    if start:
+        text += f" from {WEEKDAYS[start]}" if periods.unit == "week" else f" from day {start + 1}"
+    if offset:
+        text += f" in UTC{'-' if offset < 0 else '+'}{abs(offset) // 60:02}:{abs(offset) % 60:02}"
+    return text
 
 
 def write_length(length):

@@ -3,6 +3,7 @@
 from cases import (
     arguments,
     beyond_u64,
+    calendar_strings,
     configurations,
     fixed_window,
     full_table,
@@ -49,6 +50,9 @@ THEMES = [
 
 # Worlds with save and restore, in files of their own: a runner needs both operations for them.
 SAVED_THEMES = [saved_limiters]
+
+# Strings with calendars and steps, in files of their own: their policies cannot be written as numbers.
+STRING_THEMES = [calendar_strings]
 
 # Calls that wait, in files of their own: their answers come later than their calls.
 WAITING_THEMES = [waiting_calls, waiting_worlds]

@@ -106,16 +106,16 @@ def cases():
     yield from syntax(
         "words-that-touch", why, ("10perminute", 2), ("10 perm", 3), ("10/mper", 3), ("bucketfixed 5/s", 0)
     )
-    why = "There is no week, month or year, and no unit of less than a millisecond."
+    why = "A week, month or year has no abbreviation, and there is no unit of less than a millisecond."
     yield from syntax(
         "unknown-unit",
         why,
         ("5/w", 2),
-        ("5/week", 2),
-        ("5/month", 2),
+        ("5/wk", 2),
+        ("5/mon", 2),
         ("5/mo", 2),
         ("5/y", 2),
-        ("5/year", 2),
+        ("5/yr", 2),
         ("5/us", 2),
         ("5/ns", 2),
         ("5/se", 2),

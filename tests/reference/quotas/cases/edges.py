@@ -261,5 +261,5 @@ def errors() -> Iterator[World]:
     a.refuses_view("sliding 5/hour; bucket 6 + 1/s", "E malformed")
     a.refuses_view("sliding 5/hour; bucket 5 + 2/s", "E malformed")
     a.refuses_view("sliding 100001/hour", "E sliding_log_too_long")
-    a.refuses_view("5/month", "E policy_syntax")
+    a.refuses_view("5/moon", "E policy_syntax")
     yield w
