@@ -312,6 +312,7 @@ impl Error {
                 let template = "limit is * in a sliding window of window_ms *, the smaller of the two must be at most \
                     100000; a token bucket or a fixed window has no such bound";
                 fill_numbers(f, template, [*limit, *window_ms])?;
+                fill(f, ", and a step such as \"by *\" shortens the log", &[advised_step(*window_ms)])?;
             }
             Error::PolicyCount { count, .. } => {
                 // This count is valid for a limiter, so the error came from parsing a single policy.
@@ -339,6 +340,15 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_to(f)
+    }
+}
+
+/// Returns a step that keeps the log of this window within its bound.
+fn advised_step(window_ms: u64) -> &'static str {
+    match window_ms / 60_000 {
+        100_000.. => "hour",
+        60.. => "minute",
+        _ => "second",
     }
 }
 

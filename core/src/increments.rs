@@ -4,7 +4,7 @@ use crate::decision::Decision;
 use crate::driver::hex;
 use crate::error::Error;
 use crate::key::KeyRef;
-use crate::policy::Policy;
+use crate::policy::{Policy, Window};
 use crate::records::Records;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 
 /// How long a counter outlives its window, to tolerate clock skew between machines.
 const MARGIN_MS: u64 = 300_000;
+const HOUR_MS: u64 = 3_600_000;
 
 /// Makes fixed window decisions from counters that you store, for example in a database.
 ///
@@ -39,7 +40,7 @@ pub struct Increments {
     /// The name and a colon.
     prefix: String,
     limit: u64,
-    window_ms: u64,
+    window: Window,
 }
 
 /// The counter that a store should increment.
@@ -49,7 +50,8 @@ pub struct Hit {
     /// The limit's name, a colon and the key, in printable ASCII without spaces. A key that is long or has other
     /// characters is replaced by its digest.
     pub key: String,
-    /// The window's index. If the store already has a later window for the key, increment that one.
+    /// The window's index, or a calendar window's start in whole hours since 1970. If the store already has a later
+    /// window for the key, increment that one.
     pub window: u64,
     /// Unix time in milliseconds after which the counter can be deleted.
     pub expires_at_ms: u64,
@@ -92,7 +94,6 @@ impl Increments {
     pub fn new(name: &str, policies: &[Policy]) -> Result<Increments, IncrementsError> {
         let records = Records::new(policies)?;
         let [Policy::FixedWindow { .. }] = policies else { return Err(IncrementsError::NotOneFixedWindow) };
-        let data = policies[0].data();
         let mut prefix = String::new();
         for byte in name.bytes() {
             if byte.is_ascii_graphic() && byte != b':' && byte != b'%' {
@@ -103,7 +104,7 @@ impl Increments {
             }
         }
         prefix.push(':');
-        Ok(Increments { records, prefix, limit: data.limit, window_ms: data.window_ms })
+        Ok(Increments { records, prefix, limit: policies[0].data().limit, window: policies[0].window() })
     }
 
     /// Returns a view that shares the same counters but applies a different limit.
@@ -118,7 +119,8 @@ impl Increments {
     /// Returns the counter to increment for a call at `now_ms`, in Unix milliseconds.
     #[must_use]
     pub fn hit(&self, key: KeyRef<'_>, now_ms: u64) -> Hit {
-        let window = now_ms / self.window_ms;
+        let bounds = self.window.bounds_ms(now_ms);
+        let window = bounds.start / if self.window.is_coded() { HOUR_MS } else { self.window.length_ms() };
         let mut name = self.prefix.clone();
         let bytes = key.bytes();
         // A composite key begins with a colon, so a plain key that does is hashed to avoid a collision.
@@ -131,7 +133,7 @@ impl Increments {
                 name.push_str(&hex(&Sha256::digest(bytes)));
             }
         }
-        Hit { key: name, window, expires_at_ms: (window + 1) * self.window_ms + MARGIN_MS }
+        Hit { key: name, window, expires_at_ms: bounds.end + MARGIN_MS }
     }
 
     /// Returns the decision for a call at `now_ms`, given the counter's value after the increment.

@@ -25,7 +25,7 @@
 //!   only `alloc`. A limiter is then single-threaded, and you supply the clock ([`Config::with_clock`]) and the hash
 //!   seed (`seed_hash`).
 //! - `tokio`: [`consume`](Limiter::consume), which waits for permits on tokio's timer.
-//! - `serde`: `Serialize` and `Deserialize` for [`Policy`], [`Decision`], [`Kind`] and [`Stats`].
+//! - `serde`: `Serialize` and `Deserialize` for [`Policy`], [`Decision`], [`Kind`], [`Stats`] and [`Usage`].
 
 #![cfg_attr(not(feature = "std"), no_std)]
 #![forbid(unsafe_code)]
@@ -54,6 +54,7 @@ pub mod records;
 mod saved;
 mod sync;
 mod table;
+mod usage;
 
 pub use clock::{Clock, ManualClock};
 pub use config::{Config, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS};
@@ -68,7 +69,8 @@ pub use key::{AsKey, Key, KeyRef};
 #[cfg(feature = "std")]
 pub use limiter::consume_all_blocking;
 pub use limiter::{Limiter, Stats, check_all, check_all_at};
-pub use policy::{Policy, PolicyData};
+pub use policy::{Period, Policy, PolicyData, Weekday, Window, WindowStep};
 pub use queue::error::WaitError;
 pub use records::{RecordError, Records};
 pub use saved::{RestoreError, Restored};
+pub use usage::Usage;

@@ -3,7 +3,7 @@
 mod unpacked;
 
 pub use crate::algorithm::{Action, Back, Grant, GrantList, Log, grant_to_merge};
-pub use unpacked::{Unpacked, latest_time};
+pub use unpacked::{Unpacked, clamp_grant, latest_time};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};
 use crate::decision::Decision;
@@ -11,6 +11,7 @@ use crate::driver::{Operation, Reply};
 use crate::error::{Error, Field};
 use crate::policy::Policy;
 use crate::quota::validate_view;
+use crate::usage::Usage;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -135,6 +136,25 @@ impl Records {
     /// If the record is damaged, or `now_ms` or `ms` is out of range. Then the record is unchanged.
     pub fn block(&self, record: &mut Vec<u8>, now_ms: u64, ms: u64) -> Result<Decision, RecordError> {
         self.apply(record, Operation::block((), ms, Some(now_ms))?, now_ms).map(Reply::decision)
+    }
+
+    /// Returns what the record's key has used of each policy. See [`Limiter::usage`](crate::Limiter::usage).
+    ///
+    /// # Errors
+    /// If the record is damaged or `now_ms` is out of range.
+    pub fn usage(&self, record: &[u8], now_ms: u64) -> Result<Vec<Usage>, RecordError> {
+        let of = |(policy, _)| Ok(Usage::from_reply(&self.usage_reply(record, policy, now_ms, 0)?));
+        (0..).zip(&self.policies).map(of).collect()
+    }
+
+    /// Returns a store's reply for the usage of one policy, no earlier than `sweep_ms`.
+    ///
+    /// # Errors
+    /// If the record is damaged, `now_ms` is out of range, or there is no such policy.
+    #[doc(hidden)]
+    pub fn usage_reply(&self, record: &[u8], policy: u8, now_ms: u64, sweep_ms: u64) -> Result<Decision, RecordError> {
+        self.policies.get(usize::from(policy)).ok_or(RecordError::Damaged)?;
+        Ok(self.read(record, u64::MAX)?.usage(policy, Field::NowMs.judge(now_ms)?, sweep_ms))
     }
 
     /// Applies a validated operation as if this record were the only key in a store.

@@ -1,6 +1,6 @@
 //! An empty slot in a policy stack, which allows every call and has no state.
 
-use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used};
 use alloc::vec::Vec;
 
 impl<A: Algorithm> Algorithm for Option<A> {
@@ -27,6 +27,10 @@ impl<A: Algorithm> Algorithm for Option<A> {
     fn denial(&self, state: &Self::State, call: CallInput) -> Denial {
         let nothing = Denial { policy: 0, limit: u32::MAX, retry_at: call.now };
         self.as_ref().zip(state.as_ref()).map_or(nothing, |(policy, state)| policy.denial(state, call))
+    }
+
+    fn used(&self, state: &Self::State, call: CallInput, index: u8) -> Used {
+        self.as_ref().zip(state.as_ref()).map(|(policy, state)| policy.used(state, call, index)).unwrap_or_default()
     }
 
     fn charge(&self, state: &mut Self::State, call: CallInput) {

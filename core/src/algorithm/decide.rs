@@ -1,7 +1,7 @@
 //! Builds a full decision from an algorithm's result. Blocks are handled here because they are the same for all
 //! algorithms.
 
-use super::{Algorithm, Back, CallInput, Denial, Remaining};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Used};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::error::{MAX_NOW_MS, MAX_WINDOW_MS};
 
@@ -109,6 +109,14 @@ impl<A: Algorithm> Entry<'_, A> {
             blocked,
             ..allowed(self.left(), call, self.now_ms)
         }
+    }
+
+    /// Returns the usage of one policy, as a decision whose `cost` is the permits used.
+    pub(crate) fn usage(&self, policy: u8) -> Decision {
+        let call = self.call(0);
+        let Used { limit, permits, reset_at } = self.algorithm.used(self.state, call, policy);
+        let left = Remaining { policy, limit, permits: limit.saturating_sub(permits), more_at: reset_at };
+        Decision { cost: permits, blocked: self.is_blocked(), ..allowed(left, call, self.now_ms) }
     }
 
     /// Refunds or releases a decision's permits, and returns how many.

@@ -1,34 +1,43 @@
-//! At most `limit` permits in each window. Windows are aligned to the clock's zero.
+//! At most `limit` permits in each window. Windows are aligned to the clock's zero, or to the calendar.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow};
+use crate::policy::{Calendar, Window};
 use alloc::vec::Vec;
+use core::ops::Range;
 
 #[derive(Clone, Copy)]
 pub(crate) struct FixedWindow {
     limit: u32,
+    /// For a calendar window, the longest length.
     window_ms: Divisor,
+    calendar: Option<Calendar>,
 }
 
 impl FixedWindow {
-    pub(crate) fn new(limit: u64, window_ms: u64) -> FixedWindow {
-        FixedWindow { limit: narrow(limit), window_ms: Divisor::new(window_ms) }
+    pub(crate) fn new(limit: u64, window: Window) -> FixedWindow {
+        let calendar = match window {
+            Window::Calendar { period, utc_offset_minutes } => Some(Calendar::new(period, utc_offset_minutes)),
+            _ => None,
+        };
+        FixedWindow { limit: narrow(limit), window_ms: Divisor::new(window.length_ms()), calendar }
     }
 
+    /// Returns the window that contains a time.
     #[inline(always)]
-    fn window_start(&self, time: u64) -> u64 {
-        self.window_ms.divide(time) * self.window_ms.get()
+    fn window(&self, time: u64) -> Range<u64> {
+        if let Some(calendar) = &self.calendar {
+            return calendar.bounds_ms(time);
+        }
+        let start = self.window_ms.divide(time) * self.window_ms.get();
+        start..start + self.window_ms.get()
     }
 
+    /// Returns the permits taken in the window of `call.now`, and when that window ends.
     #[inline(always)]
-    fn window_end(&self, time: u64) -> u64 {
-        self.window_start(time) + self.window_ms.get()
-    }
-
-    /// Returns the permits taken in the window of `call.now`.
-    #[inline(always)]
-    fn count(&self, count: u64, call: CallInput) -> u64 {
-        if call.clock >= self.window_start(call.now) { count } else { 0 }
+    fn current(&self, count: u64, call: CallInput) -> (u64, u64) {
+        let window = self.window(call.now);
+        (if call.clock >= window.start { count } else { 0 }, window.end)
     }
 }
 
@@ -44,9 +53,10 @@ impl Algorithm for FixedWindow {
 
     #[inline(always)]
     fn check(&self, count: &u64, call: CallInput) -> Option<(Remaining, u64)> {
-        let count = self.count(*count, call) + u64::from(call.cost);
+        let (count, end) = self.current(*count, call);
+        let count = count + u64::from(call.cost);
         let permits = u64::from(self.limit).checked_sub(count)?;
-        let more_at = if count == 0 { 0 } else { self.window_end(call.now) };
+        let more_at = if count == 0 { 0 } else { end };
         Some((Remaining { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, count))
     }
 
@@ -56,16 +66,21 @@ impl Algorithm for FixedWindow {
     }
 
     fn denial(&self, _: &u64, call: CallInput) -> Denial {
-        Denial { policy: 0, limit: self.limit, retry_at: self.window_end(call.now) }
+        Denial { policy: 0, limit: self.limit, retry_at: self.window(call.now).end }
+    }
+
+    fn used(&self, count: &u64, call: CallInput, _: u8) -> Used {
+        let (count, end) = self.current(*count, call);
+        Used { limit: self.limit, permits: narrow(count), reset_at: end }
     }
 
     fn charge(&self, count: &mut u64, call: CallInput) {
-        *count = (self.count(*count, call) + u64::from(call.cost)).min(u32::MAX.into());
+        *count = (self.current(*count, call).0 + u64::from(call.cost)).min(u32::MAX.into());
     }
 
     fn return_permits(&self, count: &mut u64, call: CallInput, at_ms: u64, _: Back) -> u32 {
-        let window = self.window_start(call.now);
-        if self.window_start(call.clock) != window || !(window..window + self.window_ms.get()).contains(&at_ms) {
+        let window = self.window(call.now);
+        if call.clock < window.start || !window.contains(&at_ms) {
             return 0;
         }
         let back = u64::from(call.cost).min(*count);
@@ -74,7 +89,7 @@ impl Algorithm for FixedWindow {
     }
 
     fn ends_at(&self, count: &u64, clock: u64) -> u64 {
-        if *count == 0 { 0 } else { self.window_end(clock) }
+        if *count == 0 { 0 } else { self.window(clock).end }
     }
 
     fn limit(&self) -> u32 {
@@ -90,7 +105,7 @@ impl Algorithm for FixedWindow {
     }
 
     fn next_end(&self, now: u64) -> u64 {
-        self.window_end(now)
+        self.window(now).end
     }
 
     fn save(&self, count: &u64, to: &mut Vec<Saved>) {

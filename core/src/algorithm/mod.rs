@@ -55,6 +55,15 @@ pub(crate) struct Remaining {
     pub(crate) more_at: u64,
 }
 
+/// What a key has used of one policy.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Used {
+    pub(crate) limit: u32,
+    pub(crate) permits: u32,
+    /// When a fixed window ends, or else when more permits become available; 0 if none can.
+    pub(crate) reset_at: u64,
+}
+
 /// Why a call is denied.
 #[derive(Clone, Copy)]
 pub(crate) struct Denial {
@@ -113,6 +122,9 @@ pub(crate) trait Algorithm {
             Remaining { policy, limit, permits: 0, more_at: retry_at }
         })
     }
+
+    /// Returns the usage at `call.now`. A stack reports the policy at `index`; a single policy ignores it.
+    fn used(&self, state: &Self::State, call: CallInput, index: u8) -> Used;
 
     /// Advances the state to `call.now` and adds the cost, which can be 0 or above the limit.
     fn charge(&self, state: &mut Self::State, call: CallInput);

@@ -1,8 +1,11 @@
 //! An exact sliding window log: at most `limit` permits in any span of `window_ms`. Each grant is kept until it
 //! expires.
+//!
+//! A stepped window is the same log with times rounded down to the step, and a window that is one step longer.
 
 use super::grants::{Grant, GrantList, Grants};
-use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used, narrow};
+use crate::policy::Window;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 
@@ -25,6 +28,9 @@ pub fn grant_to_merge(limit: u64, window_ms: u64, time_ms: impl Fn(usize) -> Opt
 
 pub(crate) struct SlidingWindow<G = Grants> {
     limit: u32,
+    /// 1 without steps.
+    step_ms: u32,
+    /// How long a grant counts, from its rounded time.
     window_ms: u64,
     list: PhantomData<fn() -> G>,
 }
@@ -70,17 +76,24 @@ impl<G: GrantList> Log<G> {
 }
 
 impl SlidingWindow {
-    pub(crate) fn new(limit: u64, window_ms: u64) -> SlidingWindow {
-        SlidingWindow { limit: narrow(limit), window_ms, list: PhantomData }
+    pub(crate) fn new(limit: u64, window: Window) -> SlidingWindow {
+        let (step_ms, window_ms) = (narrow(window.step_ms()), window.span_ms());
+        SlidingWindow { limit: narrow(limit), step_ms, window_ms, list: PhantomData }
     }
 
     /// Returns the same policy for logs in another kind of list.
     pub(crate) fn with_list<G>(&self) -> SlidingWindow<G> {
-        SlidingWindow { limit: self.limit, window_ms: self.window_ms, list: PhantomData }
+        SlidingWindow { limit: self.limit, step_ms: self.step_ms, window_ms: self.window_ms, list: PhantomData }
     }
 }
 
 impl<G: GrantList> SlidingWindow<G> {
+    /// Returns the time under which a grant is logged.
+    #[inline(always)]
+    fn round_down(&self, time: u64) -> u64 {
+        if self.step_ms > 1 { time - time % u64::from(self.step_ms) } else { time }
+    }
+
     /// Returns how many of the oldest grants have expired at `now`.
     #[inline(always)]
     fn expired(&self, log: &Log<G>, now: u64) -> usize {
@@ -107,7 +120,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         let expired = self.expired(log, call.now);
         let used = u64::from(log.permits_from(expired)) + u64::from(call.cost);
         let permits = u64::from(self.limit).checked_sub(used)?;
-        let oldest = log.grants.get(expired).map_or(call.now, |grant| grant.time);
+        let oldest = log.grants.get(expired).map_or_else(|| self.round_down(call.now), |grant| grant.time);
         let more_at = if used == 0 { 0 } else { oldest + self.window_ms };
         Some((Remaining { policy: 0, limit: self.limit, permits: narrow(permits), more_at }, expired as u64))
     }
@@ -115,7 +128,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
     #[inline(always)]
     fn take(&self, log: &mut Log<G>, call: CallInput, expired: u64) {
         log.grants.remove_oldest(usize::try_from(expired).unwrap_or(usize::MAX));
-        log.add(call.now, call.cost);
+        log.add(self.round_down(call.now), call.cost);
     }
 
     fn denial(&self, log: &Log<G>, call: CallInput) -> Denial {
@@ -128,22 +141,29 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         Denial { policy: 0, limit: self.limit, retry_at }
     }
 
+    fn used(&self, log: &Log<G>, call: CallInput, _: u8) -> Used {
+        let reset_at = if self.limit == 0 { 0 } else { self.left(log, call).more_at };
+        Used { limit: self.limit, permits: log.permits_from(self.expired(log, call.now)), reset_at }
+    }
+
     fn charge(&self, log: &mut Log<G>, call: CallInput) {
         log.grants.remove_oldest(self.expired(log, call.now));
         let cost = call.cost.min(u32::MAX - log.permits_from(0));
         if cost == 0 {
             return;
         }
-        if log.grants.newest().is_some_and(|newest| newest.time != call.now) {
+        let time = self.round_down(call.now);
+        if log.grants.newest().is_some_and(|newest| newest.time != time) {
             let time_ms = |index| log.grants.get(index).map(|grant| grant.time);
             if let Some(index) = grant_to_merge(self.limit.into(), self.window_ms, time_ms) {
                 log.grants.merge_into_next(index);
             }
         }
-        log.add(call.now, cost);
+        log.add(time, cost);
     }
 
     fn return_permits(&self, log: &mut Log<G>, call: CallInput, at_ms: u64, _: Back) -> u32 {
+        let at_ms = self.round_down(at_ms);
         let index = log.grants.partition_point(|grant| grant.time < at_ms);
         let is_held = log.grants.get(index).is_some_and(|grant| grant.time == at_ms);
         if !is_held || at_ms + self.window_ms <= call.now {
@@ -177,7 +197,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
 
     fn max_heap_bytes(&self) -> u64 {
         let grants = if self.limit == 0 { 0 } else { u64::from(self.limit) + u64::from(EXTRA_GRANTS) };
-        Grants::max_heap_bytes(self.window_ms.min(grants))
+        Grants::max_heap_bytes(grants.min(self.window_ms / u64::from(self.step_ms)))
     }
 
     fn save(&self, log: &Log<G>, to: &mut Vec<Saved>) {
@@ -188,7 +208,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         let mut log = Log::default();
         if let Some(Some(Saved::Grants(grants))) = saved.next() {
             for (time, permits) in grants {
-                log.add(time.min(now), permits);
+                log.add(self.round_down(time.min(now)), permits);
             }
         }
         log

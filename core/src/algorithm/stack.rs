@@ -3,6 +3,7 @@
 use super::sliding_window::Log;
 use super::{
     Algorithm, Back, CallInput, Denial, FixedWindow, GrantList, Grants, Remaining, Saved, SlidingWindow, TokenBucket,
+    Used,
 };
 use crate::error::Error;
 use crate::policy::Policy;
@@ -71,6 +72,11 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         let first = self.policies[0].left(&states[0], call);
         let others = self.each(states).skip(1);
         others.fold(first, |tightest, (index, policy, state)| tighter(tightest, policy.left(state, call), index))
+    }
+
+    fn used(&self, states: &Self::State, call: CallInput, index: u8) -> Used {
+        let found = self.policies.get(usize::from(index)).zip(states.get(usize::from(index)));
+        found.map(|(policy, state)| policy.used(state, call, 0)).unwrap_or_default()
     }
 
     fn charge(&self, states: &mut Self::State, call: CallInput) {
@@ -170,9 +176,9 @@ impl Any {
     fn new(policy: &Policy) -> Result<Any, Error> {
         let [first, second, third] = policy.numbers()?;
         Ok(match policy {
-            Policy::FixedWindow { .. } => Any::Counter(Counter::Fixed(FixedWindow::new(first, second))),
+            Policy::FixedWindow { .. } => Any::Counter(Counter::Fixed(FixedWindow::new(first, policy.window()))),
             Policy::TokenBucket { .. } => Any::Counter(Counter::Bucket(TokenBucket::new(first, second, third))),
-            Policy::SlidingWindow { .. } => Any::Sliding(SlidingWindow::new(first, second)),
+            Policy::SlidingWindow { .. } => Any::Sliding(SlidingWindow::new(first, policy.window())),
         })
     }
 }
@@ -204,6 +210,10 @@ macro_rules! delegate {
 
             fn denial(&self, state: &$state, call: CallInput) -> Denial {
                 match self { $($name::$variant(policy) => policy.denial(&state.$part, call)),* }
+            }
+
+            fn used(&self, state: &$state, call: CallInput, index: u8) -> Used {
+                match self { $($name::$variant(policy) => policy.used(&state.$part, call, index)),* }
             }
 
             fn charge(&self, state: &mut $state, call: CallInput) {

@@ -4,7 +4,7 @@
 //! adds `refill` units. A key stores its bucket's deficit, which a charge can push beyond the capacity.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, narrow};
+use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow};
 use alloc::vec::Vec;
 
 /// The maximum capacity and the maximum deficit of a bucket, in units.
@@ -77,6 +77,11 @@ impl Algorithm for TokenBucket {
     fn denial(&self, missing: &u64, call: CallInput) -> Denial {
         let too_many = self.missing(*missing, call) + self.units(call.cost) - self.full;
         Denial { policy: 0, limit: self.capacity, retry_at: call.now + self.refill.divide_up(too_many) }
+    }
+
+    fn used(&self, missing: &u64, call: CallInput, _: u8) -> Used {
+        let permits = narrow(self.period_ms.divide_up(self.missing(*missing, call)));
+        Used { limit: self.capacity, permits, reset_at: self.left(missing, call).more_at }
     }
 
     fn charge(&self, missing: &mut u64, call: CallInput) {

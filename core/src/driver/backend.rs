@@ -113,6 +113,15 @@ pub trait Backend: Shared {
     /// Starts an operation.
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent;
 
+    /// Starts reading a key's usage of the policy at an index, or returns `None` if the store cannot.
+    ///
+    /// The reply is an allowed decision with `policy`, `limit`, `remaining`, `reset_after_ms` and `blocked` as in
+    /// [`Usage`](crate::Usage), and `used` as its `cost`. It stores nothing, and must work for a limit of 0 and for an
+    /// unknown key in a full store. It is no [`Operation`], because users' stores match on that enum exhaustively.
+    fn send_usage(&self, _key: KeyRef<'_>, _policy: u8, _times: Times) -> Option<Sent> {
+        None
+    }
+
     /// Returns the same counters under the validated policies of a view, if the store supports views. It must be cheap.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         None
@@ -215,6 +224,11 @@ impl Backend for Limiter {
         Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.to_string())))
     }
 
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        let now_ms = times.at_ms.unwrap_or_else(|| self.clock().now_ms());
+        Some(Sent::Done(Ok(Reply::Decision(self.usage_of(key, now_ms, policy)))))
+    }
+
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(Limiter::with_policies(self, policies).ok()?))
     }
@@ -272,6 +286,10 @@ impl Backend for Broken {
 
     fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {
         Sent::Done(Err(Failure::Error(self.cause.clone())))
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, _: u8, times: Times) -> Option<Sent> {
+        Some(self.send(Operation::Remaining(key), times))
     }
 }
 

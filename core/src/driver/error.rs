@@ -15,7 +15,8 @@ pub enum CallError {
     Unsupported(&'static str),
     /// The call cannot wait: the limiter is closed, or too many calls wait.
     Wait(WaitError),
-    /// The store did not work before the timeout of `ready`. The message names the limit, the store and the cause.
+    /// The store did not work before the timeout of `ready`, or did not answer `usage`. The message names the limit, the
+    /// store and the cause.
     NotReady(String),
 }
 

@@ -30,6 +30,7 @@ mod resend;
 mod settings;
 mod stored_key;
 mod supervisor;
+mod usage;
 mod wait;
 mod warnings;
 

@@ -4,7 +4,7 @@ use super::names::{distinct, quoted};
 use crate::decimal::Decimal;
 use crate::decision::Decision;
 use crate::error::{Error, Field};
-use crate::policy::{Policy, PolicyData};
+use crate::policy::{Period, Policy, PolicyData, Window};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::str::FromStr;
@@ -146,10 +146,17 @@ fn quoted_names(names: &[String], count: usize) -> Result<Vec<String>, Error> {
 
 /// Writes how many permits a policy grants in how many seconds: `;q=100;w=60`.
 ///
-/// A bucket's window is its time from empty to full. A window below one second is scaled to one second.
+/// A bucket's window is its time from empty to full. A window below one second is scaled to one second. Months
+/// and years differ in length, so they have no `w`.
 fn quota(policy: &Policy) -> Result<String, Error> {
     policy.validate()?;
-    let PolicyData { limit, window_ms, refill, .. } = policy.data();
+    let PolicyData { limit, refill, .. } = policy.data();
+    let window_ms = match policy.window() {
+        Window::Calendar { period: Period::Month { .. } | Period::Year, .. } => {
+            return Ok([";q=", Decimal::of(limit).as_str()].concat());
+        }
+        window => window.length_ms(),
+    };
     // The window is `window / parts` milliseconds. Both numbers are below 2^53.
     let (window, parts) = refill.map_or((window_ms, 1), |refill| (limit * window_ms, refill));
     let [permits, seconds] = match window < 1000 * parts {

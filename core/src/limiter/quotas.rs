@@ -1,15 +1,17 @@
-//! Views, charges, settlements and blocks.
+//! Views, charges, settlements, blocks and usage.
 
 use super::Limiter;
 use super::tables::{Tables, with_table};
 use crate::algorithm::Action;
 use crate::decision::Decision;
 use crate::driver::{Operation, Reply, apply_in_memory};
-use crate::error::Error;
+use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
 use crate::policy::Policy;
 use crate::quota::validate_view;
+use crate::usage::Usage;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 impl Limiter {
     /// Returns a view: a limiter that shares this one's counters but applies different limits, such as a customer's
@@ -130,6 +132,39 @@ impl Limiter {
     /// If `now_ms` or `ms` is out of range.
     pub fn block_at(&self, key: impl AsKey, now_ms: u64, ms: u64) -> Result<Decision, Error> {
         apply_in_memory(self, Operation::block(key.as_key(), ms, Some(now_ms))?, Some(now_ms)).map(Reply::decision)
+    }
+
+    /// Returns what `key` has used of each policy, in their order. It takes no permits and stores nothing, so an
+    /// unknown key has used 0.
+    ///
+    /// ```
+    /// use ratelimit_core::Limiter;
+    ///
+    /// let api: Limiter = "sliding 100/minute; sliding 10000/30d by hour".parse()?;
+    /// api.check_cost("acme", 40)?;
+    /// let usage = api.usage("acme");
+    /// assert_eq!((usage[1].used, usage[1].remaining), (40, 9_960));
+    /// # Ok::<(), ratelimit_core::Error>(())
+    /// ```
+    pub fn usage(&self, key: impl AsKey) -> Vec<Usage> {
+        self.usage_of_all(key.as_key(), self.clock.now_ms())
+    }
+
+    /// Returns what `key` has used of each policy at `now_ms`, without taking permits.
+    ///
+    /// # Errors
+    /// If `now_ms` is out of range.
+    pub fn usage_at(&self, key: impl AsKey, now_ms: u64) -> Result<Vec<Usage>, Error> {
+        Ok(self.usage_of_all(key.as_key(), Field::NowMs.judge(now_ms)?))
+    }
+
+    fn usage_of_all(&self, key: KeyRef<'_>, now_ms: u64) -> Vec<Usage> {
+        (0..).zip(&self.policies).map(|(policy, _)| Usage::from_reply(&self.usage_of(key, now_ms, policy))).collect()
+    }
+
+    /// Returns the usage of one policy at a validated time, as a store replies.
+    pub(crate) fn usage_of(&self, key: KeyRef<'_>, now_ms: u64, policy: u8) -> Decision {
+        with_table!(self, table => table.usage(key, now_ms, policy))
     }
 
     /// Applies a charge or a block whose arguments are already validated.

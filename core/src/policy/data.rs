@@ -13,7 +13,8 @@ pub struct PolicyData {
     pub algorithm: &'static str,
     /// A window's limit or a bucket's capacity.
     pub limit: u64,
-    /// Length in milliseconds of a window, or of a bucket's refill period.
+    /// Length in milliseconds of a window, or of a bucket's refill period. For a calendar or stepped window it is a
+    /// code, which [`Policy::from_numbers`] accepts and [`Policy::window`] decodes.
     pub window_ms: u64,
     /// Permits that a bucket gains per period. `None` for windows.
     pub refill: Option<u64>,

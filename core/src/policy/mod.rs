@@ -1,9 +1,14 @@
 //! The three kinds of policy, as plain data.
 
+mod calendar;
 mod data;
 mod text;
+mod window;
 
+pub(crate) use calendar::Calendar;
+pub use calendar::{Period, Weekday};
 pub use data::PolicyData;
+pub use window::{Window, WindowStep};
 
 use crate::decimal::Decimal;
 use crate::error::{Error, Field};
@@ -27,6 +32,9 @@ const MAX_LOG: u64 = 100_000;
 /// | token bucket | `capacity` at once, then `refill` every `refill_period`, spread evenly | smooth after a burst |
 /// | sliding window | at most `limit` in any span of `window`, exactly | strictest; remembers each grant |
 ///
+/// A [calendar window](Policy::calendar_window) is a fixed window, and a [stepped window](Policy::stepped_window) is a
+/// sliding one. Their `window` field holds a code instead of a length, so read it with [`window`](Policy::window).
+///
 /// ```
 /// use ratelimit_core::Policy;
 /// use std::time::Duration;
@@ -47,7 +55,7 @@ pub enum Policy {
     FixedWindow {
         /// Permits per window, `0 ..= 2^32-1`; 0 denies everything.
         limit: u64,
-        /// Length of a window: whole milliseconds, 1 ms to 366 days.
+        /// Length of a window: whole milliseconds, 1 ms to 366 days. Or the code of a calendar window.
         #[cfg_attr(feature = "serde", serde(rename = "window_ms", with = "milliseconds"))]
         window: Duration,
     },
@@ -65,11 +73,12 @@ pub enum Policy {
     },
     /// At most `limit` permits in any span of `window`, at every instant.
     ///
-    /// The smaller of `limit` and `window` in milliseconds is at most 100 000.
+    /// The smaller of `limit` and `window` in milliseconds is at most 100 000. With steps, the number of steps plus
+    /// one takes the place of the milliseconds.
     SlidingWindow {
         /// Permits per window, `0 ..= 2^32-1`; 0 denies everything.
         limit: u64,
-        /// Length of the window: whole milliseconds, 1 ms to 366 days.
+        /// Length of the window: whole milliseconds, 1 ms to 366 days. Or the code of a stepped window.
         #[cfg_attr(feature = "serde", serde(rename = "window_ms", with = "milliseconds"))]
         window: Duration,
     },
@@ -106,6 +115,10 @@ impl Policy {
     /// default algorithm is `fixed`, and `per` can replace `/`. Units are ms, s, m or min, h and d, or their full
     /// names. Case and whitespace between tokens are ignored.
     ///
+    /// Calendar windows are `LIMIT/day in OFFSET`, `LIMIT/week [from WEEKDAY] [in OFFSET]`,
+    /// `LIMIT/month [from day N] [in OFFSET]` and `LIMIT/year [in OFFSET]`, with an offset such as `UTC+05:30`. A
+    /// sliding window can end in `by second`, `by minute`, `by hour` or `by day`.
+    ///
     /// # Errors
     /// If the string is invalid. The error has the offset of the first unexpected token or out-of-range number.
     ///
@@ -133,15 +146,19 @@ impl Policy {
     }
 
     /// Validates the policy and returns its fields in declaration order, with durations in milliseconds. A window uses
-    /// only two.
+    /// only two, and gives its real length.
     pub(crate) fn numbers(&self) -> Result<[u64; 3], Error> {
+        self.numbers_for(self.window())
+    }
+
+    fn numbers_for(&self, decoded: Window) -> Result<[u64; 3], Error> {
+        let length_ms =
+            |window| if decoded.is_coded() { Ok(decoded.length_ms()) } else { whole_ms(Field::WindowMs, window) };
         match *self {
-            Policy::FixedWindow { limit, window } => {
-                Ok([Field::Limit.judge(limit)?, whole_ms(Field::WindowMs, window)?, 0])
-            }
+            Policy::FixedWindow { limit, window } => Ok([Field::Limit.judge(limit)?, length_ms(window)?, 0]),
             Policy::SlidingWindow { limit, window } => {
-                let window_ms = (Field::Limit.judge(limit).and_then(|_| whole_ms(Field::WindowMs, window)))?;
-                if limit.min(window_ms) > MAX_LOG {
+                let window_ms = Field::Limit.judge(limit).and_then(|_| length_ms(window))?;
+                if limit.min(decoded.span_ms() / decoded.step_ms()) > MAX_LOG {
                     return Err(Error::SlidingLogTooLong { limit, window_ms, offset: None });
                 }
                 Ok([limit, window_ms, 0])
@@ -207,7 +224,8 @@ impl Policy {
             f.write_str(" + ")?;
             f.write_str(Decimal::of(refill).as_str())?;
         }
-        text::write_period(f, *period)
+        let window = self.window();
+        if window.is_coded() { text::write_window(f, window) } else { text::write_period(f, *period) }
     }
 }
 

@@ -1,8 +1,12 @@
 //! Parses and formats policy strings: `100/minute`, `1/second; 5/minute`, `bucket 10 + 1/s`.
 
 mod advice;
+mod window;
 
-use super::Policy;
+pub(super) use window::write_window;
+
+use super::calendar::DAY_MS;
+use super::{Policy, Window};
 use crate::decimal::Decimal;
 use crate::error::{Error, Field};
 use alloc::string::ToString;
@@ -103,6 +107,7 @@ struct Part<'a> {
     refill: Option<Number<'a>>,
     count: Option<Number<'a>>,
     unit_ms: u64,
+    window: Window,
 }
 
 impl<'a> Part<'a> {
@@ -126,32 +131,40 @@ impl<'a> Part<'a> {
             true => Some(tokens.number().ok_or_else(|| tokens.expected("a number"))?),
             false => None,
         };
-        let per = tokens.word().is_some_and(|word| word.eq_ignore_ascii_case("per"));
-        if per {
-            tokens.advance();
-        } else if !tokens.take(Token::Symbol(b'/')) {
+        if !tokens.take_word("per") && !tokens.take(Token::Symbol(b'/')) {
             let sum = algorithm == Algorithm::Bucket && refill.is_none();
             return Err(tokens.expected(advice::per(tokens.rest(), sum)));
         }
         let count = tokens.number();
-        let unit_ms = tokens
-            .word()
-            .and_then(unit_ms)
-            .ok_or_else(|| tokens.expected(advice::unit(tokens.rest(), count.is_some())))?;
+        let (times, word) = (count.map_or(1, Number::value), tokens.word().unwrap_or_default());
+        let is_fixed = algorithm == Algorithm::Fixed;
+        if let Some(period) = window::period_of(word).filter(|_| is_fixed && times == 1) {
+            tokens.advance();
+            let window = window::read_calendar(tokens, period)?;
+            return Ok(Part { start, algorithm, limit, refill, count, unit_ms: window.length_ms(), window });
+        }
+        let unit_ms = unit_ms(word)
+            .or((!is_fixed && is_name(word, "week")).then_some(7 * DAY_MS))
+            .ok_or_else(|| tokens.expected(advice::unit(tokens.rest(), count.is_some(), is_fixed)))?;
         tokens.advance();
-        Ok(Part { start, algorithm, limit, refill, count, unit_ms })
+        let length_ms = times.saturating_mul(unit_ms);
+        let window = match algorithm == Algorithm::Sliding && tokens.take_word("by") {
+            true => window::read_step(tokens, length_ms)?,
+            false => Window::Plain { length_ms },
+        };
+        Ok(Part { start, algorithm, limit, refill, count, unit_ms, window })
     }
 
     /// Builds the policy; its error points at the number that is at fault.
     fn policy(&self) -> Result<Policy, Error> {
-        let period_ms = self.count.map_or(1, Number::value).saturating_mul(self.unit_ms);
-        let (limit, period) = (self.limit.value(), Duration::from_millis(period_ms));
+        let (limit, period) = (self.limit.value(), self.window.encode());
         let policy = match self.algorithm {
             Algorithm::Fixed => Policy::fixed_window(limit, period),
             Algorithm::Sliding => Policy::sliding_window(limit, period),
             Algorithm::Bucket => Policy::token_bucket(limit, self.refill.map_or(limit, Number::value), period),
         };
-        policy.validate().map_err(|error| self.locate(error))?;
+        // The window is passed as it was written, so that a duration cannot pass as a code.
+        policy.numbers_for(self.window).map_err(|error| self.locate(error))?;
         Ok(policy)
     }
 
@@ -184,11 +197,15 @@ impl<'a> Part<'a> {
     }
 }
 
+/// Returns whether a word is a name or its plural, in any case.
+fn is_name(word: &str, name: &str) -> bool {
+    name.eq_ignore_ascii_case(word) || name.eq_ignore_ascii_case(word.strip_suffix(['s', 'S']).unwrap_or(word))
+}
+
 fn unit_ms(word: &str) -> Option<u64> {
-    let singular = word.strip_suffix(['s', 'S']).unwrap_or(word);
-    let is_name = |name: &str| name.eq_ignore_ascii_case(word) || name.eq_ignore_ascii_case(singular);
-    let found =
-        |unit: &&Unit| word.eq_ignore_ascii_case(unit.short) || is_name(unit.abbreviation) || is_name(unit.name);
+    let found = |unit: &&Unit| {
+        word.eq_ignore_ascii_case(unit.short) || is_name(word, unit.abbreviation) || is_name(word, unit.name)
+    };
     UNITS.iter().find(found).map(|unit| unit.ms)
 }
 
@@ -271,6 +288,17 @@ impl<'a> Tokens<'a> {
         found
     }
 
+    /// Takes the current token if it is this word, in any case.
+    fn take_word(&mut self, word: &str) -> bool {
+        self.word().is_some_and(|current| current.eq_ignore_ascii_case(word)) && self.take(self.current)
+    }
+
+    /// Skips so many bytes from the start of the current token.
+    fn skip(&mut self, bytes: usize) {
+        self.end = self.start + bytes;
+        self.advance();
+    }
+
     fn end(&self) -> Result<(), Error> {
         match self.current {
             Token::End => Ok(()),
@@ -323,12 +351,7 @@ mod tests {
             ("5:s", "policies: expected '/' or 'per' (at offset 1)"),
             ("bucket 5:s", "policies: expected '/', 'per' or '+' (at offset 8)"),
             ("5/", "policies: expected a number or a unit: ms, s, m, h or d (at offset 2)"),
-            ("5/week", "policies: expected a unit: ms, s, m, h or d; for a week write 7d (at offset 2)"),
-            (
-                "5/2 Months",
-                "policies: expected a unit: ms, s, m, h or d; 30d is 30 days, which is no calendar month (at offset 4)",
-            ),
-            ("5/year", "policies: expected a unit: ms, s, m, h or d; for a year write 365d (at offset 2)"),
+            ("5/2 weeks", "policies: expected a unit: ms, s, m, h or d; for 2 weeks write 14d (at offset 4)"),
             ("5/60", "policies: expected a unit: ms, s, m, h or d; for 60 seconds write 60s (at offset 4)"),
             ("5/60x", "policies: expected a unit: ms, s, m, h or d (at offset 4)"),
             (

@@ -14,6 +14,13 @@ pub fn latest_time(record: &[u8], now_ms: u64) -> Option<u64> {
     Some(Version::of(from.byte()?)?.read_clock(&mut from)?.restored_at(now_ms).ms)
 }
 
+/// Returns the time of a grant of a sliding window, clamped to the step of `until_ms`.
+#[inline]
+#[must_use]
+pub fn clamp_grant(policy: &Policy, time_ms: u64, until_ms: u64) -> u64 {
+    if time_ms > until_ms { policy.window().round_down_ms(until_ms) } else { time_ms }
+}
+
 /// The decoded state of one key. The store chooses the list type for its logs, and only those lists allocate.
 ///
 /// This is not part of the stable API. Times and costs must already be validated.
@@ -39,8 +46,8 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         let version = Version::of(from.byte()?)?;
         let clock = version.read_clock(&mut from)?;
         for (policy, ((number,), log)) in self.policies.iter().zip(self.states.iter_mut().flatten()) {
-            *number = version
-                .read_state(&mut from, policy, clock.ms, |time, permits| log.add(time.min(until_ms), permits))?;
+            let add = |time, permits| log.add(clamp_grant(policy, time, until_ms), permits);
+            *number = version.read_state(&mut from, policy, clock.ms, add)?;
         }
         self.clock = KeyClock { ms: clock.ms.min(until_ms), ..clock };
         from.0.is_empty().then_some(())
@@ -84,6 +91,11 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
             return exceeds_limit(&self.algorithm, action, now_ms);
         }
         self.entry(now_ms, sweep_ms).act(action)
+    }
+
+    /// Returns the usage of one policy no earlier than `sweep_ms`, as a decision whose `cost` is the permits used.
+    pub fn usage(&mut self, policy: u8, now_ms: u64, sweep_ms: u64) -> Decision {
+        self.entry(now_ms, sweep_ms).usage(policy)
     }
 
     /// Refunds or releases a decision's permits, and returns how many.

@@ -1,4 +1,4 @@
-//! Table operations other than single checks: refunds, sweeps, stats and batches.
+//! Table operations other than single checks: refunds, usage, sweeps, stats and batches.
 
 use super::rows::{Row, Rows, Stripe};
 use super::{Request, Table, Take, for_each_size, in_rows, in_size};
@@ -63,6 +63,20 @@ impl<A: Algorithm> Table<A> {
             let mut clock = row.clock();
             self.entry(&mut row.state, &mut clock, now_ms).return_permits(decision, back)
         })
+    }
+
+    /// Returns a key's usage of one policy. It changes nothing, and needs no room for an unknown key.
+    pub(crate) fn usage(&self, key: KeyRef<'_>, now_ms: u64, policy: u8) -> Decision {
+        in_rows!(self.usage_in(key, now_ms, policy))
+    }
+
+    fn usage_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>, now_ms: u64, policy: u8) -> Decision {
+        let key = StoredKey::new(key);
+        let hash = self.seed.hash(key.used_words());
+        let (mut stripe, mut unused) = (rows.stripe(hash).lock(), self.algorithm.new_state());
+        let found = stripe.find(hash, &key).map(|row| (row.clock(), &mut row.state));
+        let (mut clock, state) = found.unwrap_or((KeyClock::default(), &mut unused));
+        self.entry(state, &mut clock, now_ms).usage(policy)
     }
 
     /// Deletes a key, and returns whether it had a row.

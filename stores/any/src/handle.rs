@@ -9,7 +9,7 @@ use ratelimit_core::driver::{
     Call, CallError, Capabilities, Member, Operation, Reply, apply_in_memory, wait_in_memory,
 };
 use ratelimit_core::queue::Permits;
-use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
+use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats, Usage};
 
 /// A rate limiter backed by any store: memory, a file, Redis or a cluster.
 ///
@@ -97,6 +97,16 @@ impl Handle {
                 supervisor.queue().enter_process(process_id());
                 supervisor.wait(key, cost, timeout)
             }),
+        }
+    }
+
+    /// Starts reading a key's usage of each policy. A store that is busy or has failed gives `CallError::NotReady`.
+    pub fn start_usage(&self, key: KeyRef<'_>, at_ms: Option<u64>) -> Call<Result<Vec<Usage>, CallError>> {
+        match &self.0 {
+            Kind::Memory(limiter) => {
+                Call::done(limiter.usage_at(key, at_ms.unwrap_or_else(|| limiter.now_ms())).map_err(CallError::from))
+            }
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.start_usage(key, at_ms)),
         }
     }
 

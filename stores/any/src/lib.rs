@@ -62,7 +62,10 @@ pub use options::Options;
 pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all};
 #[doc(inline)]
 pub use ratelimit_core::driver::CallError;
-pub use ratelimit_core::{AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Policy, Stats, WaitError};
+pub use ratelimit_core::{
+    AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Period, Policy, Stats, Usage, WaitError, Weekday,
+    Window, WindowStep,
+};
 #[cfg(all(feature = "redis", not(target_os = "unknown")))]
 #[doc(hidden)]
 pub use ratelimit_redis::set_runtime_roots;

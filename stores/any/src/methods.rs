@@ -5,7 +5,7 @@ use crate::options::Options;
 use crate::pending::Pending;
 use crate::quotas::Part;
 use ratelimit_core::driver::{Operation, Reply};
-use ratelimit_core::{AsKey, Decision, Decisions, Policy};
+use ratelimit_core::{AsKey, Decision, Decisions, Policy, Usage};
 use ratelimit_shared::{CallError, OpenError};
 use std::time::Duration;
 
@@ -54,6 +54,21 @@ impl Handle {
     /// Returns the largest cost that a check would allow now.
     pub fn remaining(&self, key: impl AsKey) -> Pending<Result<u32, CallError>> {
         self.start(Operation::Remaining(key.as_key()), None).map(|reply| reply.map(Reply::permits)).into()
+    }
+
+    /// Returns what `key` has used of each policy, in their order. It takes no permits and stores nothing.
+    ///
+    /// There is no fallback: if the store is busy or has failed, the result is [`CallError::NotReady`]. The policies
+    /// are read one by one, so the items are not an atomic snapshot. Custom stores do not support it.
+    ///
+    /// ```
+    /// let api = ratelimit_any::Handle::open("100/minute; 10000/month", "usage", "memory://")?;
+    /// let usage = api.usage("acme").wait()?;
+    /// assert_eq!((usage[1].used, usage[1].remaining), (0, 10_000));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn usage(&self, key: impl AsKey) -> Pending<Result<Vec<Usage>, CallError>> {
+        self.start_usage(key.as_key(), None).into()
     }
 
     /// Refunds the permits of an allowed decision to whoever counted them, the store or the local fallback. Returns the

@@ -42,13 +42,19 @@ pub(super) fn per(rest: &str, sum: bool) -> &'static str {
 }
 
 /// The rest follows `/` or `per`, or the number after it if there is one.
-pub(super) fn unit(rest: &str, after_number: bool) -> &'static str {
+pub(super) fn unit(rest: &str, after_number: bool, is_fixed: bool) -> &'static str {
+    let is_month = starts_with_word(rest, "month") || starts_with_word(rest, "months");
+    let is_year = starts_with_word(rest, "year") || starts_with_word(rest, "years");
     if starts_with_word(rest, "week") || starts_with_word(rest, "weeks") {
-        "a unit: ms, s, m, h or d; for a week write 7d"
-    } else if starts_with_word(rest, "month") || starts_with_word(rest, "months") {
-        "a unit: ms, s, m, h or d; 30d is 30 days, which is no calendar month"
-    } else if starts_with_word(rest, "year") || starts_with_word(rest, "years") {
-        "a unit: ms, s, m, h or d; for a year write 365d"
+        "a unit: ms, s, m, h or d; for 2 weeks write 14d"
+    } else if is_month && is_fixed {
+        "a unit: ms, s, m, h or d; a window can be one calendar month, but for 2 months write 60d"
+    } else if is_year && is_fixed {
+        "a unit: ms, s, m, h or d; a window is at most one calendar year"
+    } else if is_month {
+        "a unit: ms, s, m, h or d; only a fixed window follows the calendar, so write 30d"
+    } else if is_year {
+        "a unit: ms, s, m, h or d; only a fixed window follows the calendar, so write 365d"
     } else if !after_number {
         "a number or a unit: ms, s, m, h or d"
     } else if rest.is_empty() {
@@ -62,6 +68,12 @@ pub(super) fn unit(rest: &str, after_number: bool) -> &'static str {
 pub(super) fn end(rest: &str) -> &'static str {
     if rest.starts_with('/') || starts_with_word(rest, "per") {
         "';' or the end; give an address or a user as the key, not in the limit"
+    } else if starts_with_word(rest, "from") {
+        "';' or the end; 'from' goes right after a fixed window's week or month"
+    } else if starts_with_word(rest, "in") {
+        "';' or the end; 'in' goes once after a fixed window's day, week, month or year"
+    } else if starts_with_word(rest, "by") {
+        "';' or the end; 'by' goes once after a sliding window, such as sliding 1000/day by minute"
     } else if rest.starts_with([',', '&', '|'])
         || starts_with_word(rest, "and")
         || rest.starts_with(|first: char| first.is_ascii_digit())

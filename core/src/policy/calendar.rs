@@ -1,0 +1,157 @@
+//! The boundaries of days, weeks, months and years in the Gregorian calendar, at a fixed offset from UTC.
+
+use crate::error::MAX_NOW_MS;
+use core::ops::Range;
+
+pub(super) const DAY_MS: u64 = 86_400_000;
+pub(super) const QUARTER_HOUR_MINUTES: i16 = 15;
+
+/// Days are counted from 1 March of the year 0, so that none is negative and a leap day ends its year.
+const DAYS_BEFORE_1970: u64 = 719_468;
+/// Day 0 is a Wednesday.
+const FIRST_WEEKDAY: u64 = Weekday::Wednesday as u64;
+const DAYS_IN_400_YEARS: u64 = 146_097;
+const DAYS_IN_4_YEARS: u64 = 1_461;
+/// The days from 1 March to 1 January.
+const DAYS_BEFORE_JANUARY: u64 = 306;
+
+/// The unit of a calendar window, and the day on which it starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Period {
+    /// From midnight to midnight.
+    Day,
+    /// Seven days.
+    Week {
+        /// The first day of the week. Policy strings default to Monday.
+        from: Weekday,
+    },
+    /// A calendar month, or a billing month.
+    Month {
+        /// The first day, `1 ..= 31`. A month that is too short for it uses its last day.
+        from_day: u8,
+    },
+    /// From 1 January.
+    Year,
+}
+
+impl Period {
+    /// Returns the unit in a policy string: `day`, `week`, `month` or `year`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Period::Day => "day",
+            Period::Week { .. } => "week",
+            Period::Month { .. } => "month",
+            Period::Year => "year",
+        }
+    }
+
+    pub(super) const fn max_days(self) -> u64 {
+        match self {
+            Period::Day => 1,
+            Period::Week { .. } => 7,
+            Period::Month { .. } => 31,
+            Period::Year => 366,
+        }
+    }
+}
+
+/// The day on which a calendar week starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[allow(missing_docs, reason = "the names say it all")]
+pub enum Weekday {
+    Monday,
+    Tuesday,
+    Wednesday,
+    Thursday,
+    Friday,
+    Saturday,
+    Sunday,
+}
+
+impl Weekday {
+    pub(super) const ALL: [Weekday; 7] = {
+        use Weekday::*;
+        [Monday, Tuesday, Wednesday, Thursday, Friday, Saturday, Sunday]
+    };
+
+    /// Returns the word that follows `from` in a policy string, such as `monday`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"][self as usize]
+    }
+}
+
+/// A calendar window, prepared for checks.
+#[derive(Clone, Copy)]
+pub(crate) struct Calendar {
+    period: Period,
+    utc_offset_ms: i32,
+}
+
+impl Calendar {
+    pub(crate) fn new(period: Period, utc_offset_minutes: i16) -> Calendar {
+        Calendar { period, utc_offset_ms: i32::from(utc_offset_minutes) * 60_000 }
+    }
+
+    /// Returns the period that contains a Unix time. A start before 1970 is 0.
+    #[inline(never)]
+    pub(crate) fn bounds_ms(&self, time_ms: u64) -> Range<u64> {
+        let shift_ms = (DAYS_BEFORE_1970 * DAY_MS).wrapping_add_signed(self.utc_offset_ms.into());
+        let day = (time_ms.min(MAX_NOW_MS) + shift_ms) / DAY_MS;
+        let days = match self.period {
+            Period::Day => day..day + 1,
+            Period::Week { from } => {
+                let first = day - (day + FIRST_WEEKDAY + 7 - from as u64) % 7;
+                first..first + 7
+            }
+            Period::Month { from_day } => month_of(day, u64::from(from_day) - 1),
+            Period::Year => year_of(day),
+        };
+        (days.start * DAY_MS).saturating_sub(shift_ms)..days.end * DAY_MS - shift_ms
+    }
+}
+
+/// Returns a day's year, which starts in March, and the days since that start.
+#[inline(always)]
+fn split(day: u64) -> (u64, u64) {
+    // Put back the leap days that centuries skip. Then every fourth year has one.
+    let centuries = (4 * day + 3) / DAYS_IN_400_YEARS;
+    let quarter_days = 4 * (day + centuries - centuries / 4) + 3;
+    (quarter_days / DAYS_IN_4_YEARS, quarter_days % DAYS_IN_4_YEARS / 4)
+}
+
+/// Returns 1 if February has 29 days in this year of the civil calendar, else 0.
+#[inline(always)]
+fn leap_days(year: u64) -> u64 {
+    (year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))).into()
+}
+
+/// Returns the days of the month that contains `day`, for months that start `skipped` days after the first.
+#[inline(always)]
+fn month_of(day: u64, skipped: u64) -> Range<u64> {
+    let (year, day_of_year) = split(day);
+    // From March on, every five months have 153 days.
+    let month = (5 * day_of_year + 2) / 153;
+    let first = day - day_of_year + (153 * month + 2) / 5;
+    // Index 0 is the February before this year, and 13 the March after it.
+    let length = |index: u64| match index {
+        0 | 12 => 28 + leap_days(year + index / 12),
+        2 | 4 | 7 | 9 => 30,
+        _ => 31,
+    };
+    let own_length = length(month + 1);
+    let start = first + skipped.min(own_length - 1);
+    if day >= start {
+        start..first + own_length + skipped.min(length(month + 2) - 1)
+    } else {
+        first - length(month).saturating_sub(skipped).max(1)..start
+    }
+}
+
+fn year_of(day: u64) -> Range<u64> {
+    let (year, day_of_year) = split(day);
+    let january = day - day_of_year + DAYS_BEFORE_JANUARY;
+    if day >= january { january..january + 365 + leap_days(year + 1) } else { january - 365 - leap_days(year)..january }
+}
