@@ -22,18 +22,23 @@ def total(log: tuple) -> int:
 
 
 class FixedWindow:
-    """Counts permits in windows that are aligned to time 0. A state is the count."""
+    """Counts permits in windows that are aligned to time 0, or to a calendar. A state is the count."""
 
     def __init__(self, policy):
         self.limit = policy["limit"]
         self.window = policy["window_ms"]
         self.period = self.window
+        self.calendar = policy.get("calendar")
+
+    def end(self, time: int) -> int:
+        """Returns the end of the window that contains a time."""
+        return self.calendar.end(time) if self.calendar else (time // self.window + 1) * self.window
 
     def fresh(self):
         return 0
 
     def at(self, count, clock, now):
-        return count if now // self.window == clock // self.window else 0
+        return count if self.end(now) == self.end(clock) else 0
 
     def remaining(self, count):
         return max(0, self.limit - count)
@@ -42,20 +47,20 @@ class FixedWindow:
         return min(MAX_U32, count + cost)
 
     def retry_wait(self, count, now, cost):
-        return (now // self.window + 1) * self.window - now
+        return self.end(now) - now
 
     def reset_wait(self, count, now):
         return 0 if count == 0 else self.retry_wait(count, now, 1)
 
     def ends_at(self, count, clock):
-        return (clock // self.window + 1) * self.window if count else clock
+        return self.end(clock) if count else clock
 
     def cut(self, count, now):
         return count
 
     def give_back(self, count, clock, now, at_ms, cost):
         """Returns the stored count after a refund, and how many permits it gave back."""
-        if not at_ms // self.window == clock // self.window == now // self.window:
+        if not self.end(at_ms) == self.end(clock) == self.end(now):
             return count, 0
         back = min(cost, count)
         return count - back, back
@@ -112,11 +117,15 @@ class TokenBucket:
 
 
 class SlidingWindow:
-    """Keeps a log of (time, permits), oldest first. A state is a tuple of such pairs, no two of one time."""
+    """Keeps a log of (time, permits), oldest first. A state is a tuple of such pairs, no two of one time.
+
+    With a step, the times of entries are rounded down to it, and the window is one step longer to make up for that.
+    """
 
     def __init__(self, policy):
         self.limit = policy["limit"]
-        self.window = policy["window_ms"]
+        self.step = policy.get("step_ms", 1)
+        self.window = policy["window_ms"] + policy.get("step_ms", 0)
         self.period = self.window
 
     def fresh(self):
@@ -129,6 +138,7 @@ class SlidingWindow:
         return max(0, self.limit - total(log))
 
     def take(self, log, now, cost):
+        now -= now % self.step
         cost = min(cost, MAX_U32 - total(log))
         if cost == 0:
             return log
@@ -159,12 +169,14 @@ class SlidingWindow:
         return log[-1][0] + self.window if log else clock
 
     def cut(self, log, now):
+        now -= now % self.step
         kept = tuple(entry for entry in log if entry[0] < now)
         later = sum(permits for time, permits in log if time >= now)
         return kept + ((now, later),) if later else kept
 
     def give_back(self, log, clock, now, at_ms, cost):
         """Returns the stored log after a refund, and how many permits it gave back; an emptied entry is gone."""
+        at_ms -= at_ms % self.step
         if now >= at_ms + self.window:
             return log, 0
         back = sum(min(cost, permits) for time, permits in log if time == at_ms)

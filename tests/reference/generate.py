@@ -6,6 +6,7 @@
     generate.py --worlds SEED COUNT  stream random worlds as JSON lines, with their counts as the last line
     generate.py --waiting SEED COUNT  the same for worlds with calls that wait, without counts
     generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
+    generate.py --calendars SEED COUNT  the same as --quotas, with calendars and steps
 
 Needs Python 3.10 or newer and nothing else.
 """
@@ -26,8 +27,9 @@ import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import SAVED_THEMES, STRING_THEMES, THEMES, WAITING_THEMES
-from over_http.cases import PAUSE_THEMES
+from over_http.cases import CALENDAR_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
+from quotas.calendar_traffic import random_calendars
 from quotas.cases import THEMES as QUOTA_THEMES
 from quotas.traffic import random_quotas
 from random_waiting import random_waiting
@@ -36,7 +38,11 @@ from vector_file import VectorFile, compact
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 VECTORS = TESTS / "vectors"
 COMMAND = "python3 tests/reference/generate.py"
-STREAMS = {"--waiting": functools.partial(random_waiting, jumps=True), "--quotas": random_quotas}
+STREAMS = {
+    "--waiting": functools.partial(random_waiting, jumps=True),
+    "--quotas": random_quotas,
+    "--calendars": random_calendars,
+}
 
 
 def outputs():
@@ -48,14 +54,15 @@ def outputs():
     waiting = [VectorFile(number, theme, "waiting-") for number, theme in enumerate(WAITING_THEMES, 1)]
     quota = [VectorFile(number, theme, "quota-") for number, theme in enumerate(QUOTA_THEMES, 1)]
     strings = [VectorFile(number, theme, "string-") for number, theme in enumerate(STRING_THEMES, 1)]
-    every = files + saved + waiting + quota + over_http + pauses + strings
+    calendar_http = [VectorFile(number, theme, "calendar-http-") for number, theme in enumerate(CALENDAR_THEMES, 1)]
+    every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http
     short = coverage.shortfalls(every)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
         "quota-schema.json": (quotas.schema.quota_schema(), quota),
         "string-schema.json": (string_case.string_schema(), strings),
-        "http-schema.json": (http_schema.http_schema(), over_http + pauses),
+        "http-schema.json": (http_schema.http_schema(), over_http + pauses + calendar_http),
     }
     for form, its_files in forms.values():
         for file in its_files:
@@ -64,7 +71,7 @@ def outputs():
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
-    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings)
+    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings, calendar_http)
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)

@@ -27,7 +27,8 @@ def client_options():
 
 def limit():
     options = {"names": {"type": "array", "items": TEXT}, "fields": TEXT, "saturated_status": COUNT}
-    return record({"policies": POLICIES, "decision": or_null(ref("decision"))}, options)
+    string = {**TEXT, "description": "A policy string, only in the files that index.json lists as calendar_http_files."}
+    return record({"policies": {"oneOf": [POLICIES, string]}, "decision": or_null(ref("decision"))}, options)
 
 
 def cases():

@@ -1,4 +1,4 @@
-"""Saved limiters as bytes, versions 1 and 2, as docs/internals/saved-format.md describes them.
+"""Saved limiters as bytes, versions 1 to 3, as docs/internals/saved-format.md describes them.
 
 A row is (key, clock, states, blocked): the key as identity.row_key returns it, and the states as algorithms.py
 stores them. Bytes that `encode` cannot have written are damaged, also if their checksum is right.
@@ -6,12 +6,13 @@ stores them. Bytes that `encode` cannot have written are damaged, also if their 
 
 import hashlib
 
+import window_code
 from algorithms import total
 from identity import DIGEST, LONGEST_WHOLE_KEY, PARTS
 from policy import FIELDS, MAX_BUCKET_UNITS, MAX_NOW_MS, MAX_U32, judge_config
 from refusal import DAMAGED, NEWER_VERSION, Refused
 
-NEWEST_VERSION = 2
+NEWEST_VERSION = 3
 ALGORITHM_BYTES = {"fixed_window": 1, "token_bucket": 2, "sliding_window": 3}
 CHECKSUM_LENGTH = 8
 DIGEST_LENGTH = 32
@@ -44,21 +45,25 @@ def is_overused(policy: dict, state: int | tuple) -> bool:
 def encode(policies, rows):
     """Returns the bytes of a limiter, its rows in the order of their keys."""
     version = 2 if any(blocked or any(map(is_overused, policies, states)) for _, _, states, blocked in rows) else 1
+    if any(map(window_code.encode, policies)):
+        version = 3
     out = bytes([version]) + number(len(policies))
     for policy in policies:
-        numbers = [number(policy[field]) for field in FIELDS[policy["algorithm"]]]
+        code = window_code.encode(policy)
+        written = {**policy, "window_ms": code} if code else policy
+        numbers = [number(written[field]) for field in FIELDS[policy["algorithm"]]]
         out += bytes([ALGORITHM_BYTES[policy["algorithm"]]]) + b"".join(numbers)
     out += number(len(rows))
     for (kind, key), clock, states, blocked in sorted(rows):
         out += bytes([kind]) + number(len(key)) + key + number(clock)
-        if version == 2:
+        if version >= 2:
             out += bytes([blocked])
         out += b"".join(encode_state(policy, state, version) for policy, state in zip(policies, states))
     return out + checksum(out)
 
 
 def encode_state(policy: dict, state: int | tuple, version: int) -> bytes:
-    if policy["algorithm"] == "token_bucket" and version == 2:
+    if policy["algorithm"] == "token_bucket" and version >= 2:
         return number(full_level(policy) - state)
     return encode_log(state) if isinstance(state, tuple) else number(state)
 
@@ -131,7 +136,8 @@ class Reader:
         byte = self.byte()
         for algorithm, its in ALGORITHM_BYTES.items():
             if byte == its:
-                return {"algorithm": algorithm, **{field: self.number() for field in FIELDS[algorithm]}}
+                policy = {"algorithm": algorithm, **{field: self.number() for field in FIELDS[algorithm]}}
+                return window_code.decode(policy) if self.version >= 3 else policy
         raise Refused(DAMAGED)
 
     def row(self, policies):
@@ -140,16 +146,20 @@ class Reader:
         require(length == DIGEST_LENGTH if kind & DIGEST else length <= LONGEST_WHOLE_KEY)
         key = self.bytes(length)
         clock = self.number(MAX_NOW_MS)
-        flags = self.byte() if self.version == 2 else 0
+        flags = self.byte() if self.version >= 2 else 0
         require(flags <= 1)
         return (kind, key), clock, [self.state(policy, clock) for policy in policies], flags == 1
 
     def state(self, policy, clock):
         if policy["algorithm"] == "token_bucket":
             full = full_level(policy)
-            return full - self.number(MAX_BUCKET_UNITS) if self.version == 2 else self.number(full)
-        most = MAX_U32 if self.version == 2 else policy["limit"]
-        return self.number(most) if policy["algorithm"] == "fixed_window" else self.log(most, clock)
+            return full - self.number(MAX_BUCKET_UNITS) if self.version >= 2 else self.number(full)
+        most = MAX_U32 if self.version >= 2 else policy["limit"]
+        if policy["algorithm"] == "fixed_window":
+            return self.number(most)
+        log = self.log(most, clock)
+        require(all(time % policy.get("step_ms", 1) == 0 for time, _ in log))
+        return log
 
     def log(self, most, clock):
         log, time, left = [], 0, most

@@ -247,7 +247,7 @@ def damaged_bytes():
 
     why = "A later version is named as such if its checksum is right. Version 0 does not exist."
     w = World("other-versions", why, fixed(5, 1000))
-    w.restore(whole("03"), 300, "E newer_version")
+    w.restore(whole("04"), 300, "E newer_version")
     w.restore(whole("ff 00 00"), 300, "E newer_version")
     w.restore(b"\2" + good[1:], 300, "E damaged")
     w.restore(whole("00 00 00"), 300, "E damaged")

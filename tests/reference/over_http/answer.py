@@ -3,6 +3,7 @@
 import json
 from fractions import Fraction
 
+import policy_text
 from over_http import names, terms
 from over_http.accept import accepts_json
 
@@ -25,7 +26,10 @@ def quota(policy):
     """Returns q and w: so many permits in so many whole seconds.
 
     A bucket's window is its time from empty to full. A window below one second is scaled to one second.
+    A month or a year has no w.
     """
+    if "calendar" in policy and policy["calendar"].unit in ("month", "year"):
+        return policy["limit"], None
     if policy["algorithm"] == "token_bucket":
         permits = policy["capacity"]
         window_ms = Fraction(permits * policy["refill_period_ms"], policy["refill"])
@@ -43,7 +47,8 @@ class Limit:
     """One limit of a request: its terms, and its decision if it was asked."""
 
     def __init__(self, limit):
-        self.policies = limit["policies"]
+        policies = limit["policies"]
+        self.policies = policy_text.parse(policies) if isinstance(policies, str) else policies
         self.names = terms.validate(self.policies, limit)
         self.names_are_given = bool(limit.get("names"))
         self.style = limit.get("fields", "standard")
@@ -75,7 +80,7 @@ class Limit:
     def policy_items(self):
         for name, policy in zip(self.names, self.policies):
             permits, window = quota(policy)
-            yield f"{quoted(name)};q={permits};w={window}"
+            yield f"{quoted(name)};q={permits}" + (f";w={window}" if window else "")
 
     def item(self):
         """Has each number twice: `a` and `w` since draft 12, `r` and `t` for clients of drafts 8 to 11."""

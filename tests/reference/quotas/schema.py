@@ -52,6 +52,7 @@ def quota_schema() -> dict:
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "Vectors of views, charges, settlements, blocks and check_all",
         "description": "A case makes its limiters, each with counts of its own, and runs its steps in order. "
+        "`limits` is a policy string, which can have calendars and steps. "
         "`limiter` is an index into them. With `view` the call goes to with_limits(view) of that limiter. "
         "`of` is the number, from 0, of the step that made the decision. All numbers are safe in a double.",
         **record({"name": TEXT, "probes": TEXT, "cases": array(record(case))}),

@@ -30,10 +30,12 @@ class Traffic:
         self.now = MAX_NOW_MS - dice.spread(1, 2**36) if not portable and dice.chance(5) else dice.one_of(STARTS)
         self.held: list[tuple[int, str]] = []
 
+    def policies(self) -> list[dict]:
+        make = large_policy if self.dice.chance(8) else small_policy
+        return [make(self.dice) for _ in range(self.dice.one_of((1, 1, 1, 2, 2, 3, 4)))]
+
     def new_limiter(self) -> Caller:
-        dice, options = self.dice, {}
-        make = large_policy if dice.chance(8) else small_policy
-        policies = [make(dice) for _ in range(dice.one_of((1, 1, 1, 2, 2, 3, 4)))]
+        dice, policies, options = self.dice, self.policies(), {}
         if not self.portable and dice.chance(50):
             options["max_identities"] = dice.between(1, 3)
         if self.composed and dice.chance(25):
