@@ -40,6 +40,10 @@ class FixedWindow:
     def at(self, count, clock, now):
         return count if self.end(now) == self.end(clock) else 0
 
+    def usage(self, count: int, now: int) -> tuple[int, int]:
+        """Returns the used permits, and the wait for the window's end."""
+        return count, self.end(now) - now
+
     def remaining(self, count):
         return max(0, self.limit - count)
 
@@ -83,6 +87,11 @@ class TokenBucket:
 
     def at(self, level, clock, now):
         return min(self.full, level + (now - clock) * self.refill)
+
+    def usage(self, level: int, now: int) -> tuple[int, int | None]:
+        """Returns the missing permits, and the wait until more remain: None if that cannot happen."""
+        used = min(MAX_U32, ceil_div(self.full - level, self.permit))
+        return used, self.reset_wait(level, now) if used and self.limit else None
 
     def remaining(self, level):
         return max(0, level // self.permit)
@@ -133,6 +142,10 @@ class SlidingWindow:
 
     def at(self, log, clock, now):
         return tuple(entry for entry in log if now < entry[0] + self.window)
+
+    def usage(self, log: tuple, now: int) -> tuple[int, int | None]:
+        """Returns the used permits, and the wait until more remain: None if that cannot happen."""
+        return total(log), self.reset_wait(log, now) if log and self.limit else None
 
     def remaining(self, log):
         return max(0, self.limit - total(log))

@@ -6,7 +6,7 @@
     generate.py --worlds SEED COUNT  stream random worlds as JSON lines, with their counts as the last line
     generate.py --waiting SEED COUNT  the same for worlds with calls that wait, without counts
     generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
-    generate.py --calendars SEED COUNT  the same as --quotas, with calendars and steps
+    generate.py --calendars SEED COUNT  the same as --quotas, with calendars, steps and usage
 
 Needs Python 3.10 or newer and nothing else.
 """

@@ -89,6 +89,25 @@ class Limiter:
         states = self._states(row, self._now(row, now_ms))
         return min(policy.remaining(state) for policy, state in zip(self.policies, states))
 
+    def usage(self, key: dict, now_ms: int) -> list[dict]:
+        """Returns an item for each policy. It changes nothing, and so starts no sweep."""
+        judge_number("now_ms", now_ms)
+        row = self.rows.get(row_key(key))
+        now, items = self._now(row, now_ms), []
+        for index, (policy, state) in enumerate(zip(self.policies, self._states(row, now))):
+            used, wait = policy.usage(state, now)
+            items.append(
+                {
+                    "policy": index,
+                    "limit": policy.limit,
+                    "used": used,
+                    "remaining": max(0, policy.limit - used),
+                    "reset_after_ms": 0 if wait is None else now - now_ms + wait,
+                    "blocked": self._is_blocked(row, now_ms),
+                }
+            )
+        return items
+
     def _decide(self, key, now_ms, cost, take):
         judge_number("now_ms", now_ms)
         judge_number("cost", cost)

@@ -11,7 +11,7 @@ from model import Limiter, check_all
 from refusal import Refused
 
 Says = str | int | None
-NEEDS = {"sweep": "table", "len": "table", "stats": "table", "save": "save", "restore": "save"}
+NEEDS = {"sweep": "table", "len": "table", "stats": "table", "save": "save", "restore": "save", "usage": "usage"}
 
 
 def whole(made: dict) -> dict:
@@ -24,6 +24,10 @@ def sealed(written: str) -> bytes:
     return data + saved.checksum(data)
 
 
+def usage_words(item: dict) -> str:
+    return f"{item['used']} {item['remaining']} {item['reset_after_ms']}" + (" blocked" if item["blocked"] else "")
+
+
 def agrees(expect: dict, says: Says) -> bool:
     if says is None:
         return True
@@ -32,6 +36,8 @@ def agrees(expect: dict, says: Says) -> bool:
         return index == str(expect["index"]) and agrees(expect["refusal"], words)
     if "decisions" in expect:
         return says == ", ".join(f"A {made['remaining']}" for made in expect["decisions"])
+    if "usage" in expect:
+        return says == ", ".join(map(usage_words, expect["usage"]))
     if "kind" in expect or "error" in expect:
         words = says.removesuffix(" blocked")
         return matches(expect, words) and expect.get("blocked", False) == (words != says)
@@ -136,6 +142,11 @@ class Caller:
     def remaining(self, now_ms: int, says: Says = None, key: str = "a") -> None:
         call = {"key": as_key(key), "now_ms": now_ms}
         self._record("remaining", call, lambda: {"remaining": self.model.remaining(**call)}, says)
+
+    def usage(self, now_ms: int, says: Says = None, key: str = "a") -> None:
+        """The words are used, remaining and reset of each policy: "10 90 60000, 25 0 500"."""
+        call = {"key": as_key(key), "now_ms": now_ms}
+        self._record("usage", call, lambda: {"usage": self.model.usage(**call)}, says)
 
     def is_live(self, key: str) -> bool:
         """Tells whether the key has a row that no store can have removed."""

@@ -29,6 +29,7 @@ def step_schemas() -> list[dict]:
         step("settle", {"of": COUNT, **key, **cost, **now}, record({"change": {"type": "integer"}})),
         step("refund", {"of": COUNT, **key, **now}, record({"refunded": COUNT})),
         step("remaining", {**key, **now}, record({"remaining": COUNT})),
+        step("usage", {**key, **now}, record({"usage": array(ref("usage"))})),
         step("reset", key, record({"had_row": BOOLEAN})),
         step("check_all", {"parts": array(on_a_limiter({**key, **cost})), **now}, allowed, refused),
         step("with_limits", {"view": TEXT}),
@@ -43,8 +44,9 @@ def step_schemas() -> list[dict]:
 def quota_schema() -> dict:
     shared = schema()["$defs"]
     needs = {
-        "description": "table: a cap, sweeps, len or stats. save: save or restore. old_time: time goes back.",
-        **array({"enum": ["old_time", "save", "table"]}),
+        "description": "table: a cap, sweeps, len or stats. save: save or restore. old_time: time goes back. "
+        "usage: the step usage.",
+        **array({"enum": ["old_time", "save", "table", "usage"]}),
     }
     limiters = array(record({"limits": TEXT}, {"max_identities": COUNT, "lockout_ms": COUNT}))
     case = {"type": {"const": "quota"}, **NAMED, "needs": needs, "limiters": limiters, "steps": array(ref("step"))}
@@ -59,6 +61,15 @@ def quota_schema() -> dict:
         "$defs": {
             "step": {"oneOf": step_schemas()},
             "decision": record({**shared["decision"]["properties"], "blocked": BOOLEAN}),
+            "usage": {
+                "description": "The usage of one policy, whose index is `policy`.",
+                **record(
+                    {
+                        **dict.fromkeys(("policy", "limit", "used", "remaining", "reset_after_ms"), COUNT),
+                        "blocked": BOOLEAN,
+                    }
+                ),
+            },
             **{name: shared[name] for name in ("key", "stats", "error", "saved_error")},
         },
     }
