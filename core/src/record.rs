@@ -105,8 +105,11 @@ impl Record {
     pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy], version: Version) -> Option<Record> {
         let clock = version.read_clock(from)?;
         let states = policies.iter().map(|policy| {
-            let mut grants = Vec::new();
+            let (mut grants, step_ms) = (Vec::new(), policy.window().step_ms());
             let used = version.read_state(from, policy, clock.ms, |time, permits| grants.push((time, permits)))?;
+            if grants.iter().any(|(time, _)| !time.is_multiple_of(step_ms)) {
+                return None;
+            }
             Some(if let Policy::SlidingWindow { .. } = policy { Saved::Grants(grants) } else { Saved::Used(used) })
         });
         Some(Record { clock, states: states.collect::<Option<_>>()? })

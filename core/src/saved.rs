@@ -13,6 +13,8 @@ use sha2::{Digest, Sha256};
 
 /// Length of the trailing checksum, a truncated SHA-256.
 const CHECKSUM: usize = 8;
+/// The version of a snapshot in which a policy has a calendar or stepped window. Its keys are laid out as in version 2.
+const WITH_CODES: u8 = 3;
 
 /// A summary of what [`restore`](Limiter::restore) loaded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,7 +83,7 @@ impl RestoreError {
             RestoreError::NewerVersion { version } => {
                 f.write_str("the saved limiter has format ")?;
                 f.write_str(Decimal::of((*version).into()).as_str())?;
-                f.write_str(", this version reads formats 1 and 2: update ratelimit")
+                f.write_str(", this version reads formats 1 to 3: update ratelimit")
             }
             RestoreError::TooManyKeys { keys, max_identities } => {
                 f.write_str("the saved limiter has ")?;
@@ -125,7 +127,7 @@ impl Limiter {
     /// ```
     #[must_use]
     pub fn save(&self) -> Vec<u8> {
-        self.save_as(Version::One)
+        self.save_as(if has_codes(&self.original) { Version::Two } else { Version::One })
     }
 
     fn save_as(&self, version: Version) -> Vec<u8> {
@@ -143,7 +145,7 @@ impl Limiter {
         if needed != version {
             return self.save_as(needed);
         }
-        let mut bytes = Vec::from([version as u8]);
+        let mut bytes = Vec::from([if has_codes(&self.original) { WITH_CODES } else { version as u8 }]);
         write_policies(&mut bytes, &self.original);
         write_number(&mut bytes, keys);
         bytes.append(&mut records);
@@ -195,13 +197,17 @@ fn read(bytes: &[u8]) -> Result<SavedLimiter, RestoreError> {
     if !has_checksum(bytes) {
         return Err(RestoreError::Damaged);
     }
-    match (Version::of(bytes[0]), bytes[0]) {
-        (Some(version), _) => {
-            read_content(&mut Reader(&bytes[1..bytes.len() - CHECKSUM]), version).ok_or(RestoreError::Damaged)
-        }
-        (None, 0) => Err(RestoreError::Damaged),
-        (None, version) => Err(RestoreError::NewerVersion { version }),
-    }
+    let layout = match bytes[0] {
+        WITH_CODES => Version::Two,
+        version if version > WITH_CODES => return Err(RestoreError::NewerVersion { version }),
+        version => Version::of(version).ok_or(RestoreError::Damaged)?,
+    };
+    let saved = read_content(&mut Reader(&bytes[1..bytes.len() - CHECKSUM]), layout);
+    saved.filter(|saved| bytes[0] == WITH_CODES || !has_codes(&saved.policies)).ok_or(RestoreError::Damaged)
+}
+
+fn has_codes(policies: &[Policy]) -> bool {
+    policies.iter().any(|policy| policy.window().is_coded())
 }
 
 fn has_checksum(bytes: &[u8]) -> bool {

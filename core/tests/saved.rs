@@ -150,3 +150,15 @@ fn records_of_both_versions_are_read_and_version_1_is_written_where_it_can() {
         assert_eq!(record[0], 1);
     }
 }
+
+#[test]
+fn a_limiter_saved_by_version_3_is_restored_with_its_calendars_and_steps() {
+    let bytes = std::fs::read("../tests/data/saved/version-3.bin").expect("the file is there");
+    let limiter = limiter("5/month from day 15 in UTC+05:30; sliding 20/hour by minute", 10);
+    limiter.restore_at(&bytes, 1_001_000).expect("version 3 is supported");
+    let usage = limiter.usage_at("ada", 1_001_000).expect("in range");
+    let usage: Vec<_> = usage.iter().map(|it| (it.used, it.reset_after_ms)).collect();
+    // The month ends on 14 January at 18:30 UTC. The grant is logged at 960,000 and counts for 61 minutes.
+    assert_eq!(usage, [(3, 1_189_800_000 - 1_001_000), (3, 4_620_000 - 1_001_000)]);
+    assert_eq!(limiter.save(), bytes);
+}
