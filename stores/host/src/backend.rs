@@ -37,6 +37,12 @@ pub fn open_backend(
     }))
 }
 
+impl FileBackend {
+    fn records(&self) -> &Records {
+        self.view.as_ref().unwrap_or(self.store.records())
+    }
+}
+
 impl Backend for FileBackend {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Direct { max_identities: self.store.max_identities().into() }
@@ -47,8 +53,12 @@ impl Backend for FileBackend {
     }
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        let records = self.view.as_ref().unwrap_or(self.store.records());
-        Sent::Done(self.store.apply(records, operation, times.at_ms, Duration::from_millis(times.deadline_ms)))
+        Sent::Done(self.store.apply(self.records(), operation, times.at_ms, Duration::from_millis(times.deadline_ms)))
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        let wait = Duration::from_millis(times.deadline_ms);
+        Some(Sent::Done(self.store.usage(self.records(), key, policy, times.at_ms, wait)))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -3,8 +3,8 @@
 use crate::grants::{Grants, LogContext};
 use crate::table::{Record, Table, parts_for};
 use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
-use ratelimit_core::Records;
-use ratelimit_core::records::{GrantList, Unpacked, latest_time};
+use ratelimit_core::records::{GrantList, Unpacked, clamp_grant, latest_time};
+use ratelimit_core::{Policy, Records};
 use ratelimit_shared::StoredKey;
 use std::cell::{Cell, RefCell};
 
@@ -52,7 +52,7 @@ pub(crate) fn with_row<T>(
         freed: 0,
     };
     if new_key.is_none() {
-        row.read(until_ms)?;
+        row.read(records, until_ms)?;
     }
     action(&mut row).filter(|_| !place.is_damaged.get())
 }
@@ -70,7 +70,7 @@ pub(crate) fn expiry_if_intact(table: &mut Table<'_>, records: &Records, at: usi
 }
 
 impl Row<'_, '_> {
-    fn read(&mut self, until_ms: Option<u64>) -> Option<()> {
+    fn read(&mut self, records: &Records, until_ms: Option<u64>) -> Option<()> {
         let place = self.place;
         place.table.borrow().read(place.at, self.record)?;
         let (trees, record) = tree::split(self.record)?;
@@ -80,7 +80,9 @@ impl Row<'_, '_> {
             log.total = tree.total;
             log.grants.begin_with(place, tree);
             if let Some(until_ms) = until_ms {
-                log.grants.each_from(0, |grant| grant.time = until_ms.min(grant.time));
+                let mut sliding = records.policies().iter().filter(|it| matches!(it, Policy::SlidingWindow { .. }));
+                let policy = sliding.nth(index)?;
+                log.grants.each_from(0, |grant| grant.time = clamp_grant(policy, grant.time, until_ms));
             }
         }
         self.state.read(record, until_ms.unwrap_or(u64::MAX))?;

@@ -121,6 +121,25 @@ impl Store {
         })
     }
 
+    /// Reads a key's usage of one policy of `records`. It needs no room for an unknown key.
+    pub(crate) fn usage(
+        &self,
+        records: &Records,
+        key: KeyRef<'_>,
+        policy: u8,
+        at_ms: Option<u64>,
+        wait: Duration,
+    ) -> Result<Reply, Failure> {
+        let key = StoredKey::new(key);
+        self.run(wait, |table| {
+            let (now_ms, sweep_time) = (at_ms.unwrap_or_else(|| self.now_ms()), table.state.sweep_time);
+            let at = table.find(&key)?;
+            with_row(table, records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, |row| {
+                Some(Next::Return(Reply::Decision(row.state.usage(policy, now_ms, sweep_time))))
+            })
+        })
+    }
+
     /// Runs an operation under the lock. `operation` returns `None` if it finds the table corrupt.
     fn run<T>(
         &self,

@@ -6,17 +6,20 @@ use ratelimit_core::{AsKey, Records};
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+const STEPS: &str = "sliding 900/40s by second; 100000/day in UTC+04:00";
+
 #[test]
 fn a_log_in_a_tree_decides_like_one_in_a_record() {
     let four = "sliding 900/2s; bucket 500 + 400/s; sliding 60/100ms; sliding 300/700ms";
-    for (limit, key) in [("sliding 40/100ms", "ada"), ("sliding 500/s", "ada"), (four, &"x".repeat(64))] {
+    for (limit, key) in [("sliding 40/100ms", "ada"), ("sliding 500/s", "ada"), (four, &"x".repeat(64)), (STEPS, "ada")]
+    {
         let folder = tempfile::tempdir().unwrap();
         let limiter = open(folder.path(), limit, 10);
         let (records, mut record) = (Records::new(&policies(limit)).unwrap(), Vec::new());
         let (mut now_ms, mut taken) = (1 << 40, Vec::new());
         for step in 0..4_000 {
             let below = |bound: u64| BuildHasherDefault::<DefaultHasher>::new().hash_one((limit, step, bound)) % bound;
-            now_ms += if below(600) == 0 { below(2_500) } else { below(4) };
+            now_ms += if below(600) == 0 { below(2_500) } else { below(4) } * if limit == STEPS { 100 } else { 1 };
             // For some steps all calls are refunds, so that logs also shrink from their end.
             let is_shrinking = step % 500 < 30;
             if (is_shrinking || below(7) == 0) && !taken.is_empty() {
@@ -42,6 +45,8 @@ fn a_log_in_a_tree_decides_like_one_in_a_record() {
             let expected = records.decide(&mut record, now_ms, cost, true).unwrap();
             assert_eq!(limiter.check_at(key, now_ms, cost), Ok(expected), "{limit}, step {step}");
             taken.extend(expected.is_allowed().then_some(expected));
+            let usage = limiter.supervisor.start_usage(key.as_key(), Some(now_ms)).wait();
+            assert_eq!(usage.ok(), records.usage(&record, now_ms).ok(), "{limit}, step {step}");
         }
         assert!(limiter.reset(key));
         let bytes = fs::read(file(folder.path())).unwrap();
@@ -73,4 +78,22 @@ fn times_in_the_future_are_cut_by_a_process_that_is_alone() {
     assert_eq!((bob.blocked, bob.at_ms), (true, tomorrow_ms + 1_000), "a block stays");
     assert_eq!(limiter.check("ada").retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
     assert_eq!(limiter.remaining_at("ada", limiter.now_ms() + 3_600_010), Ok(100));
+}
+
+#[test]
+fn times_in_the_future_are_cut_to_a_step() {
+    const LIMIT: &str = "sliding 100/2d by minute";
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = open(folder.path(), LIMIT, 10);
+    let tomorrow_ms = limiter.now_ms() + 86_400_000;
+    // Ada's log is in a tree, and Bob's in his record.
+    assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step * 60_000, 1).unwrap().is_allowed()));
+    assert!(limiter.check_at("bob", tomorrow_ms, 100).unwrap().is_allowed());
+    drop(limiter);
+    let limiter = open(folder.path(), LIMIT, 10);
+    for key in ["ada", "bob"] {
+        let denial = limiter.check(key);
+        let retry_at_ms = denial.at_ms + denial.retry_after_ms.unwrap();
+        assert!(retry_at_ms.is_multiple_of(60_000) && retry_at_ms < tomorrow_ms + 2 * 86_400_000, "{key}: {denial:?}");
+    }
 }
