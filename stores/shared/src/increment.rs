@@ -113,6 +113,10 @@ impl Counts for IncrementCounts {
         }))
     }
 
+    fn reads_window_codes(&self) -> bool {
+        true
+    }
+
     fn only_counts(&self) -> bool {
         true
     }

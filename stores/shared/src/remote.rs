@@ -27,7 +27,16 @@ impl Remote {
         runtime: GetRuntime,
     ) -> Result<Arc<dyn Backend>, OpenError> {
         let (counts, context) = (store.open(name, policies)?, BackendContext::new(&store.describe(), runtime));
-        Ok(counts.backend(&context).unwrap_or_else(|| Arc::new(Remote { counts, context })))
+        if let Some(backend) = counts.backend(&context) {
+            return Ok(backend);
+        }
+        match policies.iter().find(|policy| policy.window().is_coded() && !counts.reads_window_codes()) {
+            Some(policy) => Err(OpenError::Unsupported(format!(
+                "{policy} needs a built-in store: a custom Store has no calendar or stepped windows; \
+                 write a plain length such as 30d"
+            ))),
+            None => Ok(Arc::new(Remote { counts, context })),
+        }
     }
 }
 

@@ -21,7 +21,8 @@ pub trait Store: fmt::Debug + Send + Sync {
     /// get the same counters.
     ///
     /// # Errors
-    /// If the store does not support the policies.
+    /// If the store does not support the policies. A limiter rejects calendar and stepped windows for a custom store,
+    /// which would read their codes as durations.
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError>;
 
     /// Returns the store's name in warnings, such as its URL. It must not contain a password.
@@ -94,6 +95,12 @@ pub trait Counts: fmt::Debug + Send + Sync {
     /// Returns whether `apply` supports `Charge`, `Release` and `Block`. If not, the limiter rejects these calls.
     #[doc(hidden)]
     fn has_quotas(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the store decodes calendar and stepped windows. If not, the limiter cannot be opened with one.
+    #[doc(hidden)]
+    fn reads_window_codes(&self) -> bool {
         false
     }
 

@@ -94,6 +94,16 @@ async fn a_shared_limiter_has_the_verbs_of_a_limiter() {
     assert_eq!((limiter.stats().allowed, limiter.stats().denied), (2, 0));
 }
 
+#[test]
+fn a_custom_store_is_rejected_for_calendars_and_steps_but_a_function_is_not() {
+    let open = |text, store: &dyn Store| Shared::new(&Policy::parse_stack(text).expect("a policy"), "test", store);
+    for (text, named) in [("1/s; 5/month", "fixed 5/month"), ("sliding 5/h by m", "sliding 5/hour by minute")] {
+        let error = open(text, &Memory::default()).expect_err("it would read the code as a duration");
+        assert!(matches!(&error, OpenError::Unsupported(message) if message.starts_with(named)), "{error}");
+    }
+    assert!(open("5/month", &Increment::blocking(|_| Ok::<_, String>(1))).is_ok());
+}
+
 #[tokio::test]
 async fn a_refused_key_asks_the_store_once_a_second() {
     let store = Memory::default();
