@@ -4,7 +4,7 @@ use crate::Outcome;
 use crate::keys::Keys;
 use crate::peers::{MANY, MINUTE, fixed, governor, limiter};
 use crate::rounds::compare;
-use ratelimit_core::{Clock, Config, Limiter, Policy};
+use ratelimit_core::{Clock, Config, Limiter, Period, Policy};
 use std::hint::black_box;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,6 +23,8 @@ pub(crate) fn run() -> Outcome {
     against_governor("token bucket, more than 20 permits a second", &[bucket(MANY)], thousand, thousand)?;
     against_governor("two policies together", &[fixed(), fixed()], thousand, thousand)?;
     sliding_against_fixed(thousand)?;
+    calendar_against_fixed("calendar month", Period::Month { from_day: 1 }, thousand)?;
+    calendar_against_fixed("calendar month from day 31", Period::Month { from_day: 31 }, thousand)?;
     let (even, uneven) = (Keys::shuffled(1_000_000), Keys::zipf(1_000_000, CALLS)?);
     against_governor("fixed window, a million keys", &[fixed()], million, even)?;
     against_governor("a million keys, some much more often", &[fixed()], million, uneven)?;
@@ -76,6 +78,15 @@ fn sliding_against_fixed(keys: Keys) -> Outcome {
     };
     let (sliding, plain) = (at_a_pace(Policy::sliding_window(LIMIT, MINUTE))?, at_a_pace(fixed())?);
     compare("sliding window", "our fixed window", operations, sliding, plain);
+    Ok(())
+}
+
+fn calendar_against_fixed(name: &str, period: Period, keys: Keys) -> Outcome {
+    let calendar = limiter(&[Policy::calendar_window(MANY, period, 0)?], keys.len())?;
+    let (plain, passes) = (limiter(&[fixed()], keys.len())?, CALLS / keys.len());
+    let operations = u32::try_from(passes * keys.len())?;
+    let (ours, theirs) = (|| check_each(&calendar, keys, passes), || check_each(&plain, keys, passes));
+    compare(name, "our fixed window", operations, ours, theirs);
     Ok(())
 }
 

@@ -180,6 +180,16 @@ mod tests {
     }
 
     #[test]
+    fn a_calendar_window_is_numbered_by_its_first_hour() {
+        let limit = increments("api", "3/month in UTC+05:30").expect("one fixed window");
+        // February 1970 begins on 31 January at 18:30 UTC, and has 28 days.
+        let (start_ms, end_ms) = (2_658_600_000, 2_658_600_000 + 28 * 86_400_000);
+        let hit = limit.hit("ada".as_key(), start_ms);
+        assert_eq!((hit.window, hit.expires_at_ms), (30 * 24 + 18, end_ms + 300_000));
+        assert_eq!(limit.decide(4, end_ms - 5).retry_after_ms, Some(5));
+    }
+
+    #[test]
     fn different_keys_never_have_the_same_name() {
         let limit = increments("a:b c", "3/minute").expect("one fixed window");
         let (long, parts) = ("x".repeat(65), Key::parts(&["ada", "7"]));

@@ -5,13 +5,13 @@ mod subject;
 
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{self as core, AsKey, Config, ManualClock, Policy, RecordError, Records};
-use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, assert_worlds, worlds};
+use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, Usage, assert_worlds, worlds};
 use ratelimit_testkit::{Decision, Failure, Key, Limiter, Stats, seed};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::LazyLock;
-use subject::{OnManualClock, failure, given, plain};
+use subject::{OnManualClock, failure, given, plain, plain_usage};
 
 const RANDOM: usize = if cfg!(feature = "std") { 600 } else { 150 };
 
@@ -31,7 +31,7 @@ fn limiters_answer_as_the_model_does() {
 
 #[test]
 fn records_answer_as_the_model_does() {
-    let fit = WORLDS.iter().filter(|world| world.needs_only(&[Need::OldTime]) && !world.is_composed());
+    let fit = WORLDS.iter().filter(|world| world.needs_only(&[Need::OldTime, Need::Usage]) && !world.is_composed());
     let ran = assert_worlds(fit, |setup| {
         Recorded(Records::new(&Policy::parse_stack(&setup.limits).unwrap()).unwrap(), Rc::default())
     });
@@ -108,6 +108,10 @@ impl Quotas for Recorded {
 
     fn block(&self, key: &Key, ms: u64, now_ms: u64) -> Result<Decision, Failure> {
         self.on(key, |record| self.0.block(record, now_ms, ms)).map(plain)
+    }
+
+    fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure> {
+        self.on(key, |record| self.0.usage(record, now_ms)).map(plain_usage)
     }
 
     fn check_all(_: &[(&Self, &str, u64)], _: u64) -> Result<Decisions, Failure> {

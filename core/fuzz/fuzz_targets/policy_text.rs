@@ -5,15 +5,21 @@
 
 use arbitrary::Arbitrary;
 use libfuzzer_sys::fuzz_target;
-use ratelimit_core::{Config, Limiter, Policy};
+use ratelimit_core::{Config, Field, Limiter, Policy};
 
-const WORDS: [&str; 16] =
-    ["fixed ", "SLIDING ", "bucket ", "/", " per ", "+", ";", " ", "s", "ms", "minute", "h", "days", "0", "1", "17"];
+const NOW_MS: u64 = 1_800_000_000_000;
+const WORDS: &[&str] = &[
+    "fixed ", "SLIDING ", "bucket ", "/", " per ", "+", ";", " ", "s", "ms", "minute", "h", "days", "0", "1", "17",
+    "week", "Months", "year", " from ", "sunday", "day ", " in ", "UTC", "-", ":", "45", " by ", "second",
+];
+const UNITS: &[&str] = &["ms", "30s", "m", "h", "2d", "day", "week", "month", "year"];
 
 #[derive(Arbitrary, Debug)]
 enum Token<'a> {
     Word(u8),
     Rate(u16, u8),
+    StartDay(u8),
+    Offset(i8, u8),
     Number(u64),
     Other(&'a str),
 }
@@ -24,7 +30,9 @@ fuzz_target!(|tokens: Vec<Token<'_>>| {
         .iter()
         .map(|token| match token {
             Token::Word(index) => word(*index).to_owned(),
-            Token::Rate(number, unit) => format!("{number}/{}", ["ms", "30s", "m", "h", "2d"][usize::from(*unit) % 5]),
+            Token::Rate(number, unit) => format!("{number}/{}", UNITS[usize::from(*unit) % UNITS.len()]),
+            Token::StartDay(day) => format!(" from day {}", day % 34),
+            Token::Offset(hours, fives) => format!(" in UTC{:+}:{:02}", hours % 16, fives % 13 * 5),
             Token::Number(number) => number.to_string(),
             Token::Other(text) => (*text).to_owned(),
         })
@@ -33,6 +41,11 @@ fuzz_target!(|tokens: Vec<Token<'_>>| {
         Ok(stack) => {
             let written: Vec<String> = stack.iter().map(ToString::to_string).collect();
             assert_eq!(Policy::parse_stack(&written.join("; ")).as_ref(), Ok(&stack));
+            for window in stack.iter().map(Policy::window) {
+                let bounds = window.bounds_ms(NOW_MS);
+                assert!(bounds.contains(&NOW_MS) && bounds.end - bounds.start <= window.length_ms());
+                assert!(window.length_ms() <= Field::WindowMs.max(), "no code passes as a length");
+            }
             let limiter = Limiter::from_config(Config::stack(stack));
             assert!(limiter.is_ok(), "what parses was judged");
         }

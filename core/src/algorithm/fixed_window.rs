@@ -1,7 +1,7 @@
 //! At most `limit` permits in each window. Windows are aligned to the clock's zero, or to the calendar.
 
 use super::divisor::Divisor;
-use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow};
+use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow, unlikely};
 use crate::policy::{Calendar, Window};
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -27,6 +27,7 @@ impl FixedWindow {
     #[inline(always)]
     fn window(&self, time: u64) -> Range<u64> {
         if let Some(calendar) = &self.calendar {
+            unlikely();
             return calendar.bounds_ms(time);
         }
         let start = self.window_ms.divide(time) * self.window_ms.get();

@@ -171,6 +171,11 @@ pub(crate) trait Algorithm {
     fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Self::State;
 }
 
+/// Marks a branch as unlikely, so that the compiler saves registers there and not on the path of plain windows.
+#[cold]
+#[inline]
+fn unlikely() {}
+
 /// Narrows a number that is known to fit.
 #[inline(always)]
 fn narrow(number: u64) -> u32 {

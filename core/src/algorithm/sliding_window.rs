@@ -4,7 +4,7 @@
 //! A stepped window is the same log with times rounded down to the step, and a window that is one step longer.
 
 use super::grants::{Grant, GrantList, Grants};
-use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used, narrow};
+use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used, narrow, unlikely};
 use crate::policy::Window;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
@@ -91,7 +91,11 @@ impl<G: GrantList> SlidingWindow<G> {
     /// Returns the time under which a grant is logged.
     #[inline(always)]
     fn round_down(&self, time: u64) -> u64 {
-        if self.step_ms > 1 { time - time % u64::from(self.step_ms) } else { time }
+        if self.step_ms <= 1 {
+            return time;
+        }
+        unlikely();
+        time - time % u64::from(self.step_ms)
     }
 
     /// Returns how many of the oldest grants have expired at `now`.

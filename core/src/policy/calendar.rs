@@ -1,6 +1,5 @@
 //! The boundaries of days, weeks, months and years in the Gregorian calendar, at a fixed offset from UTC.
 
-use crate::error::MAX_NOW_MS;
 use core::ops::Range;
 
 pub(super) const DAY_MS: u64 = 86_400_000;
@@ -95,11 +94,11 @@ impl Calendar {
         Calendar { period, utc_offset_ms: i32::from(utc_offset_minutes) * 60_000 }
     }
 
-    /// Returns the period that contains a Unix time. A start before 1970 is 0.
+    /// Returns the period that contains a Unix time below 2^63. A start before 1970 is 0.
     #[inline(never)]
     pub(crate) fn bounds_ms(&self, time_ms: u64) -> Range<u64> {
         let shift_ms = (DAYS_BEFORE_1970 * DAY_MS).wrapping_add_signed(self.utc_offset_ms.into());
-        let day = (time_ms.min(MAX_NOW_MS) + shift_ms) / DAY_MS;
+        let day = (time_ms + shift_ms) / DAY_MS;
         let days = match self.period {
             Period::Day => day..day + 1,
             Period::Week { from } => {

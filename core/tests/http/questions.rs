@@ -115,7 +115,10 @@ fn decision(given: asked::Decided) -> ratelimit_core::Decision {
 }
 
 fn terms(limit: &asked::Limit) -> Result<Terms, Error> {
-    let policies: Vec<_> = limit.policies.iter().map(subject::policy).collect();
+    let policies: Vec<_> = match &limit.policies {
+        asked::Policies::Numbers(policies) => policies.iter().map(subject::policy).collect(),
+        asked::Policies::Text(text) => ratelimit_core::Policy::parse_stack(text)?,
+    };
     let mut options = TermsOptions { names: limit.names.clone(), ..TermsOptions::default() };
     if let Some(word) = &limit.fields {
         options.fields = word.parse()?;

@@ -7,7 +7,7 @@ use sfv::{BareItem, List, ListEntry, Parser};
 pub(crate) fn judge(fields: &[HeaderField<'_>]) {
     for (name, value) in fields {
         match *name {
-            "ratelimit-policy" => items(value, &[&["q", "w"]]),
+            "ratelimit-policy" => items(value, &[&["q", "w"], &["q"]]),
             "ratelimit" => items(value, &[&["a", "w", "r", "t"], &["a", "r"]]),
             "retry-after" | "x-ratelimit-limit" | "x-ratelimit-remaining" | "x-ratelimit-reset" => {
                 assert!(value.parse::<u64>().is_ok_and(|number| number.to_string() == **value), "{name}: {value}");

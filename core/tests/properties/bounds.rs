@@ -1,6 +1,6 @@
 //! What each policy promises, found by brute force from nothing but the log of what was granted.
 
-use crate::policies::{bucket, fixed, ms, sliding, stack};
+use crate::policies::{bucket, coded, fixed, ms, sliding, stack};
 use crate::world::{KEYS, Time, World, cases, worlds_of};
 use proptest::prelude::*;
 use ratelimit_core::{Kind, Policy};
@@ -23,11 +23,11 @@ impl Ledger {
 
     /// Takes permits back that were granted at `at_ms`, or in its fixed window; says whether there were as many.
     pub(crate) fn take_back(&mut self, policy: &Policy, at_ms: u64, permits: u64) -> bool {
-        let mut left = permits;
+        let (window, mut left) = (policy.window(), permits);
         for grant in self.0.iter_mut().rev() {
             let holds = match policy {
-                Policy::FixedWindow { window, .. } => grant.at_ms / ms(*window) == at_ms / ms(*window),
-                _ => grant.at_ms == at_ms,
+                Policy::FixedWindow { .. } => window.bounds_ms(at_ms).contains(&grant.at_ms),
+                _ => window.round_down_ms(grant.at_ms) == window.round_down_ms(at_ms),
             };
             if holds {
                 let taken = left.min(grant.cost);
@@ -45,13 +45,15 @@ impl Ledger {
 
     /// The most that may still be granted at `now`, no earlier than any grant, if the policy's promise is to hold.
     pub(crate) fn room(&self, policy: &Policy, now: u64) -> u64 {
+        let window = policy.window();
         match *policy {
-            Policy::FixedWindow { limit, window } => {
-                let number = now / ms(window);
-                limit.checked_sub(self.sum(|at_ms| at_ms / ms(window) == number)).expect("the promise holds")
+            Policy::FixedWindow { limit, .. } => {
+                let start_ms = window.bounds_ms(now).start;
+                limit.checked_sub(self.sum(|at_ms| at_ms >= start_ms)).expect("the promise holds")
             }
-            Policy::SlidingWindow { limit, window } => {
-                limit.checked_sub(self.sum(|at_ms| at_ms + ms(window) > now)).expect("the promise holds")
+            Policy::SlidingWindow { limit, .. } => {
+                let counts = |at_ms| window.round_down_ms(at_ms) + window.span_ms() > now;
+                limit.checked_sub(self.sum(counts)).expect("the promise holds")
             }
             Policy::TokenBucket { capacity, refill, refill_period } => {
                 let since = |from: u64| {
@@ -68,16 +70,19 @@ impl Ledger {
 
     /// Looks at every instant, or every pair of them: what matters happens at the grants.
     fn verify(&self, policy: &Policy) -> Result<(), TestCaseError> {
+        let window = policy.window();
         for last in &self.0 {
             match *policy {
-                Policy::FixedWindow { limit, window } => {
-                    let number = last.at_ms / ms(window);
-                    prop_assert!(self.sum(|at_ms| at_ms / ms(window) == number) <= limit);
-                    let span = self.sum(|at_ms| at_ms <= last.at_ms && at_ms + ms(window) > last.at_ms);
+                Policy::FixedWindow { limit, .. } => {
+                    let bounds = window.bounds_ms(last.at_ms);
+                    prop_assert!(self.sum(|at_ms| bounds.contains(&at_ms)) <= limit);
+                    // No month or year is more than a tenth shorter than the longest.
+                    let length_ms = window.length_ms() - if window.is_coded() { window.length_ms() / 10 } else { 0 };
+                    let span = self.sum(|at_ms| at_ms <= last.at_ms && at_ms + length_ms > last.at_ms);
                     prop_assert!(span <= 2 * limit);
                 }
-                Policy::SlidingWindow { limit, window } => {
-                    let span = self.sum(|at_ms| at_ms <= last.at_ms && at_ms + ms(window) > last.at_ms);
+                Policy::SlidingWindow { limit, .. } => {
+                    let span = self.sum(|at_ms| at_ms <= last.at_ms && at_ms + window.length_ms() > last.at_ms);
                     prop_assert!(span <= limit, "{} granted in the {:?} up to {}", span, window, last.at_ms);
                 }
                 Policy::TokenBucket { capacity, refill, refill_period } => {
@@ -141,6 +146,13 @@ proptest! {
     #[test]
     fn a_bucket_grants_its_capacity_and_what_it_gained_since_any_instant(
         world in worlds_of(bucket().prop_map(|policy| vec![policy]), Time::Free)
+    ) {
+        verify_grants(&world)?;
+    }
+
+    #[test]
+    fn a_calendar_or_stepped_window_grants_its_limit(
+        world in worlds_of(coded().prop_map(|policy| vec![policy]), Time::Free)
     ) {
         verify_grants(&world)?;
     }

@@ -13,4 +13,5 @@ mod retries;
 mod stripes;
 mod sweeps;
 mod tables;
+mod windows;
 mod world;

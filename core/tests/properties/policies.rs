@@ -1,7 +1,7 @@
 //! Policies for random worlds: small ones, where much happens within a few calls, and ones at the ends of the ranges.
 
 use proptest::prelude::*;
-use ratelimit_core::Policy;
+use ratelimit_core::{Period, Policy, Weekday, WindowStep};
 use std::time::Duration;
 
 /// The greatest time.
@@ -21,13 +21,14 @@ pub(crate) fn policies() -> impl Strategy<Value = Vec<Policy>> {
         fixed().prop_map(|policy| vec![policy]),
         bucket().prop_map(|policy| vec![policy]),
         sliding().prop_map(|policy| vec![policy]),
+        coded().prop_map(|policy| vec![policy]),
         stack(),
     ]
 }
 
 /// Two to four policies of any kind.
 pub(crate) fn stack() -> impl Strategy<Value = Vec<Policy>> {
-    prop::collection::vec(prop_oneof![fixed(), bucket(), sliding()], 2..=4)
+    prop::collection::vec(prop_oneof![fixed(), bucket(), sliding(), coded()], 2..=4)
 }
 
 /// A fixed window.
@@ -45,6 +46,27 @@ pub(crate) fn sliding() -> impl Strategy<Value = Policy> {
         };
         Policy::sliding_window(limit, Duration::from_millis(window_ms))
     })
+}
+
+/// A calendar or a stepped window.
+pub(crate) fn coded() -> impl Strategy<Value = Policy> {
+    let period = prop_oneof![
+        prop::sample::select(vec![Period::Day, Period::Year]),
+        prop::sample::select(vec![Weekday::Monday, Weekday::Thursday]).prop_map(|from| Period::Week { from }),
+        (1..=31_u8).prop_map(|from_day| Period::Month { from_day }),
+    ];
+    let step = prop::sample::select(vec![WindowStep::Second, WindowStep::Minute, WindowStep::Hour, WindowStep::Day]);
+    prop_oneof![
+        (permits(), period, -48..=56_i16).prop_map(|(limit, period, quarters)| Policy::calendar_window(
+            limit,
+            period,
+            15 * quarters
+        )),
+        (permits(), step, prop_oneof![2..=5_u64, 6..=366_u64]).prop_map(|(limit, step, steps)| {
+            Policy::stepped_window(limit, Duration::from_millis(steps * step.ms()), step)
+        }),
+    ]
+    .prop_map(|policy| policy.expect("the numbers are in range"))
 }
 
 /// A token bucket; where it would hold too many units, its period is cut to the greatest that is accepted.
@@ -89,7 +111,7 @@ pub(crate) fn min_limit(policies: &[Policy]) -> u64 {
 /// The time in which this policy starts again: its window, or the time to fill the bucket.
 pub(crate) fn span_ms(policy: &Policy) -> u64 {
     match *policy {
-        Policy::FixedWindow { window, .. } | Policy::SlidingWindow { window, .. } => ms(window),
+        Policy::FixedWindow { .. } | Policy::SlidingWindow { .. } => policy.window().span_ms(),
         Policy::TokenBucket { capacity, refill, refill_period } => (capacity * ms(refill_period)).div_ceil(refill),
     }
 }

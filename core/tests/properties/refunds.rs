@@ -204,8 +204,8 @@ proptest! {
         let world = World { policies, steps: Vec::new() };
         let call = Call { key: 0, now_ms: start_ms, cost: 1 + number % min_limit(&world.policies) };
         let late_ms = world.policies.iter().map(|policy| match policy {
-            Policy::FixedWindow { .. } => (start_ms / span_ms(policy) + 1) * span_ms(policy),
-            Policy::SlidingWindow { .. } => start_ms + span_ms(policy),
+            Policy::FixedWindow { .. } => policy.window().bounds_ms(start_ms).end,
+            Policy::SlidingWindow { .. } => policy.window().round_down_ms(start_ms) + span_ms(policy),
             Policy::TokenBucket { refill, refill_period, .. } => {
                 start_ms + (call.cost * ms(*refill_period)).div_ceil(*refill)
             }

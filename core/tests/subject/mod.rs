@@ -2,7 +2,7 @@
 
 use ratelimit_core as core;
 use ratelimit_core::{AsKey, Config, KeyRef, ManualClock, RestoreError};
-use ratelimit_testkit::quotas::{Decisions, Quotas};
+use ratelimit_testkit::quotas::{Decisions, Quotas, Usage};
 use ratelimit_testkit::{Decision, Failure, Key, Kind, Limiter, Parsed, Policy, Restored, Stats, Subject};
 use std::time::Duration;
 
@@ -119,10 +119,26 @@ impl Quotas for OnManualClock {
         self.limiter.block_at(BorrowedKey::of(key), now_ms, ms).map(plain).map_err(|error| failure(&error))
     }
 
+    fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure> {
+        self.limiter.usage_at(BorrowedKey::of(key), now_ms).map(plain_usage).map_err(|error| failure(&error))
+    }
+
     fn check_all(parts: &[(&Self, &str, u64)], now_ms: u64) -> Result<Decisions, Failure> {
         let parts: Vec<_> = parts.iter().map(|(part, key, cost)| (&part.limiter, key.as_key(), *cost)).collect();
         core::check_all_at(&parts, now_ms).map(plain_all).map_err(|error| failure(&error))
     }
+}
+
+pub(crate) fn plain_usage(usage: Vec<core::Usage>) -> Vec<Usage> {
+    let plain = |usage: core::Usage| Usage {
+        policy: usage.policy.into(),
+        limit: usage.limit.into(),
+        used: usage.used.into(),
+        remaining: usage.remaining.into(),
+        reset_after_ms: usage.reset_after_ms,
+        blocked: usage.blocked,
+    };
+    usage.into_iter().map(plain).collect()
 }
 
 /// A key in each of the forms in which the crate takes one.

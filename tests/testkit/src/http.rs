@@ -46,12 +46,21 @@ pub struct ClientOptions {
     pub ipv6_prefix: Option<u64>,
 }
 
+/// The policies of a limit: as numbers, or as a policy string if they have calendars or steps.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(untagged)]
+#[allow(missing_docs, reason = "the schema describes them")]
+pub enum Policies {
+    Numbers(Vec<Policy>),
+    Text(String),
+}
+
 /// A limit with its decision. Options that are left out have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "the schema describes them")]
 pub struct Limit {
-    pub policies: Vec<Policy>,
+    pub policies: Policies,
     #[serde(default)]
     pub names: Vec<String>,
     pub fields: Option<String>,
@@ -157,6 +166,7 @@ pub struct HttpCase<Q = Question> {
 #[derive(Deserialize)]
 struct Index {
     http_files: Vec<Listed>,
+    calendar_http_files: Vec<Listed>,
     pause_files: Vec<Listed>,
 }
 
@@ -192,12 +202,12 @@ impl<'de, Q: DeserializeOwned> Deserialize<'de> for WrittenCase<Q> {
     }
 }
 
-/// Reads all cases of the files that `tests/vectors/index.json` lists under `http_files`.
+/// Reads all cases of the files that `tests/vectors/index.json` lists under `http_files` and `calendar_http_files`.
 ///
 /// # Errors
 /// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
 pub fn http_cases() -> Result<Vec<HttpCase>> {
-    listed_cases(|index| index.http_files)
+    listed_cases(|index| index.http_files.into_iter().chain(index.calendar_http_files).collect())
 }
 
 /// Reads all cases of the files that `tests/vectors/index.json` lists under `pause_files`.

@@ -8,6 +8,7 @@
 //! - [`Vectors::load_saved`] has the cases of saved limiters, for subjects that can save and restore;
 //! - [`waiting`] has those of calls that wait, for subjects whose calls can;
 //! - [`quotas`] has those of views, charges, blocks and `check_all`;
+//! - [`strings`] has policy strings with calendars and steps;
 //! - [`Worlds::stream`] starts the generator of random worlds and hands them over one by one.
 //!
 //! A [`Report`] says how much ran, names what was left out, and holds every failure as text.
@@ -20,6 +21,7 @@ mod key;
 pub mod quotas;
 mod report;
 mod step;
+pub mod strings;
 mod subject;
 mod vectors;
 pub mod waiting;

@@ -1,4 +1,4 @@
-//! Worlds of several limiters with views, charges, blocks and `check_all`, as `quota-schema.json` describes them.
+//! Worlds of several limiters with views, charges, blocks, usage and `check_all`, as `quota-schema.json` describes them.
 
 #![allow(missing_docs, clippy::missing_errors_doc, reason = "the words and the failures are the contract's own")]
 
@@ -16,6 +16,7 @@ pub trait Quotas: Limiter + Sized {
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure>;
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure>;
     fn block(&self, key: &Key, ms: u64, now_ms: u64) -> Result<Decision, Failure>;
+    fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure>;
     fn check_all(parts: &[(&Self, &str, u64)], now_ms: u64) -> Result<Decisions, Failure>;
 }
 
@@ -25,6 +26,17 @@ pub struct Decisions {
     pub decisions: Vec<Decision>,
     pub index: Option<usize>,
     pub refusal: Option<Decision>,
+}
+
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Usage {
+    pub policy: u64,
+    pub limit: u64,
+    pub used: u64,
+    pub remaining: u64,
+    pub reset_after_ms: u64,
+    pub blocked: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -43,6 +55,7 @@ pub enum Need {
     OldTime,
     Save,
     Table,
+    Usage,
 }
 
 /// Describes a limiter with counts of its own.
@@ -74,6 +87,7 @@ enum Call {
     Settle { key: Key, of: usize, cost: u64, now_ms: u64 },
     Refund { key: Key, of: usize, now_ms: u64 },
     Remaining { key: Key, now_ms: u64 },
+    Usage { key: Key, now_ms: u64 },
     Reset { key: Key },
     CheckAll { parts: Vec<Part>, now_ms: u64 },
     WithLimits,
@@ -111,6 +125,7 @@ enum Answer {
     Change(i64),
     Refunded(u64),
     Remaining(u64),
+    Usage(Vec<Usage>),
     HadRow(bool),
     Removed(u64),
     Len(u64),
@@ -125,10 +140,12 @@ enum Answer {
     All(Decisions),
 }
 
-/// Returns the committed worlds, and after them so many random ones of a seed.
+/// Returns the committed worlds, and after them so many random ones of a seed, and half as many with calendars, steps
+/// and usage.
 pub fn worlds(seed: u64, random: usize) -> IoResult<Vec<QuotaWorld>> {
     let committed = Vectors::load_listed_as(|index| index.quota_files)?.into_iter().map(|(_, world)| world);
-    Ok(committed.chain(generated("--quotas", seed, random)?).collect())
+    let calendars = generated("--calendars", seed, random / 2)?;
+    Ok(committed.chain(generated("--quotas", seed, random)?).chain(calendars).collect())
 }
 
 /// Runs the worlds on limiters of `make`, and returns how many there were.
@@ -181,6 +198,7 @@ impl QuotaWorld {
             }
             Call::Refund { key, of, now_ms } => Answer::Refunded(limiter.refund(key, self.made(*of), *now_ms)?),
             Call::Remaining { key, now_ms } => Answer::Remaining(limiter.remaining(key, *now_ms)?),
+            Call::Usage { key, now_ms } => Answer::Usage(limiter.usage(key, *now_ms)?),
             Call::Reset { key } => Answer::HadRow(limiter.reset(key)),
             Call::CheckAll { parts, now_ms } => Answer::All(check_all(limiters, parts, *now_ms)?),
             Call::WithLimits => Answer::View,

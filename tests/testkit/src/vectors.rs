@@ -36,6 +36,7 @@ pub(crate) struct Index {
     saved_files: Vec<Listed>,
     pub(crate) waiting_files: Vec<Listed>,
     pub(crate) quota_files: Vec<Listed>,
+    pub(crate) string_files: Vec<Listed>,
 }
 
 #[derive(Deserialize)]

@@ -3,10 +3,10 @@
 use crate::decisions::{Tested, decided, wrong};
 use crate::for_stores;
 use crate::store::{Kind, Store, open};
-use crate::subject::{BorrowedKey, given, plain_all};
+use crate::subject::{BorrowedKey, given, plain_all, plain_usage};
 use ratelimit_any::{AsKey, Handle};
 use ratelimit_core::ManualClock;
-use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, assert_worlds, worlds};
+use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, Usage, assert_worlds, worlds};
 use ratelimit_testkit::{Decision, Failure, Key, seed};
 use std::sync::LazyLock;
 
@@ -29,6 +29,10 @@ impl Quotas for Tested {
         self.0.start_block(BorrowedKey::of(key).as_key(), ms, Some(now_ms)).wait().map(decided).map_err(wrong)
     }
 
+    fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure> {
+        self.0.start_usage(BorrowedKey::of(key).as_key(), Some(now_ms)).wait().map(plain_usage).map_err(wrong)
+    }
+
     fn check_all(parts: &[(&Tested, &str, u64)], now_ms: u64) -> Result<Decisions, Failure> {
         let parts: Vec<_> = parts.iter().map(|(part, key, cost)| (&part.0, key.as_key(), *cost)).collect();
         Handle::start_check_all(&parts, Some(now_ms)).wait().map(plain_all).map_err(wrong)
@@ -38,7 +42,8 @@ impl Quotas for Tested {
 fn every_world_holds(kind: Kind) {
     let store = Store::start(kind);
     store.open("1/day");
-    let available: &[Need] = if kind.is_remote() { &[Need::OldTime] } else { &[Need::OldTime, Need::Table] };
+    let available: &[Need] =
+        if kind.is_remote() { &[Need::OldTime, Need::Usage] } else { &[Need::OldTime, Need::Table, Need::Usage] };
     let ran = assert_worlds(WORLDS.iter().filter(|world| world.needs_only(available)), |setup| {
         let mut options = store.options_for_a_world(setup.max_identities);
         if let Some(ms) = setup.lockout_ms {
