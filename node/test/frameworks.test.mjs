@@ -7,6 +7,7 @@ import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { blocksOf, pagesOf } from "./pages.mjs";
 import { modules, project } from "./project.mjs";
 import { freePort, startRedis } from "./redis.mjs";
@@ -103,3 +104,10 @@ for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries(
     }
   });
 }
+
+test("a serverless Nitro build, whose requests would all be skipped, does not start", async () => {
+  const { files } = APPLICATIONS.Nitro;
+  const config = 'export default { srcDir: "server", compatibilityDate: "2025-07-15", preset: "aws-lambda" };';
+  const folder = await build("Nitro", { ...APPLICATIONS.Nitro, files: { ...files, "nitro.config.js": config } });
+  await assert.rejects(import(pathToFileURL(join(folder, APPLICATIONS.Nitro.main))), /needs the preset node-server/);
+});
