@@ -1,7 +1,10 @@
 // The exporters, read back through prom-client and OpenTelemetry's SDK.
 import assert from "node:assert/strict";
+import { Controller, Get, Module } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
 import { metrics } from "@opentelemetry/api";
 import { MeterProvider, MetricReader } from "@opentelemetry/sdk-metrics";
+import Fastify from "fastify";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -11,12 +14,15 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { Registry } from "prom-client";
 import { Cluster, Limiter, onWarning, shared } from "ratelimit-rs";
+import onFastify from "ratelimit-rs/fastify";
 import { rateLimit } from "ratelimit-rs/fetch";
+import { RateLimitModule } from "ratelimit-rs/nest";
 import { observe } from "ratelimit-rs/opentelemetry";
 import { registerMetrics } from "ratelimit-rs/prometheus";
 import { builds } from "./builds.mjs";
 import { until } from "./programs.mjs";
 import { freePort, startRedis } from "./redis.mjs";
+import { served } from "./servers.mjs";
 
 const redis = await startRedis();
 const folder = mkdtempSync(join(tmpdir(), "ratelimit-metrics-"));
@@ -166,6 +172,29 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
     }
   });
 }
+
+test("a Fastify instance reports the limits of its plugin", async () => {
+  const app = Fastify();
+  await app.register(onFastify, { limit: () => "sliding 2/day" });
+  await app.register(onFastify, { limit: "sliding 1/day" });
+  await app.register(async (scope) => scope.register(onFastify, { limit: "0/day" }).get("/other", async () => "hello"));
+  const collect = EXPORTERS["prom-client"]({ site: app.get("/", async () => "hello") });
+  for (let call = 0; call < 2; call++) await app.inject("/");
+  assert.deepEqual(withoutZeros(only(await collect(), /^decisions/)), { "decisions site allowed": 3, "decisions site denied": 1 });
+});
+
+test("a Nest module reports its limit, also one that is configured later", async (context) => {
+  const modules = { now: RateLimitModule.forRoot("9/day"), later: RateLimitModule.forRootAsync({ useFactory: () => ({ limit: "0/day" }) }) };
+  const collect = EXPORTERS["prom-client"](modules);
+  class Routes { hello() {} }
+  Get()(Routes.prototype, "hello", Object.getOwnPropertyDescriptor(Routes.prototype, "hello"));
+  Controller()(Routes);
+  class App {}
+  Module({ imports: Object.values(modules), controllers: [Routes] })(App);
+  const app = await (await NestFactory.create(App, { logger: false, abortOnError: false })).init();
+  assert.equal((await (await served(context, app.getHttpServer())).ask("/")).status, 429);
+  assert.deepEqual(withoutZeros(only(await collect(), /^decisions/)), { "decisions now allowed": 1, "decisions later exceeds_limit": 1 });
+});
 
 test("names, descriptions, types, units and labels are Python's", async () => {
   const python = (file) => readFileSync(new URL(`../../python/ratelimit/metrics/${file}.py`, import.meta.url), "utf8");

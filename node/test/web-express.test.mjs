@@ -116,6 +116,7 @@ test("wrong options of express-rate-limit are errors with their own names", () =
     [{ max: -1 }, /^max is -1/], [{ windowMs: 0, limit: () => 1 }, /^windowMs is 0/], [{ statusCode: "429" }, /^statusCode is "429"/],
     [{ handler: "no" }, /^handler is "no"/], [{ windowMs: 1000, limit: "" }, /^limit is ""/], [undefined, /^limit is undefined/],
     [{ limit: -1, max: 5 }, /^limit is -1/], [{ windowMs: "soon", limit: Infinity }, /^windowMs is "soon"/],
+    [Promise.resolve({ limit: 100 }), /^the limit is missing/], [new Map([["free", "100/minute"]]), /^the limit is missing/],
   ]) assert.throws(() => ours.rateLimit(options), { message });
 });
 

@@ -78,6 +78,6 @@ test("an exception from onDenied keeps its own Retry-After, and one from an earl
 test("an option of hono-rate-limiter without an equivalent is an error", () => {
   for (const [options, message] of [
     [{ requestStorePropertyName: "store" }, /call its reset/], [{ store: { increment() {} } }, /^store is an object/],
-    [{ binding: {} }, /^unknown option binding/], [{ statusCode: 99 }, /^statusCode is 99/],
+    [{ binding: {} }, /^binding is not an option here: .*Durable Objects/], [{ statusCode: 99 }, /^statusCode is 99/],
   ]) assert.throws(() => rateLimit({ keyGenerator, ...options }), { message });
 });

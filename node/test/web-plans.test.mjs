@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { redisThrough, shared } from "ratelimit-rs";
-import { rateLimit } from "ratelimit-rs/fetch";
+import { decisions, rateLimit } from "ratelimit-rs/fetch";
 import { expectWarnings, warnings } from "./web-warnings.mjs";
 
 const ONCE = "sliding 1/day";
@@ -77,4 +77,17 @@ test("plans whose store is built for each request warn, and do not stay in memor
   assert.ok(stores.filter((store) => store.deref()).length < 10);
   assert.equal((await handler(new Request("http://site/"))).status, 429);
   assert.ok(warnings.some(({ code }) => code === "limiter_per_request"));
+});
+
+test("plans whose store is built for each request share a local fallback, which takes their refunds", async () => {
+  for (const make of [() => () => Promise.reject(new Error("down")), () => redisThrough(() => Promise.reject(new Error("down")))]) {
+    const plans = [1, 2, 3].map(() => ({ limit: "2/366d", store: make(), onStoreError: "local" }));
+    assert.deepEqual(await statusesOf(plans, { name: "api" }), [200, 200, 429]);
+  }
+  const plan = () => ({ limit: ONCE, store: redisThrough(() => Promise.reject(new Error("down"))), onStoreError: "local" });
+  const handler = rateLimit(plan, { name: "api", key: () => "ada", refundIf: [[200, 200]] })((request, status) =>
+    new Response(decisions(request)[0].decidedBy, { status }));
+  const responses = [];
+  for (const status of [200, 200, 401, 200]) responses.push(await handler(new Request("http://site/"), status));
+  assert.deepEqual([responses.map(({ status }) => status), await responses[1].text()], [[200, 200, 401, 429], "local"]);
 });

@@ -35,6 +35,11 @@ for (const [name, limited] of Object.entries(LIMITED)) {
   });
 }
 
+test("a symbol of another library is not taken for the body that @hono/node-server caches", async () => {
+  const own = Object.assign(new Response("hello"), { [Symbol("cache")]: ["tag", "other"] });
+  assert.equal(await (await rateLimit("1/day", { key })(() => own)(request())).text(), "hello");
+});
+
 test("Next: the copy of a NextResponse still has its cookies", async () => {
   const own = NextResponse.next();
   own.cookies.set("theme", "dark");
@@ -86,6 +91,21 @@ test("Koa: a Retry-After that onDenied sets before it throws, or on the error, i
     assert.equal((await app.ask("/")).headers["retry-after"], "7");
   }
 });
+
+const APPENDING = {
+  "Express 4": (_, response) => response.append("Retry-After", "7").send("later"),
+  "Express 5": (_, response) => response.appendHeader("Retry-After", "7").end("later"),
+  Koa: (koa) => (koa.append("Retry-After", "7"), koa.throw(429)),
+  "Nest on Express": (nest) => (nest.switchToHttp().getResponse().append("Retry-After", "7"), new Error("later")),
+};
+
+for (const [name, onDenied] of Object.entries(APPENDING)) {
+  test(`${name}: a Retry-After that onDenied appends is the only one`, async (context) => {
+    const app = await start(context, name, () => [{ path: "/", limits: [["sliding 1/day", { onDenied }]] }]);
+    await app.ask("/");
+    assert.equal((await fetch(`http://127.0.0.1:${app.port}`)).headers.get("retry-after"), "7");
+  });
+}
 
 test("fetch: an error from onDenied waits for the roll back, because a worker would cancel it", async () => {
   let refunds = 0;

@@ -112,6 +112,15 @@ test("Fastify: an unknown name is an error that lists the known ones", async (co
   assert.match(JSON.parse((await app.ask("/")).body).message, /^name is "token", must be .*\["tokens"\]/);
 });
 
+test("Fastify: settle also takes Node's request", async (context) => {
+  const limiter = new Limiter(HUNDRED);
+  const app = await start(context, "Fastify", ({ settle }) => [
+    { path: "/", limits: [[limiter, { key }]], answer: (_, request) => settle(request.raw, 30) },
+  ]);
+  await app.ask("/");
+  assert.equal(limiter.remaining("ada"), 70);
+});
+
 test("Hono: settle finds the charge after bodyLimit has replaced the request", async () => {
   const limiter = new Limiter(HUNDRED);
   const limit = onHono(limiter, { key });

@@ -4,8 +4,9 @@ import { originalOf, wrongType } from "../internal.js";
 import type { Stats } from "../options.js";
 
 /**
- * What to report, keyed by the value of the `limiter` label. A value is a `Limiter`, a limiter from `shared`, or a
- * middleware from `rateLimit`. The object or map is read at each collection, so entries can be added later.
+ * What to report, keyed by the value of the `limiter` label. A value is a `Limiter`, a limiter from `shared`, a
+ * middleware from `rateLimit`, a Fastify instance on which the plugin has a limit, or a Nest module from
+ * `RateLimitModule`. The object or map is read at each collection, so entries can be added later.
  */
 export type Limiters = { readonly [name: string]: object } | ReadonlyMap<string, object>;
 
@@ -46,7 +47,7 @@ export function checkLimiters(limiters: Limiters): void {
 }
 
 function wrongEntry(name: string, value: unknown): never {
-  const instead = "For Fastify's plugin or Nest's module, pass the limiter that you gave it";
+  const instead = "In Fastify, pass app after await app.register(rateLimit, { limit })";
   wrongType(`limiters[${JSON.stringify(name)}]`, value, `a limiter, or a middleware from rateLimit(…) with one. ${instead}`);
 }
 

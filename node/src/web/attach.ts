@@ -28,7 +28,7 @@ export type Arguments<R, C, O> =
       ) & O & CompatibleOptions<R, C>,
     ];
 
-/** The property under which a middleware carries its limit, so that a plan function can return the middleware. */
+/** The property under which a middleware carries its limit, for metrics, and so that a plan function can return it. */
 const LIMIT = Symbol.for("ratelimit-rs.limit");
 
 type Choose<R, C> = (request: R, context: C) => unknown;
@@ -52,6 +52,11 @@ export function attach<R, C, O extends Options<R, C>>(
     : isLimiter(limit) ? checkLimiter(limit, options, warn)
     : asWritten(written, () => makeLimiter(limit as Policies, options));
   return new AttachedLimit(platform, source, options, warn, "store" in all);
+}
+
+/** Lets the metrics exporters take `target` in place of a middleware. `limits` may be filled later. */
+export function measurable<T extends object>(target: T, limits: readonly { limiters(): RequestLimiter[] }[]): T {
+  return Object.assign(target, { [LIMIT]: { limiters: () => limits.flatMap((limit) => limit.limiters()) } });
 }
 
 /** Validates the options, and translates those of other libraries to ours. */
@@ -88,7 +93,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     this.#hasStore = hasStore;
     this.#owners = [...choosers, this];
     this.#platform = platform;
-    this.#plans = new Plans(warn);
+    this.#plans = new Plans(warn, options.store);
     if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn, this.#owners);
     else if (LIMIT in source) wrongType("limit", source, "a limit, not a middleware. Attach the middleware itself");
     else FixedLimit.checkOptions(platform, options, warn);

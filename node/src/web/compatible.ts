@@ -165,7 +165,8 @@ function numeric(value: unknown): unknown {
 
 /** Fills in the default count and window of express-rate-limit and hono-rate-limiter. */
 export function withDefaults(given: unknown): unknown {
-  if (!isCompatible(given)) return given;
+  // A promise of options or a map of plans has no properties either, and must stay an error.
+  if (!isCompatible(given) || "then" in given || Symbol.iterator in given) return given;
   const { windowMs = 60_000, limit, max } = given;
   if (limit === undefined && (max ?? null) === null) return { ...given, windowMs, limit: 5 };
   return ["number", "function"].includes(typeof numeric(limit ?? max)) ? { ...given, windowMs } : given;

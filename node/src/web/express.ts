@@ -13,7 +13,7 @@ import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, refundLater, sendDenial, setHeaders, trustsAll, unlessResponded } from "./node.js";
+import { errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, trustsAll, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -92,6 +92,7 @@ export function rateLimit(
     const before = response.statusCode;
     let isPassedOn = false;
     response.statusCode = refusal.status;
+    sendOneRetryAfter(response);
     const handled = onDenied(request, response, decision, (error?: unknown) => {
       isPassedOn = true;
       if (!error) response.status(before).removeHeader("retry-after");

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import type { Decision } from "../decision.js";
 import { misuse, wrongType } from "../internal.js";
-import { attach } from "./attach.js";
+import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import type { Denial } from "./limit.js";
@@ -78,6 +78,7 @@ const fastify: Platform<FastifyRequest, FastifyReply> = {
 /** Whether any route is exempt. If none is, we skip reading `routeOptions`, which Fastify builds per request. */
 let hasUnlimitedRoutes = false;
 
+type Attached = AttachedLimit<FastifyRequest, FastifyReply, FastifyOptions>;
 type Done = (error?: Error) => void;
 
 /** A limit, and the hook in which it is checked. */
@@ -91,7 +92,7 @@ function withOptions(given: unknown): Partial<FastifyLimit> {
   return (isCompatible(given) ? given : { limit: given }) as Partial<FastifyLimit>;
 }
 
-function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook {
+function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook & { readonly limit: Attached } {
   const { limit: own, hook: name = defaults.hook ?? "onRequest", ...options } = withOptions(given);
   if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
   const limit = attach<FastifyRequest, FastifyReply, FastifyOptions>(fastify, [own, options], inherited(defaults, route));
@@ -110,7 +111,7 @@ function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook 
     });
     if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));
   }
-  return { name, run: rateLimit };
+  return { name, run: rateLimit, limit };
 }
 
 function deny(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
@@ -213,11 +214,17 @@ function addHook(app: FastifyInstance, hook: Hook): void {
 /** The plugin options that are valid without a limit. The last three are Fastify's own. */
 const WITHOUT_LIMIT = [...DEFAULTS, "hook", "prefix", "logLevel", "logSerializers"];
 
+/** The limits that the plugin has added to each scope, for metrics. */
+const limitsOf = new WeakMap<Scope, Attached[]>();
+
 function register(app: Scope, options: Partial<FastifyLimit>): void {
   const warn = options.enabled === false ? () => {} : warnOnce();
   const unused = Object.keys(options).filter((name) => !WITHOUT_LIMIT.includes(name));
   if (options.limit !== undefined) {
-    addHook(app, hookOf(options));
+    const hook = hookOf(options);
+    const limits = [...(limitsOf.get(app) ?? []), hook.limit];
+    limitsOf.set(measurable(app, limits), limits);
+    addHook(app, hook);
   } else if (unused.length > 0) {
     const instead = 'Write limit: "100/minute", or give them to a route';
     warn("missing_limit", `the plugin has no limit, so these options have no effect: ${unused.join(", ")}. ${instead}`);

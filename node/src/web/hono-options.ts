@@ -41,10 +41,16 @@ export interface Responder {
   readonly setsStatus: true;
 }
 
+/** The replacement for each option of hono-rate-limiter that has no equivalent. */
+const INSTEAD = {
+  binding: "write limit, a name, and your Durable Objects as store",
+  requestStorePropertyName: "pass a limiter, and call its reset",
+};
+
 /** Splits the options into those common to all frameworks and those that `decided` reads. */
 export function translate(given: HonoOptions, warn: Warn): [common: HonoOptions, own: HonoOptions] {
-  if ((given as Record<string, unknown>).requestStorePropertyName !== undefined) {
-    misuse("requestStorePropertyName", "requestStorePropertyName is not an option here: pass a limiter, and call its reset");
+  for (const [name, instead] of Object.entries(INSTEAD)) {
+    if ((given as Record<string, unknown>)[name] !== undefined) misuse(name, `${name} is not an option here: ${instead}`);
   }
   async function respond(...[context, decision, status, next]: Parameters<Responder>) {
     const used = optionsUsed(given, decision, status) as OptionsUsed & { readonly statusCode: 429 };

@@ -4,7 +4,7 @@ import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import type { Denial } from "./limit.js";
-import { node, refundLater, setHeaders } from "./node.js";
+import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -66,6 +66,7 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
 async function deny(context: Context, { refusal, decision, onDenied }: Denial<KoaOptions>, warn: Warn): Promise<void> {
   context.status = refusal.status;
   if (onDenied !== undefined && decision !== null) {
+    sendOneRetryAfter(context.res);
     await onDenied(context, decision);
     const isWritten = context.headerSent || context.respond === false;
     if (isWritten || context.body !== undefined || context.status !== refusal.status) return;

@@ -3,10 +3,11 @@ import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
 import { missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
-import { type Charges, type Taken, chargesOf } from "./charges.js";
+import { type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
 import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./options.js";
+import { takeFallback } from "./plans.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
 import { type Warn, warnOnce } from "./warnings.js";
 
@@ -101,15 +102,21 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   #check(request: R, context: C, key: Key, cost: number): MaybePromise<Denial<O> | null> {
     this.#usage.note();
     const decided = this.limiter.check(key, this.#onlyCounts ? 1 : cost);
-    return then(decided, (decision) => this.#onDecision(request, context, key, decision));
+    return then(decided, (decision) => {
+      const limiter = decision.allowed && decision.decidedBy === "local" ? takeFallback(this.limiter) : undefined;
+      if (limiter === undefined) return this.#onDecision(request, context, key, decision, this);
+      usageOf(limiter); // Registers it for `clearLimits`.
+      const local = { ...(limiter.check(key, decision.cost) as Decision), degraded: true, decidedBy: "local" } as const;
+      return this.#onDecision(request, context, key, local, { ...this, limiter, publish: this.publish.bind(this) });
+    });
   }
 
-  #onDecision(request: R, context: C, key: Key, decision: Decision): Denial<O> | null {
+  #onDecision(request: R, context: C, key: Key, decision: Decision, limit: Charged): Denial<O> | null {
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
     if (!decision.allowed && !dryRun) charges.rollBack();
     const taken = { request, context, key, decision, isOpen: decision.allowed };
-    charges.all.push({ limit: this, terms: this.terms, decision: dryRun ? null : decision, taken });
+    charges.all.push({ limit, terms: this.terms, decision: dryRun ? null : decision, taken });
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);
     if (dryRun) {

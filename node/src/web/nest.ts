@@ -10,9 +10,9 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Decision } from "../decision.js";
 import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
-import { type Arguments, type AttachedLimit, attach } from "./attach.js";
+import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, refundLater, routeName, sendDenial, setHeaders, trustsAll } from "./node.js";
+import { node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders, trustsAll } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
@@ -155,6 +155,7 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   }
   const { refusal, decision, onDenied } = denial;
   if (onDenied !== undefined && decision !== null) {
+    sendOneRetryAfter(raw(response));
     const exception = await onDenied(context, decision);
     if (typeof exception === "object" && exception !== null) throw exception;
     noResponse(limit.warn, '() => new HttpException("slow down", 429)');
@@ -299,7 +300,7 @@ export class RateLimitModule {
   static forRoot<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): DynamicModule {
     const limit: NestLimit = attach(nest, given);
     const providers = providersOf({ useFactory: () => new Limits(limit) }, limit.options.afterGuards === true);
-    return { module: RateLimitModule, providers };
+    return measurable({ module: RateLimitModule, providers }, [limit]);
   }
 
   /**
@@ -313,8 +314,9 @@ export class RateLimitModule {
     checkOptions(options, "imports", "inject", "useFactory");
     const { imports = [], inject = [], useFactory } = options;
     if (typeof useFactory !== "function") wrongType("useFactory", useFactory, "a function");
-    const make = async (...injected: unknown[]) => new Limits(attach(nest, [await useFactory(...injected)]));
-    return { module: RateLimitModule, imports, providers: providersOf({ useFactory: make, inject }, true) };
+    const latest: NestLimit[] = [];
+    const make = async (...injected: unknown[]) => new Limits((latest[0] = attach(nest, [await useFactory(...injected)])));
+    return measurable({ module: RateLimitModule, imports, providers: providersOf({ useFactory: make, inject }, true) }, latest);
   }
 }
 

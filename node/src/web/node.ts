@@ -45,6 +45,16 @@ export function setHeaders({ fields, stale }: Charges, response: ServerResponse)
   for (const [name, value] of fields) response.setHeader(name, value);
 }
 
+/** Makes a `Retry-After` that `onDenied` appends replace ours. Clients cannot parse a response that has two. */
+export function sendOneRetryAfter(response: ServerResponse): void {
+  const { writeHead } = response;
+  response.writeHead = ((...given: Parameters<typeof writeHead>) => {
+    const values = response.getHeader("retry-after");
+    if (Array.isArray(values)) response.setHeader("retry-after", values.slice(-1));
+    return writeHead.apply(response, given);
+  }) as typeof writeHead;
+}
+
 /** Sends the default response to a denied request. */
 export function sendDenial(response: ServerResponse, { status, contentType, body }: Refusal): void {
   // The body is ASCII, so its length is the byte count. The header is set explicitly so that HEAD gets it too.

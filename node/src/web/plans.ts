@@ -15,6 +15,19 @@ class Known extends Map<string, { readonly limiter: RequestLimiter; readonly max
   count = 0;
 }
 
+/** For a limiter in a plan's own store, the function that returns the equal plan's limiter in memory. */
+const fallbacks = new WeakMap<RequestLimiter, () => RequestLimiter>();
+
+/**
+ * Returns the limiter that replaces this one's local fallback for its first decision there, and `undefined` after that.
+ * A store that is created for each request has an empty fallback each time, which would allow every request.
+ */
+export function takeFallback(limiter: RequestLimiter): RequestLimiter | undefined {
+  const fallback = fallbacks.get(limiter);
+  fallbacks.delete(limiter);
+  return fallback?.();
+}
+
 /** The limiters for a plan function's results. None is evicted, because that would reset its clients' counters. */
 export class Plans {
   /** The limiters in memory or at a URL. */
@@ -22,9 +35,11 @@ export class Plans {
   /** The limiters in a store that is an object or a function. A store that is built per request takes them with it. */
   readonly #byStore = new WeakMap<object, Known>();
   readonly #warn: Warn;
+  readonly #inheritedStore: Options["store"];
 
-  constructor(warn: Warn) {
+  constructor(warn: Warn, inheritedStore: Options["store"]) {
     this.#warn = warn;
+    this.#inheritedStore = inheritedStore;
   }
 
   /**
@@ -44,7 +59,7 @@ export class Plans {
       const canonical = String(new Limiter(checkPolicies(policies), { maxIdentities: 1 }));
       // The suffix is part of the storage key, and Python's middleware derives the same one.
       const named = hasSuffix ? { ...options, name: name + ` ${canonical}`.replace(/\W+/g, "-") } : options;
-      found = known.get(settings + canonical) ?? { limiter: makeLimiter(policies, named), maxIdentities };
+      found = known.get(settings + canonical) ?? { limiter: this.#make(policies, named), maxIdentities };
       known.set(written, found).set(settings + canonical, found);
       if (++known.count > MANY_PLANS) {
         const effect = "Each has its own counts and stays in memory. Return one of a few limits";
@@ -55,6 +70,15 @@ export class Plans {
       ignored(this.#warn, "maxIdentities", "an earlier plan with the same name and limit has set it. Give each plan a name");
     }
     return found.limiter;
+  }
+
+  #make(policies: Policies, options: Options): RequestLimiter {
+    const limiter = makeLimiter(policies, options);
+    const { store } = options;
+    if (Object(store) === store && store !== this.#inheritedStore) {
+      fallbacks.set(limiter, () => this.limiterOf(policies, { ...options, store: undefined }));
+    }
+    return limiter;
   }
 
   #knownIn(store: Options["store"]): Known {

@@ -72,9 +72,11 @@ function copyOf(response: Response): Response {
 
 /**
  * Returns the body as it was given to the `Response` of @hono/node-server. That server can send a constant response many
- * times, but only until `body` is read. For any other response this returns `undefined`.
+ * times, but only until `body` is read, and has no public way to copy one. For any other response, or if that package
+ * changes its layout, this returns `undefined`, and the copy takes over `body`.
  */
 function cachedBodyOf(response: Response): ConstructorParameters<typeof Response>[0] {
   const symbol = Object.getOwnPropertySymbols(response).find(({ description }) => description === "cache");
-  return symbol && (response as unknown as Record<symbol, [status: number, body: string | null]>)[symbol]?.[1];
+  const cache = symbol && (response as unknown as Record<symbol, [status: number, body: string | null] | undefined>)[symbol];
+  return cache?.[0] === response.status ? cache[1] : undefined;
 }

@@ -10,14 +10,19 @@ interface Passed {
 
 const PASSED = Symbol.for("ratelimit-rs.passed");
 
-type Carrier = { [PASSED]?: Passed[] } | null | undefined;
+type Carrier = { [PASSED]?: Passed[]; readonly raw?: Carrier };
+
+/** Returns Node's request, which a handler in Fastify may pass in place of the one that wraps it. */
+function carrierOf(request: object): Carrier {
+  return (request as Carrier)?.raw ?? request;
+}
 
 /**
  * Records that a request passes through a limit. The charges would not do: a limit that is turned off leaves none, and
  * the handler's cost would then go to an outer limit.
  */
 export function notePassed(request: object, limit: Passed): void {
-  ((request as NonNullable<Carrier>)[PASSED] ??= []).push(limit);
+  (carrierOf(request)[PASSED] ??= []).push(limit);
 }
 
 /** A shared limiter lends its name to a limit without one. */
@@ -41,7 +46,7 @@ function nameOf({ options, source }: Passed): string | undefined {
  * @throws If the cost is invalid, or the request has limits but none with this name.
  */
 export function settle(request: object, cost: number, name?: string): Promise<void> {
-  const passed = (request as Carrier)?.[PASSED] ?? [];
+  const passed = carrierOf(request)?.[PASSED] ?? [];
   const limit = passed.filter((limit) => name === undefined || nameOf(limit) === name).at(-1);
   if (limit === undefined && passed.length > 0) {
     const names = passed.flatMap((limit) => nameOf(limit) ?? []);
