@@ -1055,7 +1055,8 @@ ratelimit_status ratelimit_check_all(const ratelimit_request *requests,
 
 /**
  * Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits, and
- * such calls are not FIFO. `decisions` and `index` receive the result, as in ratelimit_check_all.
+ * later calls of this process for the same keys cannot starve it. `decisions` and `index` receive the result, as in
+ * ratelimit_check_all.
  *
  * `timeout_ms` is the longest wait, or RATELIMIT_FOREVER. Fails as ratelimit_check_all and ratelimit_consume do.
  */

@@ -51,8 +51,8 @@ func CheckAll(requests ...Request) (Decisions, error) {
 }
 
 // ConsumeAll waits until all requests can be allowed together, and takes their permits. It holds no permits while it
-// waits, and such calls are not FIFO. If the wait would outlast the context's deadline, it returns a denial. It returns
-// an error if the context is cancelled or a limiter is closed.
+// waits, and later calls of this process for the same keys cannot starve it. If the wait would outlast the context's
+// deadline, it returns a denial. It returns an error if the context is cancelled or a limiter is closed.
 func ConsumeAll(ctx context.Context, requests ...Request) (Decisions, error) {
 	return decideAll(ctx, requests, timeoutOf(ctx))
 }

@@ -346,6 +346,12 @@ impl Limiter {
     }
 }
 
+impl Limiter {
+    pub(crate) fn locks_out(&self) -> bool {
+        with_table!(self, table => table.lockout_ms.is_some())
+    }
+}
+
 impl Permits for Limiter {
     fn queue(&self) -> &Arc<Queue> {
         &self.queue

@@ -89,7 +89,7 @@ function hasShared(parts: readonly Part[]): boolean {
 /**
  * Waits until every part can be allowed at the same time, then takes all their permits.
  *
- * No permits are held while waiting. Unlike `consume`, concurrent calls are not served FIFO.
+ * No permits are held while waiting. Later calls of this process for the same keys cannot starve this one.
  *
  * ```js
  * const [requests, tokens] = [new Limiter("sliding 10/minute"), new Limiter("bucket 60000/minute")];

@@ -164,7 +164,7 @@ async def acheck_all(*parts: Part) -> AllDecisions:
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """Blocks until permits can be taken from all of several limiters, and takes them.
 
-    No permits are held while waiting, and waiters are not served in FIFO order.
+    No permits are held while waiting, and later calls of this process for the same keys cannot starve this one.
 
     Args:
         *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.
@@ -189,7 +189,8 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """Waits asynchronously until permits can be taken from all of several limiters, and takes them.
 
-    A cancelled task takes nothing. No permits are held while waiting, and waiters are not served in FIFO order.
+    A cancelled task takes nothing. No permits are held while waiting, and later calls of this process for the same keys
+    cannot starve this one.
 
     Args:
         *parts: `(limiter, key)` or `(limiter, key, cost)` tuples. The cost defaults to 1. Stores can be mixed.

@@ -72,7 +72,8 @@ pub unsafe extern "C" fn ratelimit_check_all(
 }
 
 /// Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits, and
-/// such calls are not FIFO. `decisions` and `index` receive the result, as in ratelimit_check_all.
+/// later calls of this process for the same keys cannot starve it. `decisions` and `index` receive the result, as in
+/// ratelimit_check_all.
 ///
 /// `timeout_ms` is the longest wait, or RATELIMIT_FOREVER. Fails as ratelimit_check_all and ratelimit_consume do.
 #[must_use]

@@ -1,28 +1,36 @@
 //! A call over several limiters: it takes the permits of all, or of none.
+//!
+//! It takes the parts one after the other, and rolls them back after a denial.
+
+mod waiting;
 
 use super::call::{Call, Step, Work};
 use super::error::CallError;
-use super::member::Member;
-use super::operation::{Operation, OwnedKey, Reply, validate_time};
+use super::member::{Member, ReplyCall};
+use super::mode::Mode;
+use super::operation::{OwnedKey, validate_time};
+use super::wait::Wait;
 use crate::algorithm::{Action, Stack, exceeds_limit, validate};
 use crate::decimal::Decimal;
 use crate::decision::{DecidedBy, Decision};
 use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
-use crate::limiter::validate_cost;
-use crate::queue::{timed_out, timeout_ms};
-use crate::sync::Movable;
+use crate::limiter::{Limiter, validate_cost};
+use crate::queue::{Hold, timed_out};
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
+use core::ops::Deref;
 use core::task::Waker;
 use core::time::Duration;
+use waiting::Waiter;
 
 type AllResult = Result<Decisions, CallError>;
-type PartCall = Call<Result<Reply, CallError>>;
 
 /// The result of a call over several limiters, such as [`check_all`](crate::check_all).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Decisions {
     /// The decision of each part, in the order of the parts. It is empty after a denial.
@@ -41,12 +49,14 @@ impl Decisions {
     }
 }
 
-struct Part<M> {
-    member: M,
+struct Part<L> {
+    member: Member<L>,
     key: OwnedKey,
     cost: u32,
     /// What it has taken, and the caller has not received.
     grant: Option<Decision>,
+    /// Lasts from sending a take that may have to be rolled back until it is denied, kept or rolled back.
+    hold: Option<Hold>,
 }
 
 /// The request that is in flight for a part.
@@ -58,53 +68,46 @@ enum Stage {
 }
 
 /// A `check_all` or `consume_all` in progress.
-pub struct All<M: Member> {
-    parts: Vec<Part<M>>,
+pub struct All<L: Deref<Target = Limiter> = Arc<Limiter>> {
+    parts: Vec<Part<L>>,
     at_ms: Option<u64>,
-    /// For a call that waits: its timeout, and its end by the clock of the first part.
-    timeout: Option<(u64, u64)>,
-    /// The part whose queue it joins before it tries the others.
-    waits_in: Option<usize>,
+    can_lock_out: bool,
+    waiter: Option<Waiter>,
     refusal: Option<(usize, Decision)>,
+    is_rolling_back: bool,
     /// The next part to peek at after a denial.
     unseen: usize,
-    call: Option<(usize, Stage, PartCall)>,
+    call: Option<(usize, Stage, ReplyCall)>,
+    /// The wait for a part. It advances once the other parts are rolled back.
+    wait: Option<(usize, Wait)>,
 }
 
-#[allow(private_bounds, reason = "it is Send where there are threads")]
-impl<M: Member + Movable + 'static> All<M> {
+impl All {
     /// Returns a call that checks each part. It starts when it is first polled.
-    pub fn start_check<'a>(parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>, at_ms: Option<u64>) -> Call<AllResult> {
+    pub fn start_check<'a>(
+        parts: impl Iterator<Item = (Member, KeyRef<'a>, u64)>,
+        at_ms: Option<u64>,
+    ) -> Call<AllResult> {
         Call::or_error(|| All::check(parts, at_ms).map(Call::running))
     }
 
-    /// Returns a call that waits in the part that was denied, tries the others, and starts over if one of them is denied.
+    /// Returns a call that waits until all parts are allowed. It starts when it is first polled.
     pub fn start_consume<'a>(
-        parts: impl Iterator<Item = (M, KeyRef<'a>, u64)>,
+        parts: impl Iterator<Item = (Member, KeyRef<'a>, u64)>,
         timeout: Option<Duration>,
     ) -> Call<AllResult> {
-        Call::or_error(|| {
-            let (mut all, timeout_ms) = (All::check(parts, None)?, timeout_ms(timeout));
-            if all.parts.iter().skip(1).any(|part| part.member.only_counts()) {
-                return Err(CallError::Unsupported("a store that only counts calls cannot wait together with others"));
-            }
-            if let (Some(first), None) = (all.parts.first(), all.refusal) {
-                all.timeout = Some((timeout_ms, first.member.time_ms().saturating_add(timeout_ms)));
-                all.waits_in = Some(0);
-            }
-            Ok(Call::running(all))
-        })
+        Call::or_error(|| All::check(parts, None)?.with_timeout(timeout).map(Call::running))
     }
 }
 
-impl<M: Member> All<M> {
+impl<L: Deref<Target = Limiter>> All<L> {
     /// Validates all parts.
     pub(crate) fn check<'a>(
-        given: impl Iterator<Item = (M, KeyRef<'a>, u64)>,
+        given: impl Iterator<Item = (Member<L>, KeyRef<'a>, u64)>,
         at_ms: Option<u64>,
-    ) -> Result<All<M>, CallError> {
+    ) -> Result<All<L>, CallError> {
         validate_time(at_ms)?;
-        let (mut parts, mut refusal) = (Vec::<Part<M>>::new(), None);
+        let (mut parts, mut refusal) = (Vec::<Part<L>>::new(), None);
         for (index, (member, key, cost)) in given.enumerate() {
             let (key, cost) = (OwnedKey::new(key), validate_cost(cost)?);
             if parts.iter().any(|part| part.key == key && part.member.shares_counts_with(&member)) {
@@ -122,22 +125,30 @@ impl<M: Member> All<M> {
                 let (policies, now_ms) = (validate(member.policies())?, at_ms.unwrap_or_else(|| member.time_ms()));
                 refusal = Some((index, exceeds_limit(&Stack::new(policies), Action::Take(cost), now_ms)));
             }
-            parts.push(Part { member, key, cost, grant: None });
+            parts.push(Part { member, key, cost, grant: None, hold: None });
         }
-        Ok(All { unseen: parts.len(), parts, at_ms, timeout: None, waits_in: None, refusal, call: None })
+        Ok(All {
+            unseen: parts.len(),
+            parts,
+            at_ms,
+            can_lock_out: true,
+            waiter: None,
+            refusal,
+            is_rolling_back: false,
+            call: None,
+            wait: None,
+        })
     }
 
     pub(crate) fn advance(&mut self, waker: &Waker) -> Result<AllResult, Step<AllResult>> {
         loop {
-            if let Some((index, stage, call)) = &mut self.call {
-                let (index, stage) = (*index, *stage);
-                match call.poll(waker).answer()? {
-                    Ok(reply) => self.receive(index, stage, reply),
-                    Err(error) => return Ok(Err(error)),
-                }
+            let result = if self.call.is_some() { self.advance_call(waker)? } else { self.advance_wait(waker)? };
+            if let Err(error) = result {
+                return Ok(Err(error));
             }
             self.call = self.next_call();
-            if self.call.is_none() {
+            if self.call.is_none() && self.wait.is_none() {
+                self.parts.iter_mut().for_each(|part| part.hold = None);
                 let decisions = self.parts.iter_mut().filter_map(|part| part.grant.take()).collect();
                 let (index, refusal) = self.refusal.unzip();
                 return Ok(Ok(Decisions { decisions, refusal, index }));
@@ -145,100 +156,131 @@ impl<M: Member> All<M> {
         }
     }
 
-    fn receive(&mut self, index: usize, stage: Stage, reply: Reply) {
-        let Reply::Decision(decision) = reply else { return };
-        match (stage, self.refusal) {
-            (Stage::Take, _) if decision.is_allowed() => self.parts[index].grant = Some(decision),
-            (Stage::Take, _) => self.deny(index, decision),
-            // While the store is busy, a call that waits is only told to pause.
-            (Stage::Peek, _) if self.waits() && decision.decided_by == DecidedBy::Nobody => {}
-            (Stage::Peek, Some((_, known))) if decision.retry_after_ms > known.retry_after_ms => {
-                self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
-            }
-            (Stage::Peek | Stage::RollBack, _) => {}
+    fn advance_call(&mut self, waker: &Waker) -> Result<Result<(), CallError>, Step<AllResult>> {
+        let Some((index, stage, call)) = &mut self.call else { return Ok(Ok(())) };
+        let (index, stage, step) = (*index, *stage, call.poll(waker));
+        if call.is_denied() {
+            // Before its lockout, a denied check waits for all holds on its key. Two such checks must not wait for each other.
+            self.parts[index].hold = None;
+            self.give_up_grants();
         }
+        let reply = step.answer()?;
+        self.call = None;
+        Ok(reply.map(|reply| match stage {
+            Stage::Take => self.receive_take(index, reply.decision()),
+            Stage::Peek => self.receive_peek(index, reply.decision()),
+            Stage::RollBack => self.parts[index].hold = None,
+        }))
     }
 
-    fn deny(&mut self, index: usize, mut decision: Decision) {
-        if self.waits() {
-            if !decision.timed_out && self.left_ms() > 0 {
-                self.waits_in = Some(index);
-                return;
+    fn receive_take(&mut self, index: usize, decision: Decision) {
+        let is_provisional = self.is_provisional(index);
+        let part = &mut self.parts[index];
+        if decision.is_allowed() {
+            part.grant = Some(decision);
+            if is_provisional && part.hold.is_none() {
+                part.hold = Some(part.member.queue().hold(part.key.as_key()));
             }
-            decision = timed_out(decision);
+            return;
         }
+        part.hold = None;
+        if self.waiter.is_some() && !decision.timed_out && self.left_ms() > 0 {
+            return self.wait_after(index, &decision);
+        }
+        self.give_up_grants();
+        let decision = if self.waiter.is_some() { timed_out(decision) } else { decision };
         (self.refusal, self.unseen) = (Some((index, decision)), index + 1);
     }
 
-    fn next_call(&mut self) -> Option<(usize, Stage, PartCall)> {
-        if (self.refusal.is_some() || self.waits_in.is_some())
-            && let Some(roll_back) = self.roll_back_last()
+    fn receive_peek(&mut self, index: usize, decision: Decision) {
+        // While the store is busy, a call that waits is only told to pause.
+        let is_pause = self.waiter.is_some() && decision.decided_by == DecidedBy::Nobody;
+        if let Some((_, known)) = self.refusal.filter(|(_, known)| decision.retry_after_ms > known.retry_after_ms)
+            && !is_pause
         {
-            return Some((0, Stage::RollBack, roll_back));
+            self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
         }
-        let (index, stage, joins_queue) = if self.refusal.is_some() {
-            self.parts.get(self.unseen).filter(|part| !part.member.only_counts())?;
-            self.unseen += 1;
-            (self.unseen - 1, Stage::Peek, false)
-        } else if let Some(index) = self.waits_in.take() {
-            (index, Stage::Take, true)
-        } else {
-            (self.parts.iter().position(|part| part.grant.is_none())?, Stage::Take, false)
-        };
-        let Part { member, key, cost, .. } = &self.parts[index];
-        let (key, cost, take, left_ms) = (key.as_key(), *cost, matches!(stage, Stage::Take), self.left_ms());
-        let wait =
-            |ms| member.wait(key, cost.into(), Some(Duration::from_millis(ms))).map(|it| it.map(Reply::Decision));
-        let call = match self.timeout {
-            // A wait of 0 is a check that locks nobody out.
-            Some((0, _)) if take => wait(0),
-            Some((0, _)) | None => member.start(Operation::Decide { key, cost, take }, self.at_ms),
-            Some((_, u64::MAX)) if joins_queue => wait(u64::MAX),
-            Some(_) if joins_queue && left_ms > 0 => wait(left_ms.unsigned_abs()),
-            Some(_) => member.try_once(Operation::Decide { key, cost, take }, left_ms),
-        };
-        Some((index, stage, call))
     }
 
-    fn roll_back_last(&mut self) -> Option<PartCall> {
-        let left_ms = self.left_ms();
-        let roll_back = |part: &mut Part<M>| {
-            Some(part.member.roll_back(part.key.as_key(), part.grant.take()?, self.at_ms, left_ms))
-        };
-        self.parts.iter_mut().rev().find_map(roll_back)
+    /// Starts the next request. Returns `None` if the call is complete, or has to wait for a part.
+    fn next_call(&mut self) -> Option<(usize, Stage, ReplyCall)> {
+        if self.refusal.is_none() && self.wait.is_none() {
+            let index = self.parts.iter().position(|part| part.grant.is_none())?;
+            match self.claimed_part() {
+                Some(claimed) => self.wait_in(claimed),
+                None if self.waiter.is_none() && !self.can_lock_out => self.wait_in(index),
+                None => return Some((index, Stage::Take, self.decide(index, true))),
+            }
+        }
+        if self.is_rolling_back {
+            if let Some((index, roll_back)) = self.roll_back_last() {
+                return Some((index, Stage::RollBack, roll_back));
+            }
+            self.is_rolling_back = false;
+        }
+        let index = self
+            .refusal
+            .and(self.parts.get(self.unseen))
+            .filter(|part| !part.member.only_counts())
+            .map(|_| self.unseen)?;
+        self.unseen += 1;
+        Some((index, Stage::Peek, self.decide(index, false)))
     }
 
-    fn waits(&self) -> bool {
-        self.timeout.is_some_and(|(timeout_ms, _)| timeout_ms > 0)
+    fn decide(&mut self, index: usize, take: bool) -> ReplyCall {
+        let mode = if self.waiter.is_some() { Mode::Waiting { left_ms: self.left_ms() } } else { Mode::Immediate };
+        let needs_hold = take && self.parts[index].member.remote().is_some() && self.is_provisional(index);
+        let Part { member, key, cost, hold, .. } = &mut self.parts[index];
+        *hold = needs_hold.then(|| member.queue().hold(key.as_key()));
+        member.decide(key.as_key(), *cost, take, self.at_ms, mode)
     }
 
-    /// Returns what remains of the timeout, as [`Member::try_once`] takes it.
-    fn left_ms(&self) -> i64 {
-        let ends_ms = self.timeout.filter(|_| self.waits()).and_then(|(_, ends_ms)| i64::try_from(ends_ms).ok());
-        ends_ms.map_or(i64::MAX, |ends_ms| ends_ms.saturating_sub_unsigned(self.parts[0].member.time_ms()))
+    /// Returns whether a grant of this part could be rolled back a round trip later.
+    fn is_provisional(&self, index: usize) -> bool {
+        let is_missing =
+            |(other, part): (usize, &Part<L>)| other != index && (self.is_rolling_back || part.grant.is_none());
+        self.parts.iter().enumerate().any(is_missing) && self.parts.iter().any(|part| part.member.remote().is_some())
+    }
+
+    fn give_up_grants(&mut self) {
+        self.is_rolling_back = true;
+        self.parts.iter_mut().filter_map(|part| part.hold.as_mut()).for_each(Hold::will_return);
+    }
+
+    fn roll_back_last(&mut self) -> Option<(usize, ReplyCall)> {
+        let (index, left_ms) = (self.parts.iter().rposition(|part| part.grant.is_some())?, self.left_ms());
+        let Part { member, key, grant, .. } = &mut self.parts[index];
+        Some((index, member.roll_back(key.as_key(), grant.take()?, self.at_ms, left_ms)))
     }
 }
 
-impl<M: Member + Movable> Work<AllResult> for All<M> {
+impl Work<AllResult> for All {
     fn poll(&mut self, waker: &Waker) -> Result<AllResult, Step<AllResult>> {
         self.advance(waker)
     }
 
     fn counted(&mut self, count: Result<u64, String>) {
-        if let Some((_, _, call)) = &mut self.call {
-            call.counted(count);
+        match (&mut self.call, &mut self.wait) {
+            (Some((_, _, call)), _) => call.counted(count),
+            (None, Some((_, wait))) => wait.counted(count),
+            (None, None) => {}
         }
     }
 }
 
 /// An error or a cancellation rolls the permits back. Those requests continue without a caller.
-impl<M: Member> Drop for All<M> {
+impl<L: Deref<Target = Limiter>> Drop for All<L> {
     fn drop(&mut self) {
+        if let Some((index, mut wait)) = self.wait.take() {
+            wait.hold.iter_mut().for_each(Hold::will_return);
+            wait.leave(&self.parts[index].member);
+        }
+        self.give_up_grants();
         while self.roll_back_last().is_some() {}
     }
 }
 
-impl<M: Member> fmt::Debug for All<M> {
+impl<L: Deref<Target = Limiter>> fmt::Debug for All<L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("All")
     }

@@ -41,6 +41,11 @@ pub(super) trait Work<T>: Movable {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
 
     fn counted(&mut self, _count: Result<u64, String>) {}
+
+    /// Returns whether it is a check that has been denied, and still works on its lockout.
+    fn is_denied(&self) -> bool {
+        false
+    }
 }
 
 /// A call that its owner must poll at once. Dropping it cancels it, and rolls back any permits that it gets.
@@ -93,6 +98,10 @@ impl<T: 'static> Call<T> {
         if let State::Running(work) = &mut self.0 {
             work.counted(count);
         }
+    }
+
+    pub(super) fn is_denied(&self) -> bool {
+        matches!(&self.0, State::Running(work) if work.is_denied())
     }
 
     /// Converts the result.
@@ -185,6 +194,10 @@ impl<T, U> Work<U> for Mapped<T, U> {
 
     fn counted(&mut self, count: Result<u64, String>) {
         self.0.counted(count);
+    }
+
+    fn is_denied(&self) -> bool {
+        self.0.is_denied()
     }
 }
 

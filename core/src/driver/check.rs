@@ -8,6 +8,7 @@ use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
+use crate::queue::Watch;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -18,6 +19,9 @@ struct Check {
     /// The check, and after its denial the block.
     call: Call<Outcome>,
     lockout: Option<Lockout>,
+    /// A denial that provisional permits may have caused, while the check waits to see whether they are kept.
+    in_doubt: Option<Outcome>,
+    /// The denial whose block is in flight.
     denial: Option<Decision>,
 }
 
@@ -28,6 +32,9 @@ struct Lockout {
     at_ms: Option<u64>,
     /// Lets the deny cache tell which lockouts and resets have raced with the check.
     ticket: Ticket,
+    watch: Watch,
+    /// The end of the check's deadline, which also bounds a doubt.
+    ends_ms: u64,
 }
 
 impl Supervisor {
@@ -45,7 +52,9 @@ impl Supervisor {
         }
         let outcome = self.request_directly(operation, at_ms, mode);
         if let Operation::Decide { key, take: true, .. } = operation {
-            if let Some(for_ms) = self.lockout_ms(mode).filter(|_| outcome.starts_lockout()) {
+            // A store on this machine cannot wait to see whether provisional permits are kept.
+            let locks_out = |_: &u64| outcome.starts_lockout() && !self.limit.queue.is_in_doubt(key, None);
+            if let Some(for_ms) = self.lockout_ms(mode).filter(locks_out) {
                 return Call::done(convert(self.lock_out_directly(key, for_ms, at_ms, outcome)));
             }
             self.count_check(&outcome);
@@ -129,9 +138,12 @@ impl Check {
             let mut ticket =
                 supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), at_ms.is_some(), mode);
             supervisor.limit.deny_cache.lookup(&mut ticket, operation, None, true);
-            Lockout { key: OwnedKey::new(key), for_ms, at_ms, ticket }
+            let (limit, deadline_ms) = (&supervisor.limit, supervisor.settings.deadline_ms);
+            let (watch, ends_ms) = (limit.queue.watch(key), limit.clock.now_ms() + deadline_ms);
+            Lockout { key: OwnedKey::new(key), for_ms, at_ms, ticket, watch, ends_ms }
         });
-        let new = |call, lockout| Check { supervisor: Arc::clone(supervisor), call, lockout, denial: None };
+        let new =
+            |call, lockout| Check { supervisor: Arc::clone(supervisor), call, lockout, in_doubt: None, denial: None };
         match supervisor.request(operation, at_ms, mode).into_done() {
             Err(call) => Call::running(new(call, lockout)),
             Ok(outcome) if lockout.is_none() => Call::done(supervisor.counted(outcome)),
@@ -146,12 +158,26 @@ impl Check {
 
 impl Work<Reply> for Check {
     fn poll(&mut self, waker: &Waker) -> Result<Reply, Step<Reply>> {
-        let (supervisor, mut outcome) = (&self.supervisor, self.call.poll(waker).answer()?);
-        if let (Some(Lockout { key, for_ms, at_ms, ticket }), None) = (&self.lockout, self.denial)
+        let (supervisor, was_in_doubt) = (&self.supervisor, self.in_doubt.is_some());
+        let mut outcome = match self.in_doubt.take() {
+            Some(outcome) => outcome,
+            None => self.call.poll(waker).answer()?,
+        };
+        if let (Some(Lockout { key, for_ms, at_ms, ticket, watch, ends_ms }), None) = (&mut self.lockout, self.denial)
             && outcome.starts_lockout()
         {
+            let left_ms = ends_ms.saturating_sub(supervisor.limit.clock.now_ms());
+            match watch.poll_denial_stands(waker) {
+                Some(true) => {}
+                // Even at the deadline, a `check_all` gets one chance to drop its own hold.
+                None if left_ms > 0 || !was_in_doubt => {
+                    self.in_doubt = Some(outcome);
+                    return Err(Step::Sleep(Some(left_ms)));
+                }
+                Some(false) | None => return Ok(supervisor.counted(outcome)),
+            }
             let (denial, now_ms) = (outcome.reply.decision(), at_ms.unwrap_or_else(|| supervisor.time_ms()));
-            match supervisor.limit.deny_cache.claim_lockout(ticket, now_ms + for_ms) {
+            match supervisor.limit.deny_cache.claim_lockout(ticket, now_ms + *for_ms) {
                 Ok(()) => {
                     (self.denial, self.call) =
                         (Some(denial), supervisor.lock_out(key.as_key(), *for_ms, *at_ms, outcome));
@@ -171,6 +197,10 @@ impl Work<Reply> for Check {
 
     fn counted(&mut self, count: Result<u64, String>) {
         self.call.counted(count);
+    }
+
+    fn is_denied(&self) -> bool {
+        self.in_doubt.is_some() || self.denial.is_some()
     }
 }
 

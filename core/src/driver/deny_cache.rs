@@ -145,6 +145,12 @@ impl DenyCache {
         }
     }
 
+    /// Makes the next check of a key ask the store. Its last denial stays for the fallback.
+    pub(super) fn stop_repeating(&self, key: KeyRef<'_>) {
+        let id = Id::new(key, &self.seed);
+        self.state.lock().table.update(&id, |entry| entry.denial.iter_mut().for_each(|denial| denial.is_exact = false));
+    }
+
     /// Returns the store's last denial, if it shows that this cost cannot pass yet. Its wait can be too short.
     pub(super) fn last_denial(&self, key: KeyRef<'_>, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
         let id = Id::new(key, &self.seed);

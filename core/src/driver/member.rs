@@ -1,107 +1,99 @@
-//! A limiter in any store, as a call over several limiters needs it.
+//! A limiter in any store, as waiting calls and calls over several limiters need it.
 
-use super::backend::apply_in_memory;
+use super::backend::{Capabilities, apply_in_memory};
 use super::call::Call;
 use super::error::CallError;
+use super::mode::Mode;
 use super::operation::{Operation, Reply};
-use super::wait::wait_in_memory;
+use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
 use crate::policy::Policy;
-use crate::queue::Permits;
+use crate::queue::{Permits, Queue};
 use alloc::sync::Arc;
 use core::ops::Deref;
-use core::time::Duration;
 
-/// One of the limiters of [`All`](super::All).
-pub trait Member {
-    fn policies(&self) -> &[Policy];
+pub(super) type ReplyCall = Call<Result<Reply, CallError>>;
 
-    fn time_ms(&self) -> u64;
+/// A limiter that a call keeps. `L` is a borrowed or shared [`Limiter`].
+#[derive(Debug)]
+pub enum Member<L = Arc<Limiter>> {
+    Memory(L),
+    Stored(Arc<Supervisor>),
+}
 
-    fn shares_counts_with(&self, other: &Self) -> bool;
+impl<L: Deref<Target = Limiter>> Member<L> {
+    pub(super) fn policies(&self) -> &[Policy] {
+        match self {
+            Member::Memory(limiter) => limiter.policies(),
+            Member::Stored(supervisor) => supervisor.policies(),
+        }
+    }
+
+    pub fn queue(&self) -> &Arc<Queue> {
+        match self {
+            Member::Memory(limiter) => limiter.queue(),
+            Member::Stored(supervisor) => supervisor.queue(),
+        }
+    }
+
+    pub(super) fn time_ms(&self) -> u64 {
+        match self {
+            Member::Memory(limiter) => limiter.clock().now_ms(),
+            Member::Stored(supervisor) => supervisor.time_ms(),
+        }
+    }
+
+    /// Returns whether both are known to share their counters.
+    pub fn shares_counts_with(&self, other: &Member<L>) -> bool {
+        match (self, other) {
+            (Member::Memory(own), Member::Memory(its)) => Arc::ptr_eq(own.queue(), its.queue()),
+            (Member::Stored(own), Member::Stored(its)) => own.shares_counts_with(its),
+            _ => false,
+        }
+    }
+
+    /// Returns its supervisor if a request takes a round trip.
+    pub(super) fn remote(&self) -> Option<&Arc<Supervisor>> {
+        match self {
+            Member::Stored(supervisor) if supervisor.is_remote() => Some(supervisor),
+            _ => None,
+        }
+    }
 
     /// Returns whether its store only takes single permits.
-    fn only_counts(&self) -> bool;
+    pub(super) fn only_counts(&self) -> bool {
+        self.remote().is_some_and(|supervisor| supervisor.capabilities() == Capabilities::OnlyCounts)
+    }
 
-    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>>;
-
-    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>>;
-
-    /// Starts one check or peek that never waits in the queue, fails open or locks out.
-    ///
-    /// `left_ms` is what remains of the call's timeout. It is negative once that has expired, and `i64::MAX` without one.
-    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>>;
+    /// Starts one check, or a peek. Only [`Mode::Immediate`] can fail open or lock out.
+    pub(super) fn decide(&self, key: KeyRef<'_>, cost: u32, take: bool, at_ms: Option<u64>, mode: Mode) -> ReplyCall {
+        let operation = Operation::Decide { key, cost, take };
+        match self {
+            Member::Stored(supervisor) if mode == Mode::Immediate => supervisor.start(operation, at_ms),
+            Member::Stored(supervisor) => supervisor.call(operation, at_ms, mode, Ok),
+            Member::Memory(limiter)
+                if take
+                    && (mode != Mode::Immediate || (limiter.locks_out() && self.queue().is_in_doubt(key, None))) =>
+            {
+                let decision = limiter.attempt(key, at_ms.unwrap_or_else(|| self.time_ms()), cost, true);
+                limiter.count(&decision);
+                Call::done(Ok(Reply::Decision(decision)))
+            }
+            Member::Memory(limiter) => Call::done(apply_in_memory(limiter, operation, at_ms).map_err(CallError::from)),
+        }
+    }
 
     /// Starts rolling back the whole cost of a decision. Dropping the call does not cancel it.
-    fn roll_back(
-        &self,
-        key: KeyRef<'_>,
-        decision: Decision,
-        at_ms: Option<u64>,
-        left_ms: i64,
-    ) -> Call<Result<Reply, CallError>>;
-}
-
-/// A limiter in memory, borrowed or shared.
-pub trait InMemory: Deref<Target = Limiter> {
-    /// Returns the limiter for a call that outlives its arguments.
-    fn to_arc(&self) -> Arc<Limiter>;
-}
-
-impl InMemory for Arc<Limiter> {
-    fn to_arc(&self) -> Arc<Limiter> {
-        Arc::clone(self)
-    }
-}
-
-impl InMemory for &Limiter {
-    fn to_arc(&self) -> Arc<Limiter> {
-        let same = self.with_policies(Limiter::policies(self));
-        Arc::new(same.unwrap_or_else(|_| unreachable!("a limiter's own policies fit it")))
-    }
-}
-
-impl<L: InMemory> Member for L {
-    fn policies(&self) -> &[Policy] {
-        Limiter::policies(self)
-    }
-
-    fn time_ms(&self) -> u64 {
-        self.clock().now_ms()
-    }
-
-    fn shares_counts_with(&self, other: &L) -> bool {
-        Arc::ptr_eq(self.queue(), other.queue())
-    }
-
-    fn only_counts(&self) -> bool {
-        false
-    }
-
-    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
-        Call::done(apply_in_memory(self, operation, at_ms).map_err(CallError::from))
-    }
-
-    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
-        wait_in_memory(&self.to_arc(), key, cost, timeout)
-    }
-
-    fn try_once(&self, operation: Operation<KeyRef<'_>>, _: i64) -> Call<Result<Reply, CallError>> {
-        let Operation::Decide { key, cost, take: true } = operation else { return self.start(operation, None) };
-        let decision = self.attempt(key, self.time_ms(), cost, true);
-        self.count(&decision);
-        Call::done(Ok(Reply::Decision(decision)))
-    }
-
-    fn roll_back(
-        &self,
-        key: KeyRef<'_>,
-        decision: Decision,
-        at_ms: Option<u64>,
-        _: i64,
-    ) -> Call<Result<Reply, CallError>> {
-        self.start(Operation::Release { key, decision }, at_ms)
+    ///
+    /// `left_ms` is what remains of the caller's timeout, or `i64::MAX`.
+    pub fn roll_back(&self, key: KeyRef<'_>, decision: Decision, at_ms: Option<u64>, left_ms: i64) -> ReplyCall {
+        match self {
+            Member::Memory(limiter) => Call::done(
+                apply_in_memory(limiter, Operation::Release { key, decision }, at_ms).map_err(CallError::from),
+            ),
+            Member::Stored(supervisor) => supervisor.roll_back(key, decision, at_ms, left_ms),
+        }
     }
 }

@@ -17,6 +17,7 @@ use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
+use crate::queue::Hold;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -65,6 +66,8 @@ struct InFlight {
     is_settled: bool,
     /// Whether the caller was allowed without the store. Then a late grant stays, because the work was done.
     was_allowed: bool,
+    /// For a rollback: it shows other calls that permits are on their way back.
+    hold: Option<Hold>,
 }
 
 impl Supervisor {
@@ -109,6 +112,7 @@ impl Supervisor {
             ticket,
             is_settled: false,
             was_allowed: false,
+            hold: None,
         };
 
         let (deadline_ms, timeout_ms) = (self.settings.deadline_ms, mode.timeout_ms(self.settings.deadline_ms));
@@ -130,6 +134,9 @@ impl Supervisor {
             Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
         let is_awaited = !matches!(mode, Mode::Rollback { .. }) || !in_flight.breaker.is_open(deadline_ms, now_ms);
+        if let (Mode::Rollback { .. }, Some(key), true) = (mode, operation.key(), is_awaited) {
+            in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
+        }
         in_flight.breaker.sending(now_ms);
         let sent = self.backend.send(in_flight.ticket.to_send(operation), Times { at_ms, deadline_ms, send_until_ms });
         let request =
@@ -296,7 +303,7 @@ impl InFlight {
                 supervisor.fall_back(operation, now_ms, self.mode, failure, self.breaker.health())
             }
         };
-        self.is_settled = true;
+        (self.is_settled, self.hold) = (true, None);
         self.was_allowed = matches!(outcome.reply, Reply::Decision(decision) if decision.is_allowed());
         outcome
     }

@@ -2,6 +2,7 @@
 
 use super::call::{Call, Step, Work};
 use super::error::CallError;
+use super::member::Member;
 use super::mode::Mode;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::Outcome;
@@ -10,60 +11,214 @@ use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::{Limiter, validate_cost};
-use crate::queue::{self, Caller, Line, Next, Waiting, timeout_ms};
+use crate::queue::{Caller, Hold, Joint, Line, Next, Permits, Watch, timeout_ms};
 use alloc::string::String;
-use alloc::sync::Arc;
+use core::ops::Deref;
 use core::task::Waker;
 use core::time::Duration;
 
 type WaitResult = Result<Decision, CallError>;
 
-struct Wait {
-    supervisor: Arc<Supervisor>,
-    caller: Caller,
+/// The wait for one key. Pass the same member to each method, and [`leave`](Wait::leave) before dropping it.
+pub(super) struct Wait {
+    pub(super) caller: Caller,
     /// The try or peek that is in flight.
     call: Option<Call<Outcome>>,
     is_trying: bool,
     /// Set if the store did not answer the last try.
     was_busy: Option<bool>,
+    /// Covers the try in flight, if its denial could end the wait.
+    watch: Option<Watch>,
+    /// Whether the grant is provisional. Then each try has a hold, which a granted one keeps.
+    is_provisional: bool,
+    pub(super) hold: Option<Hold>,
+}
+
+pub(super) enum WaitEnd {
+    Done(WaitResult),
+    /// It was this caller's turn, but an older call claims the part with this index.
+    YieldsTo(usize),
+}
+
+impl Wait {
+    pub(super) fn new(caller: Caller, is_provisional: bool) -> Wait {
+        Wait { caller, call: None, is_trying: false, was_busy: None, watch: None, is_provisional, hold: None }
+    }
+
+    /// Advances the wait. `joint` has the keys of a call over several limiters, and the index of this one.
+    pub(super) fn advance<L: Deref<Target = Limiter>, T>(
+        &mut self,
+        member: &Member<L>,
+        joint: Option<(&Joint, usize)>,
+        waker: &Waker,
+    ) -> Result<WaitEnd, Step<T>> {
+        loop {
+            let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
+            self.call = None;
+            let (now_ms, watch) = (member.time_ms(), self.watch.take());
+            let line = Line { watch: watch.as_ref(), ..member.line(self.caller.cost, joint.map(|(joint, _)| joint)) };
+            let decided = outcome.map(|outcome| {
+                self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
+                if let Some(supervisor) = member.remote().filter(|_| line.is_remote && self.is_trying) {
+                    *supervisor.limit.last_try.lock() = outcome.failure;
+                }
+                self.hold.take_if(|_| !outcome.reply.decision().is_allowed());
+                outcome.reply.decision()
+            });
+            self.is_trying = match self.caller.next(&line, decided, now_ms, waker) {
+                Next::Try => true,
+                Next::Peek => false,
+                Next::Sleep(wait_ms) => match member {
+                    // The waker may have come too late for `close`, or for a clock that has moved.
+                    Member::Stored(supervisor) if supervisor.is_closed() => continue,
+                    Member::Memory(limiter) if limiter.wakes_sleepers() && member.time_ms() != now_ms => continue,
+                    Member::Memory(limiter) if limiter.wakes_sleepers() => return Err(Step::Sleep(None)),
+                    _ => return Err(Step::Sleep(wait_ms)),
+                },
+                Next::Done(answer) => {
+                    self.leave(member);
+                    return Ok(WaitEnd::Done(answer.map_err(CallError::from)));
+                }
+            };
+            let (key, left_ms) = (self.caller.key.as_key(), self.caller.left_ms(now_ms));
+            if self.is_trying {
+                if let Some(other) = joint.and_then(|(joint, own)| joint.yields_to(|part| part != own)) {
+                    return Ok(WaitEnd::YieldsTo(other));
+                }
+                self.watch = (line.is_remote && self.caller.can_time_out()).then(|| line.queue.watch(key));
+                self.hold = self.is_provisional.then(|| line.queue.hold(key));
+            }
+            let (cost, take) = (self.caller.cost, self.is_trying);
+            self.call = Some(match member {
+                Member::Memory(limiter) => Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into()),
+                Member::Stored(supervisor) if line.is_remote && !take => {
+                    Call::done(supervisor.peek_cached(key, cost, now_ms))
+                }
+                Member::Stored(supervisor) => {
+                    supervisor.request(Operation::Decide { key, cost, take }, None, Mode::of_try(left_ms))
+                }
+            });
+        }
+    }
+
+    /// Adds the decision that the caller receives to the stats.
+    pub(super) fn count<L: Deref<Target = Limiter>>(&self, member: &Member<L>, decision: &Decision) {
+        // A grant can come from the try of another caller.
+        let was_busy = self.was_busy.or((decision.decided_by == DecidedBy::Local).then_some(false));
+        match member {
+            Member::Memory(limiter) => limiter.count(decision),
+            Member::Stored(supervisor) => supervisor.count(decision, was_busy.filter(|_| decision.degraded)),
+        }
+    }
+
+    pub(super) fn counted(&mut self, count: Result<u64, String>) {
+        if let Some(call) = &mut self.call {
+            call.counted(count);
+        }
+    }
+
+    /// Leaves the queue. A grant that was kept there for this caller is rolled back.
+    pub(super) fn leave<L: Deref<Target = Limiter>>(&mut self, member: &Member<L>) {
+        if let Some(supervisor) = member.remote()
+            && let Some(grant) = self.caller.take_kept_grant()
+        {
+            supervisor.discard(self.caller.key.as_key(), grant, None);
+        }
+        self.caller.take_place();
+    }
+}
+
+impl<L: Deref<Target = Limiter>> Member<L> {
+    /// Returns where a call with this cost waits.
+    pub(super) fn line<'a>(&'a self, cost: u32, joint: Option<&'a Joint>) -> Line<'a> {
+        let line = Line { joint, ..Line::new(self.queue()) };
+        let Member::Stored(supervisor) = self else { return line };
+        let (rules, settings) = (supervisor.rules(), &supervisor.settings);
+        Line {
+            max_waiters: settings.max_waiters,
+            is_closed: supervisor.is_closed(),
+            // A cost above the limit is rejected without a request.
+            is_remote: supervisor.is_remote() && cost <= rules.max_cost,
+            terms: (rules.limits, settings.on_failure == OnFailure::Deny),
+            ..line
+        }
+    }
+}
+
+/// A `consume` in progress.
+struct Consume {
+    member: Member,
+    wait: Wait,
     /// What was found before the first poll, unless it was to sleep.
     first: Option<Step<WaitResult>>,
 }
 
-impl Supervisor {
+impl Member {
     /// Starts waiting until `cost` permits are taken. The call has its place in the queue when this returns.
-    pub fn wait(self: &Arc<Self>, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<WaitResult> {
+    pub fn wait(self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<WaitResult> {
         Call::or_error(|| {
             let cost = validate_cost(cost)?;
-            self.validate(&Operation::Decide { key, cost, take: true }, None)?;
-            let caller = Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout));
-            let mut wait = Wait {
-                supervisor: Arc::clone(self),
-                caller,
-                call: None,
-                is_trying: false,
-                was_busy: None,
-                first: None,
-            };
-            let first = wait.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
-            wait.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
-            Ok(Call::running(wait))
+            if let Member::Stored(supervisor) = &self {
+                supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
+            }
+            let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
+            let mut consume = Consume { member: self, wait, first: None };
+            let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
+            consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
+            Ok(Call::running(consume))
         })
     }
+}
 
-    /// Starts one check or peek for a call over several limiters that waits, and has `left_ms` of its timeout left.
-    pub fn try_once(
-        self: &Arc<Self>,
-        operation: Operation<KeyRef<'_>>,
-        left_ms: i64,
-    ) -> Call<Result<Reply, CallError>> {
-        self.call(operation, None, Mode::Waiting { left_ms }, Ok)
+impl Consume {
+    fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
+        match self.wait.advance(&self.member, None, waker)? {
+            WaitEnd::Done(result) => Ok(result),
+            WaitEnd::YieldsTo(_) => unreachable!("there is no other part"),
+        }
+    }
+}
+
+impl Work<WaitResult> for Consume {
+    fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
+        let answer = match self.first.take() {
+            Some(first) => first.answer()?,
+            None => self.advance(waker)?,
+        };
+        Ok(answer.inspect(|decision| self.wait.count(&self.member, decision)))
     }
 
-    /// Runs one try or peek for [`Waiting`], in a synchronous store.
+    fn counted(&mut self, count: Result<u64, String>) {
+        self.wait.counted(count);
+    }
+}
+
+impl Drop for Consume {
+    fn drop(&mut self) {
+        if let Some(Step::Done(Ok(decision))) = self.first
+            && decision.is_allowed()
+        {
+            drop(self.member.roll_back(self.wait.caller.key.as_key(), decision, None, i64::MAX));
+        }
+        self.wait.leave(&self.member);
+    }
+}
+
+impl Supervisor {
+    /// Runs one try or peek for [`Waiting`](crate::queue::Waiting), in a synchronous store.
     #[cfg(feature = "std")]
-    pub fn attempt(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, now_ms: u64, left_ms: Option<u64>) -> Decision {
+    pub fn attempt(
+        self: &alloc::sync::Arc<Self>,
+        operation: Operation<KeyRef<'_>>,
+        now_ms: u64,
+        left_ms: Option<u64>,
+    ) -> Decision {
         self.request_directly(operation, Some(now_ms), Mode::of_try(left_ms)).reply.decision()
+    }
+
+    /// Counts the last [`attempt`](Supervisor::attempt) of a call.
+    pub fn count_attempt(&self, decision: &Decision) {
+        self.count(decision, decision.degraded.then(|| !self.limit.health.is_troubled()));
     }
 
     /// Peeks without a request, or each caller of a long queue would load the store.
@@ -76,133 +231,5 @@ impl Supervisor {
             (decision.degraded, decision.decided_by) = (true, DecidedBy::Nobody);
         }
         Outcome { reply: Reply::Decision(decision), failure }
-    }
-
-    /// Counts the last [`attempt`](Supervisor::attempt) of a call.
-    pub fn count_attempt(&self, decision: &Decision) {
-        self.count(decision, decision.degraded.then(|| !self.limit.health.is_troubled()));
-    }
-}
-
-impl Wait {
-    fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
-        let (supervisor, cost) = (&self.supervisor, self.caller.cost);
-        let (limit, max_waiters) = (&supervisor.limit, supervisor.settings.max_waiters);
-        let rules = supervisor.rules();
-        // A cost above the limit is rejected without a request.
-        let is_remote = supervisor.is_remote() && cost <= rules.max_cost;
-        let terms = (rules.limits, supervisor.settings.on_failure == OnFailure::Deny);
-        loop {
-            let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
-            self.call = None;
-            let decided = outcome.map(|outcome| {
-                self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
-                if is_remote && self.is_trying {
-                    *limit.last_try.lock() = outcome.failure;
-                }
-                outcome.reply.decision()
-            });
-            let (now_ms, is_closed) = (supervisor.time_ms(), supervisor.is_closed());
-            let line = Line { queue: &limit.queue, max_waiters, is_closed, is_remote, terms };
-            let take = match self.caller.next(&line, decided, now_ms, waker) {
-                Next::Try => true,
-                Next::Peek => false,
-                // `close` may have come too early to find the waker.
-                Next::Sleep(_) if supervisor.is_closed() => continue,
-                Next::Sleep(wait_ms) => return Err(Step::Sleep(wait_ms)),
-                Next::Done(answer) => {
-                    self.leave();
-                    return Ok(answer.map_err(CallError::from));
-                }
-            };
-            let key = self.caller.key.as_key();
-            self.is_trying = take;
-            self.call = Some(if take || !is_remote {
-                supervisor.request(
-                    Operation::Decide { key, cost, take },
-                    None,
-                    Mode::of_try(self.caller.left_ms(now_ms)),
-                )
-            } else {
-                Call::done(supervisor.peek_cached(key, cost, now_ms))
-            });
-        }
-    }
-
-    fn leave(&mut self) {
-        if let Some(grant) = self.caller.take_kept_grant() {
-            self.supervisor.discard(self.caller.key.as_key(), grant, None);
-        }
-        self.caller.leave();
-    }
-}
-
-impl Work<WaitResult> for Wait {
-    fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
-        let answer = match self.first.take() {
-            Some(first) => first.answer()?,
-            None => self.advance(waker)?,
-        };
-        if let Ok(decision) = &answer {
-            // A grant can come from the try of another caller.
-            let is_local = decision.decided_by == DecidedBy::Local;
-            self.supervisor.count(decision, self.was_busy.or(is_local.then_some(false)).filter(|_| decision.degraded));
-        }
-        Ok(answer)
-    }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        if let Some(call) = &mut self.call {
-            call.counted(count);
-        }
-    }
-}
-
-impl Drop for Wait {
-    fn drop(&mut self) {
-        if let Some(Step::Done(Ok(decision))) = self.first {
-            self.supervisor.discard(self.caller.key.as_key(), decision, None);
-        }
-        self.leave();
-    }
-}
-
-/// Starts waiting for permits of a limiter in memory, which needs no supervisor.
-pub fn wait_in_memory(
-    limiter: &Arc<Limiter>,
-    key: KeyRef<'_>,
-    cost: u64,
-    timeout: Option<Duration>,
-) -> Call<WaitResult> {
-    Call::or_error(|| {
-        let mut waiting = Waiting::new(key, cost, timeout)?;
-        waiting.poll(&**limiter, Waker::noop())?;
-        Ok(Call::running(MemoryWait { limiter: Arc::clone(limiter), waiting: Some(waiting) }))
-    })
-}
-
-struct MemoryWait {
-    limiter: Arc<Limiter>,
-    /// `None` once the caller has received its result.
-    waiting: Option<Waiting>,
-}
-
-impl Work<WaitResult> for MemoryWait {
-    fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
-        let answer = match self.waiting.as_mut().ok_or(Step::Sleep(None))?.poll(&*self.limiter, waker) {
-            Ok(queue::Step::Sleep { wait_ms }) => return Err(Step::Sleep(wait_ms)),
-            Ok(queue::Step::Done(decision)) => Ok(decision),
-            Err(error) => Err(error.into()),
-        };
-        self.waiting = None;
-        Ok(answer)
-    }
-}
-
-impl Drop for MemoryWait {
-    fn drop(&mut self) {
-        if let Some(waiting) = self.waiting.take() {
-            waiting.refund(&*self.limiter);
-        }
     }
 }

@@ -1,7 +1,7 @@
 //! All-or-nothing checks across several in-memory limiters.
 
 use super::Limiter;
-use crate::driver::{All, CallError, Decisions};
+use crate::driver::{All, CallError, Decisions, Member};
 use crate::error::Error;
 use crate::key::KeyRef;
 #[cfg(feature = "std")]
@@ -41,7 +41,9 @@ pub fn check_all_at(parts: &[(&Limiter, KeyRef<'_>, u64)], now_ms: u64) -> Resul
 }
 
 fn check(parts: &[(&Limiter, KeyRef<'_>, u64)], at_ms: Option<u64>) -> Result<Decisions, Error> {
-    match All::check(parts.iter().copied(), at_ms).map(|mut all| all.advance(Waker::noop())) {
+    match All::check(parts.iter().map(|&(limiter, key, cost)| (Member::Memory(limiter), key, cost)), at_ms)
+        .map(|mut all| all.advance(Waker::noop()))
+    {
         Ok(Ok(Ok(decisions))) => Ok(decisions),
         Err(CallError::Argument(error)) => Err(error),
         _ => unreachable!("memory has every operation, and answers at once"),
@@ -50,8 +52,8 @@ fn check(parts: &[(&Limiter, KeyRef<'_>, u64)], at_ms: Option<u64>) -> Result<De
 
 /// Blocks the thread until every part can be allowed at once, for at most `timeout`. `None` waits indefinitely.
 ///
-/// No permits are held while waiting, and these calls are not served in FIFO order. For async code, use `consume_all`
-/// from `ratelimit-any`.
+/// No permits are held while waiting. Later calls that wait for the same parts cannot starve this one. For async code,
+/// use `consume_all` from `ratelimit-any`.
 ///
 /// # Errors
 /// If an argument is invalid as for [`check_all`], or the wait fails as for [`Limiter::consume_blocking`].
@@ -60,7 +62,10 @@ pub fn consume_all_blocking(
     parts: &[(&Limiter, KeyRef<'_>, u64)],
     timeout: Option<Duration>,
 ) -> Result<Decisions, WaitError> {
-    let owned = parts.iter().map(|&(limiter, key, cost)| (crate::driver::InMemory::to_arc(&limiter), key, cost));
+    let owned = parts.iter().map(|&(limiter, key, cost)| {
+        let same = limiter.with_policies(limiter.policies()).unwrap_or_else(|_| unreachable!("its own policies fit"));
+        (Member::Memory(same.into()), key, cost)
+    });
     All::start_consume(owned, timeout).wait().map_err(|error| match error {
         CallError::Argument(error) => WaitError::Argument(error),
         CallError::Wait(error) => error,

@@ -1,13 +1,19 @@
 //! The state machine of one waiting caller, for every kind of limiter. It says when to try, but never tries itself.
 
 use super::error::WaitError;
+use super::joint::Joint;
 use super::line::{Place, Queue, Turn};
+use super::provisional::Watch;
 use super::remote::Terms;
 use super::waiting::{retry_at, timed_out};
 use crate::decision::{Decision, Kind};
 use crate::driver::OwnedKey;
+use crate::key::AsKey;
 use alloc::sync::Arc;
 use core::task::Waker;
+
+/// How soon a caller tries again if provisional permits may have caused a denial that would end its wait.
+const DOUBT_MS: u64 = 50;
 
 /// A caller that waits for permits.
 pub(crate) struct Caller {
@@ -55,11 +61,39 @@ pub(crate) struct Line<'a> {
     /// Whether a try takes a round trip. Then several callers of a key can try at the same time.
     pub(crate) is_remote: bool,
     pub(crate) terms: Terms,
+    /// Set if the caller waits for other keys too.
+    pub(crate) joint: Option<&'a Joint>,
+    /// The watch over the try whose decision is passed on.
+    pub(crate) watch: Option<&'a Watch>,
+}
+
+impl<'a> Line<'a> {
+    /// Returns the line of a limiter in memory.
+    #[inline(always)]
+    pub(crate) fn new(queue: &'a Arc<Queue>) -> Line<'a> {
+        let (max_waiters, terms) = (queue.max_waiters, Terms::default());
+        Line { queue, max_waiters, is_closed: false, is_remote: false, terms, joint: None, watch: None }
+    }
+
+    /// Returns whether a caller can have its place before it is known to wait, and so before it counts for `max_waiters`.
+    #[inline(always)]
+    fn joins_early(&self) -> bool {
+        self.is_remote || self.joint.is_some()
+    }
 }
 
 impl Caller {
+    /// Creates a caller whose timeout starts with its first step.
     pub(crate) fn new(key: OwnedKey, cost: u32, timeout_ms: u64) -> Caller {
-        Caller { key, cost, timeout_ms, deadline_ms: 0, place: None, stage: Stage::New }
+        Caller { key, cost, timeout_ms, deadline_ms: u64::MAX, place: None, stage: Stage::New }
+    }
+
+    pub(crate) fn until(key: OwnedKey, cost: u32, deadline_ms: u64) -> Caller {
+        Caller { deadline_ms, ..Caller::new(key, cost, u64::MAX) }
+    }
+
+    pub(crate) fn can_time_out(&self) -> bool {
+        self.timeout_ms > 0 && self.deadline_ms != u64::MAX
     }
 
     /// Returns how much of the timeout is left, or `None` for a timeout of 0: then the call is a plain check.
@@ -73,6 +107,7 @@ impl Caller {
     pub(crate) fn next(&mut self, line: &Line<'_>, decided: Option<Decision>, now_ms: u64, waker: &Waker) -> Next {
         let ended = match (self.stage, decided) {
             (Stage::New, _) => self.begin(line, now_ms),
+            (Stage::Joins { .. }, None) => Some(Next::Peek),
             (_, None) => None,
             (Stage::Checks, Some(decision)) => Some(Next::Done(Ok(decision))),
             (Stage::Joins { is_alone }, Some(decision)) => self.join(line, decision, is_alone, now_ms).map(Next::Done),
@@ -85,9 +120,14 @@ impl Caller {
         }
     }
 
-    /// Leaves the queue.
-    pub(crate) fn leave(&mut self) {
-        self.place = None;
+    /// Joins the queue as a caller that the key has just denied. It tries again at `try_at_ms`, or when it is woken.
+    pub(crate) fn claim(&mut self, line: &Line<'_>, try_at_ms: u64) {
+        self.join_early(line).claim(try_at_ms);
+    }
+
+    /// Returns the caller's place. Dropping it leaves the queue.
+    pub(crate) fn take_place(&mut self) -> Option<Place> {
+        self.place.take()
     }
 
     /// Removes a grant that was kept for this caller until those in front have theirs.
@@ -97,7 +137,7 @@ impl Caller {
 
     #[inline(always)]
     fn begin(&mut self, line: &Line<'_>, now_ms: u64) -> Option<Next> {
-        self.deadline_ms = now_ms.saturating_add(self.timeout_ms);
+        self.deadline_ms = self.deadline_ms.min(now_ms.saturating_add(self.timeout_ms));
         if self.timeout_ms == 0 {
             self.stage = Stage::Checks;
             return Some(Next::Try);
@@ -107,28 +147,41 @@ impl Caller {
         }
         if line.is_remote {
             // The place comes before the first try, or a later caller could pass this one meanwhile.
-            let (place, may_try) = line.queue.join_remote(&self.key, self.cost, line.terms, self.deadline_ms);
-            self.place = Some(place);
-            self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
-            return (!may_try).then_some(Next::Peek);
+            self.join_early(line);
+            return matches!(self.stage, Stage::Joins { .. }).then_some(Next::Peek);
         }
         let is_alone = !line.queue.has_waiters(&self.key);
         self.stage = Stage::Joins { is_alone };
         Some(if is_alone { Next::Try } else { Next::Peek })
     }
 
+    fn join_early(&mut self, line: &Line<'_>) -> &Place {
+        let (place, may_try) = line.queue.join_early(&self.key, self.cost, line.terms, self.deadline_ms, line.joint);
+        self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
+        self.place.insert(place)
+    }
+
+    /// Returns when to try again after a denial. That is before the deadline as long as the denial is in doubt.
+    #[inline(always)]
+    fn retry_at(&self, line: &Line<'_>, decision: &Decision, now_ms: u64) -> Option<u64> {
+        let retry_at_ms = retry_at(decision, now_ms)?;
+        let ends_early = (now_ms + 1..retry_at_ms).contains(&self.deadline_ms) && !decision.blocked;
+        let is_in_doubt = ends_early && line.queue.is_in_doubt(self.key.as_key(), line.watch);
+        Some(if is_in_doubt { self.deadline_ms.min(now_ms + DOUBT_MS) } else { retry_at_ms })
+    }
+
     /// Starts waiting, unless the result is known at once.
     #[inline(always)]
     fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
-        match retry_at(&decision, now_ms) {
+        match self.retry_at(line, &decision, now_ms) {
             Some(retry_at_ms) if retry_at_ms > self.deadline_ms => return Some(Ok(timed_out(decision))),
             None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
             _ => self.stage = Stage::Waits,
         }
         let joined = match &self.place {
-            Some(place) if line.is_remote => place.count_as_waiter(line.max_waiters),
+            Some(place) if line.joins_early() => place.count_as_waiter(line.max_waiters),
             _ => {
-                let place = line.queue.join_up_to(&self.key, self.deadline_ms, line.max_waiters);
+                let place = line.queue.join_up_to(&self.key, self.deadline_ms, line.max_waiters, line.joint);
                 place.map(|place| self.place = Some(place))
             }
         };
@@ -139,7 +192,7 @@ impl Caller {
     #[inline(always)]
     fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<WaitResult> {
         let place = self.place.as_ref()?;
-        let Some(retry_at_ms) = retry_at(&decision, now_ms) else {
+        let Some(retry_at_ms) = self.retry_at(line, &decision, now_ms) else {
             if line.is_remote && decision.is_allowed() {
                 place.keep_grant(decision);
                 return None;
@@ -153,7 +206,7 @@ impl Caller {
         if !is_in_time || (line.is_remote && now_ms > self.deadline_ms) {
             return Some(Ok(timed_out(decision)));
         }
-        if line.is_remote { place.count_as_waiter(line.max_waiters).err().map(Err) } else { None }
+        if line.joins_early() { place.count_as_waiter(line.max_waiters).err().map(Err) } else { None }
     }
 
     #[inline(always)]

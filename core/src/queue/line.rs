@@ -1,6 +1,7 @@
 //! Who tries next, and when.
 
 use super::error::WaitError;
+use super::joint::Joint;
 use super::state::{At, State, Wakers};
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef, StoredKey};
@@ -24,6 +25,12 @@ pub struct Queue {
     state: Lock<State>,
     /// The process whose callers wait.
     process: AtomicU64,
+}
+
+/// One key of one queue.
+pub(super) struct QueueKey {
+    pub(super) queue: Arc<Queue>,
+    pub(super) hash: u64,
 }
 
 /// What a waiter has to do.
@@ -63,7 +70,7 @@ impl Queue {
     /// # Errors
     /// If the queue is closed, or as many callers wait as it allows.
     pub fn join(self: &Arc<Queue>, key: impl AsKey, deadline_ms: u64) -> Result<Place, WaitError> {
-        self.join_up_to(key, deadline_ms, self.max_waiters)
+        self.join_up_to(key, deadline_ms, self.max_waiters, None)
     }
 
     pub(super) fn join_up_to(
@@ -71,16 +78,18 @@ impl Queue {
         key: impl AsKey,
         deadline_ms: u64,
         max_waiters: u32,
+        joint: Option<&Joint>,
     ) -> Result<Place, WaitError> {
         let key = self.hash(key.as_key());
-        self.update(|state| {
+        let (at, unparked) = self.update(|state| {
             if state.is_closed {
                 return Err(WaitError::Closed);
             }
             state.require_room(max_waiters)?;
-            let at = state.push(key, deadline_ms);
-            Ok(Place { queue: Arc::clone(self), at, deadline_ms })
-        })
+            Ok(state.push(key, deadline_ms, joint))
+        })?;
+        wake(unparked);
+        Ok(Place { queue: Arc::clone(self), at, deadline_ms })
     }
 
     /// Lets the first waiter of a key try again, because permits may have come back. The same for the first waiter
@@ -157,9 +166,14 @@ impl Queue {
                 // Their wakers belong to threads that do not exist here, so no code of theirs runs.
                 mem::forget(mem::take(&mut state.waiters));
                 state.saturated.clear();
+                state.provisional.iter_mut().for_each(|provisional| provisional.forget());
                 (state.passing, state.grants) = (0, 0);
             }
         });
+    }
+
+    pub(super) fn key(self: &Arc<Queue>, key: KeyRef<'_>) -> QueueKey {
+        QueueKey { queue: Arc::clone(self), hash: self.hash(key) }
     }
 
     pub(super) fn hash(&self, key: KeyRef<'_>) -> u64 {

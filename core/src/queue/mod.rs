@@ -7,7 +7,9 @@
 mod caller;
 mod consume;
 pub(crate) mod error;
+mod joint;
 mod line;
+mod provisional;
 mod remote;
 #[cfg(not(feature = "std"))]
 mod sorted;
@@ -15,5 +17,7 @@ mod state;
 mod waiting;
 
 pub(crate) use caller::{Caller, Line, Next};
+pub(crate) use joint::Joint;
 pub use line::{Place, Queue, Turn};
+pub(crate) use provisional::{Hold, Watch};
 pub use waiting::{Permits, Step, Waiting, retry_at, timed_out, timeout_ms};

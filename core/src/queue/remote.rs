@@ -2,11 +2,13 @@
 //!
 //! One try after the other would pass only a few calls a second. So waiters of equal cost and limits try together
 //! until their key is denied. After a denial one tries alone, and its grant shows how many can follow. A grant is kept in
-//! the queue until its waiter is the first one, or the first one takes it after a denial.
+//! the queue until its waiter is the first one, or the first one takes it after a denial. A call over several limiters
+//! must not hold permits while it sleeps, so it stays out of that: it gets its own grant at once, and no other.
 
 use super::error::WaitError;
+use super::joint::Joint;
 use super::line::{Place, Queue, Turn, wake};
-use super::state::{At, NEVER, State};
+use super::state::{At, NEVER, State, Waiter};
 use crate::decision::Decision;
 use crate::key::AsKey;
 use crate::quota::Limits;
@@ -31,6 +33,8 @@ pub(super) struct Remote {
     /// Whether it has not had to wait for permits so far. Then it does not count for `max_waiters`.
     pub(super) is_passing: bool,
     grant: Option<Box<Decision>>,
+    /// Whether it can receive the grant of another waiter, and pass on its own.
+    shares_grants: bool,
 }
 
 impl Remote {
@@ -40,25 +44,28 @@ impl Remote {
 }
 
 impl Queue {
-    /// Adds a caller; returns whether it may try at once.
-    pub(super) fn join_remote(
+    /// Adds a caller before its first try; returns whether it may try at once.
+    pub(super) fn join_early(
         self: &Arc<Queue>,
         key: impl AsKey,
         cost: u32,
         terms: Terms,
         deadline_ms: u64,
+        joint: Option<&Joint>,
     ) -> (Place, bool) {
         let key = self.hash(key.as_key());
-        self.update(|state| {
-            let at = state.push(key, deadline_ms);
+        let (at, may_try, unparked) = self.update(|state| {
+            let (at, unparked) = state.push(key, deadline_ms, joint);
             let is_first = state.first(key) == Some(at);
             if let Some(remote) = state.remote(at) {
                 (remote.cost, remote.terms, remote.is_passing) = (cost, terms, true);
-                remote.followers = if is_first { u32::MAX } else { 0 };
+                (remote.followers, remote.shares_grants) = (if is_first { u32::MAX } else { 0 }, joint.is_none());
                 state.passing += 1;
             }
-            (Place { queue: Arc::clone(self), at, deadline_ms }, is_first || state.predecessor(at).is_some())
-        })
+            (at, is_first || state.predecessor(at).is_some(), unparked)
+        });
+        wake(unparked);
+        (Place { queue: Arc::clone(self), at, deadline_ms }, may_try)
     }
 }
 
@@ -84,13 +91,12 @@ impl Place {
 
     /// Notes that the caller's try was granted.
     pub(super) fn keep_grant(&self, grant: Decision) {
-        let first = self.queue.update(|state| {
+        let receiver = self.queue.update(|state| {
             state.remote(self.at)?.grant = Some(Box::new(grant));
             state.grants += 1;
-            let first = state.waiters.get_mut(&state.first(self.at.0)?)?;
-            if first.remote.has_tried { None } else { first.waker.take() }
+            state.wake_receiver(self.at)
         });
-        wake([first, None]);
+        wake([receiver, None]);
     }
 
     /// Records that the caller's try was denied. Returns whether it is the first waiter of its key.
@@ -101,8 +107,14 @@ impl Place {
         })
     }
 
+    /// Removes the grant of a caller that is about to leave. The next one may receive the others.
     pub(super) fn take_kept_grant(&self) -> Option<Decision> {
-        self.queue.update(|state| state.take_grant(self.at))
+        let (grant, receiver) = self.queue.update(|state| {
+            state.remote(self.at)?.shares_grants = false;
+            Some((state.take_grant(self.at), state.wake_receiver(self.at)))
+        })?;
+        wake([receiver, None]);
+        grant
     }
 
     /// Notes that the caller has to wait for permits.
@@ -133,7 +145,8 @@ impl State {
     fn predecessor(&self, at: At) -> Option<At> {
         let (before, predecessor) = self.waiters.range(..at).next_back().filter(|(before, _)| before.0 == at.0)?;
         let (predecessor, own) = (&predecessor.remote, &self.waiters.get(&at)?.remote);
-        let is_denied = !self.waiters.get(&self.first(at.0)?)?.remote.has_tried;
+        let (_, first) = self.of_key(at.0).next()?;
+        let is_denied = first.was_denied || !first.remote.has_tried;
         let follows = predecessor.has_tried && predecessor.followers > 0 && predecessor.has_same_terms(own);
         (follows && !own.has_tried && !is_denied).then_some(*before)
     }
@@ -150,7 +163,7 @@ impl State {
         self.waiters.get_mut(&next)?.waker.take()
     }
 
-    fn end_try(&mut self, at: At) {
+    pub(super) fn end_try(&mut self, at: At) {
         if let Some(remote) = self.remote(at) {
             (remote.has_tried, remote.followers) = (false, 0);
         }
@@ -162,25 +175,39 @@ impl State {
         Some(*grant)
     }
 
-    /// Returns the oldest grant of a key to its first waiter. Another waiter gets its own when its timeout ends.
+    /// Returns the waiters of a key that share their grants. The first of them is the receiver.
+    fn sharing(&self, key: u64) -> impl Iterator<Item = (&At, &Waiter)> {
+        self.of_key(key).filter(|(_, waiter)| waiter.remote.shares_grants)
+    }
+
+    /// Returns the waker of the receiver of the caller's key, unless the reply to its own try will wake it.
+    fn wake_receiver(&mut self, caller: At) -> Option<Waker> {
+        if self.grants == 0 {
+            return None;
+        }
+        let receiver = *self.sharing(caller.0).next().filter(|(at, _)| **at != caller)?.0;
+        let Waiter { remote, waker, .. } = self.waiters.get_mut(&receiver)?;
+        waker.take_if(|_| !remote.has_tried || remote.grant.is_some())
+    }
+
+    /// Returns the oldest grant of a key to its receiver. Another waiter gets its own when its timeout ends.
     fn receive(&mut self, at: At, is_at_timeout: bool) -> Option<Decision> {
         if self.grants == 0 {
             return None;
         }
-        if self.first(at.0) != Some(at) {
-            return if is_at_timeout { self.take_grant(at) } else { None };
-        }
-        let owner = {
-            let own = &self.waiters.get(&at)?.remote;
-            let mut equal =
-                self.waiters.range(at..).take_while(|(other, it)| other.0 == at.0 && it.remote.has_same_terms(own));
-            *equal.find(|(_, waiter)| waiter.remote.grant.is_some())?.0
+        let own = &self.waiters.get(&at)?.remote;
+        let owner = if own.shares_grants && self.sharing(at.0).next().is_some_and(|(first, _)| *first == at) {
+            let mut equal = self.sharing(at.0).take_while(|(_, other)| other.remote.has_same_terms(own));
+            *equal.find(|(_, other)| other.remote.grant.is_some())?.0
+        } else {
+            (!own.shares_grants || is_at_timeout).then_some(at)?
         };
         let grant = self.take_grant(owner)?;
         if owner != at {
             self.end_try(owner);
         }
-        if let Some(next) = self.behind(at).and_then(|next| self.remote(next)).filter(|next| !next.has_tried) {
+        let next = self.behind(at).filter(|_| self.first(at.0) == Some(at));
+        if let Some(next) = next.and_then(|next| self.remote(next)).filter(|next| !next.has_tried) {
             next.followers = (grant.remaining / next.cost.max(1)).saturating_sub(1);
         }
         Some(grant)

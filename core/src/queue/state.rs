@@ -1,11 +1,16 @@
 //! The waiters of a queue, and who of them may try.
 
 use super::error::WaitError;
+use super::joint::Joint;
 use super::line::Turn;
+use super::provisional::Provisional;
 use super::remote::Remote;
 #[cfg(not(feature = "std"))]
 use super::sorted::Waiters;
+use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::sync::atomic::{AtomicU64, Ordering};
 use core::task::Waker;
 
 #[cfg(feature = "std")]
@@ -23,20 +28,26 @@ pub(super) const NEVER: u64 = u64::MAX;
 /// executor polls waiters whose time comes at once.
 const GRACE_MS: u64 = 10;
 
-/// A waiter's key as its hash, and its number in the order of joining. Two keys with the same hash would wait for each
+/// A waiter's key as its hash, and its [number](next_number). Two keys with the same hash would wait for each
 /// other, and nothing else. The seed is random, so nobody can choose such keys.
 pub(super) type At = (u64, u64);
 
 /// Up to two wakers, to be called without the lock.
 pub(super) type Wakers = [Option<Waker>; 2];
 
+/// Returns the number of a new call. All queues share the counter, so a call that moves between them keeps its age.
+pub(super) fn next_number() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
 #[derive(Default)]
 pub(super) struct State {
     pub(super) waiters: Waiters,
     /// The first waiters that found the table full, in the order of joining.
     pub(super) saturated: Saturated,
-    /// The number of the next waiter.
-    next: u64,
+    /// Is created at its first use.
+    pub(super) provisional: Option<Box<Provisional>>,
     /// How many waiters of a remote limiter do not count for `max_waiters`, and how many have a grant.
     pub(super) passing: usize,
     pub(super) grants: usize,
@@ -45,12 +56,18 @@ pub(super) struct State {
     late_ms: Option<u64>,
 }
 
+#[derive(Default)]
 pub(super) struct Waiter {
-    /// When the waiter tries. [`NEVER`] for one that is not the first of its key, and during a try.
+    /// When the waiter tries, if it is the first of its key. [`NEVER`] until then, and during a try.
     pub(super) try_at_ms: u64,
     pub(super) deadline_ms: u64,
     pub(super) waker: Option<Waker>,
     pub(super) remote: Remote,
+    /// Whether the key has denied it since it last moved up. Then the first waiter claims the key.
+    pub(super) was_denied: bool,
+    /// For a call over several limiters: the ids of its keys, and whether it only keeps this place and waits elsewhere.
+    pub(super) needs: Option<Arc<[u64]>>,
+    pub(super) is_parked: bool,
 }
 
 impl Waiter {
@@ -61,8 +78,13 @@ impl Waiter {
 }
 
 impl State {
+    /// Returns the waiters of a key, oldest first.
+    pub(super) fn of_key(&self, key: u64) -> impl Iterator<Item = (&At, &Waiter)> {
+        self.waiters.range((key, 0)..).take_while(move |(at, _)| at.0 == key)
+    }
+
     pub(super) fn first(&self, key: u64) -> Option<At> {
-        self.waiters.range((key, 0)..).next().map(|(at, _)| *at).filter(|at| at.0 == key)
+        self.of_key(key).next().map(|(at, _)| *at)
     }
 
     pub(super) fn require_room(&self, max_waiters: u32) -> Result<(), WaitError> {
@@ -70,12 +92,13 @@ impl State {
         if is_full { Err(WaitError::TooManyWaiters { max_waiters }) } else { Ok(()) }
     }
 
-    /// Adds a waiter behind the others of its key.
-    pub(super) fn push(&mut self, key: u64, deadline_ms: u64) -> At {
-        let at = (key, self.next);
-        self.next += 1;
-        self.insert(at, deadline_ms);
-        at
+    /// Adds a waiter behind the older ones of its key. A parked one leaves, because it might hold up the newcomer.
+    pub(super) fn push(&mut self, key: u64, deadline_ms: u64, joint: Option<&Joint>) -> (At, Wakers) {
+        let parked = self.of_key(key).next().filter(|(_, first)| first.is_parked).map(|(at, _)| *at);
+        let unparked = parked.map(|parked| self.remove(parked).1).unwrap_or_default();
+        let at = (key, joint.map_or_else(next_number, |joint| joint.number));
+        self.insert(at, deadline_ms, joint.map(|joint| Arc::clone(&joint.needs)));
+        (at, unparked)
     }
 
     /// Returns what a waiter has to do, and the waker that it had before.
@@ -85,7 +108,7 @@ impl State {
         }
         if !self.waiters.contains_key(&at) {
             // The process has forked since.
-            self.insert(at, deadline_ms);
+            self.insert(at, deadline_ms, None);
         }
         let is_first = self.first(at.0) == Some(at);
         let stays_until_ms = if is_first { None } else { Some(self.stays_until_ms(at, now_ms)) };
@@ -102,10 +125,10 @@ impl State {
         (Turn::Sleep { until_ms: Some(until_ms).filter(|time| *time != NEVER) }, last)
     }
 
-    fn insert(&mut self, at: At, deadline_ms: u64) {
+    fn insert(&mut self, at: At, deadline_ms: u64, needs: Option<Arc<[u64]>>) {
         let is_first = self.first(at.0).is_none_or(|first| first.1 > at.1);
         let try_at_ms = if is_first { 0 } else { NEVER };
-        self.waiters.insert(at, Waiter { try_at_ms, deadline_ms, waker: None, remote: Remote::default() });
+        self.waiters.insert(at, Waiter { try_at_ms, deadline_ms, needs, ..Waiter::default() });
     }
 
     /// Removes a waiter. The next one of its key moves up. If it waited for room, the next one that does so may try.
@@ -113,7 +136,11 @@ impl State {
         let was_first = self.first(at.0) == Some(at);
         let waiter = self.waiters.remove(&at);
         self.passing -= usize::from(waiter.as_ref().is_some_and(|waiter| waiter.remote.is_passing));
-        let next = if was_first { self.wake_first(at.0) } else { None };
+        let next =
+            self.first(at.0).filter(|_| was_first).and_then(|next| self.waiters.get_mut(&next)).and_then(|next| {
+                (next.try_at_ms, next.was_denied) = (0, false);
+                next.waker.take()
+            });
         (waiter, [next, self.leave_saturated(at)])
     }
 
@@ -131,7 +158,7 @@ impl State {
         self.wake_first(key)
     }
 
-    fn leave_saturated(&mut self, at: At) -> Option<Waker> {
+    pub(super) fn leave_saturated(&mut self, at: At) -> Option<Waker> {
         let index = self.find_saturated(at).ok()?;
         self.saturated.remove(index);
         if self.saturated.is_empty() {
@@ -142,13 +169,13 @@ impl State {
 
     /// Returns the index of a waiter in `saturated`, or where it would be.
     fn find_saturated(&self, at: At) -> Result<usize, usize> {
-        self.saturated.binary_search_by_key(&at.1, |(_, number)| *number)
+        self.saturated.binary_search_by_key(&(at.1, at.0), |&(key, number)| (number, key))
     }
 
     /// Returns until when a waiter that is not the first one stays at `now_ms`.
     fn stays_until_ms(&mut self, at: At, now_ms: u64) -> u64 {
         let deadline_ms = self.waiters.get(&at).map_or(0, |waiter| waiter.deadline_ms);
-        let first = self.first(at.0).and_then(|first| self.waiters.get(&first));
+        let first = self.first(at.0).and_then(|first| self.waiters.get(&first)).filter(|first| !first.is_parked);
         let is_moving = first.is_some_and(|first| first.due_ms() <= now_ms || first.try_at_ms == NEVER);
         if deadline_ms > now_ms || !is_moving {
             return deadline_ms;
@@ -170,6 +197,7 @@ impl State {
         let Some(waiter) = self.waiters.get_mut(&at) else { return (false, wakers) };
         // Room that came since the try woke nobody if the waiter was not in the list yet. So it tries once more.
         waiter.try_at_ms = if is_new { 0 } else { waiter.try_at_ms.min(try_at_ms) };
+        waiter.was_denied = true;
         let is_in_time = waiter.try_at_ms <= waiter.deadline_ms;
         if let Some(late_ms) = self.late_ms.take() {
             wakers.extend(self.wake_until(late_ms));

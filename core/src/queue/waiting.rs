@@ -3,7 +3,6 @@
 use super::caller::{Caller, Line, Next};
 use super::error::WaitError;
 use super::line::Queue;
-use super::remote::Terms;
 use crate::decision::{Decision, Kind};
 use crate::driver::OwnedKey;
 use crate::error::Error;
@@ -109,9 +108,7 @@ impl Waiting {
         if let Some(answer) = &self.answer {
             return answer.clone().map(Step::Done);
         }
-        let (queue, caller, mut decided) = (limiter.queue(), &mut self.caller, None);
-        let line =
-            Line { queue, max_waiters: queue.max_waiters, is_closed: false, is_remote: false, terms: Terms::default() };
+        let (line, caller, mut decided) = (Line::new(limiter.queue()), &mut self.caller, None);
         let answer = loop {
             let take = match caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
@@ -125,7 +122,7 @@ impl Waiting {
         if let Ok(decision) = &answer {
             limiter.count(decision);
         }
-        caller.leave();
+        caller.take_place();
         self.answer.insert(answer).clone().map(Step::Done)
     }
 

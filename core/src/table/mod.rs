@@ -64,7 +64,7 @@ pub(crate) struct Table<A: Algorithm> {
     /// Largest cost that can be allowed.
     max_cost: u32,
     needs_precise_time: bool,
-    lockout_ms: Option<u64>,
+    pub(crate) lockout_ms: Option<u64>,
     contents: Arc<Contents<A>>,
 }
 

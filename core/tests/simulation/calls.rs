@@ -3,8 +3,8 @@
 use crate::history::CallResult;
 use crate::network::key_name;
 use crate::scenario::{Action, Part, Verb};
-use ratelimit_core::driver::{All, Call, CallError, Capabilities, Member, Operation, Reply, Supervisor};
-use ratelimit_core::{AsKey, Decision, Decisions, KeyRef, Policy};
+use ratelimit_core::driver::{All, Call, CallError, Member, Operation, Reply, Supervisor};
+use ratelimit_core::{AsKey, Decision, Decisions};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<D
     let (handle, timeout, decision) =
         (&handles[handle], action.ms.map(Duration::from_millis), held.unwrap_or_default());
     let parts = action.parts.iter().zip(&names);
-    let parts = parts.map(|(part, name)| (Handle(Arc::clone(&handles[part.handle])), name.as_key(), part.cost.into()));
+    let parts =
+        parts.map(|(part, name)| (Member::Stored(Arc::clone(&handles[part.handle])), name.as_key(), part.cost.into()));
     let operation = match action.verb {
         Verb::Check => Operation::Decide { key, cost, take: true },
         Verb::Peek => Operation::Decide { key, cost, take: false },
@@ -33,7 +34,11 @@ pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<D
         }
         Verb::CheckAll => return All::start_check(parts, None).map(of_parts),
         Verb::ConsumeAll => return All::start_consume(parts, timeout).map(of_parts),
-        Verb::Consume => return handle.wait(key, cost.into(), timeout).map(|decision| Ok(vec![(0, decision?)])),
+        Verb::Consume => {
+            return Member::Stored(Arc::clone(handle))
+                .wait(key, cost.into(), timeout)
+                .map(|decision| Ok(vec![(0, decision?)]));
+        }
         Verb::Ready => return handle.start_ready(timeout).map(|result| result.map(|()| Vec::new())),
         Verb::Close => {
             handle.close();
@@ -51,47 +56,4 @@ fn of_parts(parts: Result<Decisions, CallError>) -> CallResult {
     let parts = parts?;
     assert_eq!(parts.is_allowed(), parts.index.is_none());
     Ok(parts.decisions.into_iter().enumerate().chain(parts.index.zip(parts.refusal)).collect())
-}
-
-/// Stands in for the `Handle` of `ratelimit-any`, which core cannot depend on.
-struct Handle(Arc<Supervisor>);
-
-impl Member for Handle {
-    fn policies(&self) -> &[Policy] {
-        self.0.policies()
-    }
-
-    fn time_ms(&self) -> u64 {
-        self.0.time_ms()
-    }
-
-    fn shares_counts_with(&self, other: &Handle) -> bool {
-        Arc::ptr_eq(self.0.queue(), other.0.queue())
-    }
-
-    fn only_counts(&self) -> bool {
-        self.0.capabilities() == Capabilities::OnlyCounts
-    }
-
-    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
-        self.0.start(operation, at_ms)
-    }
-
-    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
-        self.0.wait(key, cost, timeout)
-    }
-
-    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>> {
-        self.0.try_once(operation, left_ms)
-    }
-
-    fn roll_back(
-        &self,
-        key: KeyRef<'_>,
-        decision: Decision,
-        at_ms: Option<u64>,
-        left_ms: i64,
-    ) -> Call<Result<Reply, CallError>> {
-        self.0.roll_back(key, decision, at_ms, left_ms)
-    }
 }

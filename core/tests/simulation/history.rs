@@ -37,6 +37,7 @@ pub(crate) struct CallRecord {
     /// `None` if it was cancelled.
     pub(crate) result: Option<CallResult>,
     pub(crate) paused_ms: u64,
+    pub(crate) polls: u64,
     /// How many decisions it added to `stats`, and how many of them as busy or failed.
     pub(crate) counted: (u64, u64),
 }
@@ -115,6 +116,10 @@ impl CallRecord {
     /// Returns whether a denial starts a lockout, if the handle has that option.
     pub(crate) fn can_lock_out(&self) -> bool {
         self.is(&[Verb::Check, Verb::CheckMany, Verb::CheckAll])
+    }
+
+    pub(crate) fn has_passed(&self) -> bool {
+        matches!(&self.result, Some(Ok(decisions)) if decisions.iter().all(|(_, decision)| decision.is_allowed()))
     }
 
     pub(crate) fn is_rejected(&self) -> bool {

@@ -8,6 +8,7 @@
 
 mod backend;
 mod calls;
+mod contention;
 mod history;
 mod invariants;
 mod network;

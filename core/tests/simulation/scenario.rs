@@ -293,9 +293,12 @@ impl Scenario {
             }
         }
         let ms = match verb {
-            Verb::Consume => random.pick(&[Some(0), Some(30), Some(600), Some(5_000), Some(60_000), None]),
-            // Without a timeout, two such calls can still starve each other.
-            Verb::ConsumeAll | Verb::Ready => Some(random.pick(&[0, 30, 600, 5_000])),
+            // A small table may never have room for all parts.
+            Verb::ConsumeAll if self.store_cap < MANY_KEYS => Some(random.pick(&[0, 30, 600, 5_000])),
+            Verb::Consume | Verb::ConsumeAll => {
+                random.pick(&[Some(0), Some(30), Some(600), Some(5_000), Some(60_000), None])
+            }
+            Verb::Ready => Some(random.pick(&[0, 30, 600, 5_000])),
             Verb::Block => Some(random.pick(&[3, 450, 4_500, 150_000])),
             _ => None,
         };

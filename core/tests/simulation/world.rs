@@ -118,7 +118,8 @@ fn open_handles(scenario: &Arc<Scenario>, network: &SharedNetwork) -> (Vec<Arc<S
         (settings.on_failure, settings.deadline_ms) = (options.on_failure, options.deadline_ms);
         (settings.refusal_memory_ms, settings.lockout_ms) = (options.refusal_memory_ms, options.lockout_ms);
         (settings.max_waiters, settings.max_identities) = (options.max_waiters, scenario.fallback_cap);
-        let open = || Limit::new("api", policies, &*backend, options.max_waiters, clock.clone().into()).unwrap();
+        let name = format!("api-{limit}");
+        let open = || Limit::new(&name, policies, &*backend, options.max_waiters, clock.clone().into()).unwrap();
         let limit = Arc::clone(limits.entry((process, limit)).or_insert_with(open));
         handles.push(Arc::new(Supervisor::new(limit, backend, settings)));
     }
@@ -191,6 +192,7 @@ impl World {
             ended: NEVER,
             result: None,
             paused_ms: 0,
+            polls: 0,
             counted: (0, 0),
         });
         let call = self.act_as(id, |world| calls::start(&world.handles, &world.records[id].action, held));
@@ -230,6 +232,7 @@ impl World {
     fn poll(&mut self, id: usize) {
         let Some(mut caller) = self.callers.remove(&id) else { return };
         (caller.polls, caller.is_paused) = (caller.polls + 1, false);
+        self.records[id].polls = caller.polls;
         self.pass_on_count(&mut caller);
         let sleep_ms = match self.act_as(id, |_| caller.call.poll(&caller.waker)) {
             Step::Done(result) => {

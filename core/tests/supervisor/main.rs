@@ -8,5 +8,6 @@ mod blocks;
 mod breaker;
 mod checks;
 mod deny_cache;
+mod several;
 mod waiting;
 mod world;

@@ -1,8 +1,8 @@
 //! A handle over a store that answers when it is told to.
 
 use ratelimit_core::driver::{
-    Backend, Call, CallError, Capabilities, Failure, Health, Limit, OnFailure, Operation, OwnedKey, Reply, Sent,
-    Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
+    Backend, Call, CallError, Capabilities, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey, Reply,
+    Sent, Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
 use std::future::poll_fn;
@@ -107,7 +107,7 @@ impl World {
     }
 
     pub(crate) fn wait(&self, cost: u64, timeout_ms: u64) -> Check {
-        self.handle.wait("ada".as_key(), cost, Some(Duration::from_millis(timeout_ms)))
+        Member::Stored(Arc::clone(&self.handle)).wait("ada".as_key(), cost, Some(Duration::from_millis(timeout_ms)))
     }
 
     pub(crate) fn advance(&self, ms: u64) {

@@ -5,10 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
-use ratelimit_core::driver::{
-    Call, CallError, Capabilities, Member, Operation, Reply, apply_in_memory, wait_in_memory,
-};
-use ratelimit_core::queue::Permits;
+use ratelimit_core::driver::{Call, CallError, Capabilities, Member, Operation, Reply, apply_in_memory};
 use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
 
 /// A rate limiter backed by any store: memory, a file, Redis or a cluster.
@@ -78,7 +75,7 @@ impl Handle {
         match &self.0 {
             Kind::Memory(limiter) => {
                 let (now_ms, mut decisions) =
-                    (at_ms.unwrap_or_else(|| limiter.now_ms()), Vec::with_capacity(keys.len()));
+                    (at_ms.unwrap_or_else(|| limiter.clock().now_ms()), Vec::with_capacity(keys.len()));
                 let checked = limiter.check_each_at(keys, now_ms, cost, |decision| decisions.push(decision));
                 Call::done(checked.map(|()| decisions).map_err(CallError::from))
             }
@@ -88,16 +85,17 @@ impl Handle {
 
     /// Starts waiting for permits. The call already has its place in the queue when this returns.
     pub fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
-        match &self.0 {
-            Kind::Memory(limiter) => {
-                limiter.queue().enter_process(process_id());
-                wait_in_memory(limiter, key, cost, timeout)
-            }
-            Kind::Stored(stored) => stored.with(|supervisor| {
-                supervisor.queue().enter_process(process_id());
-                supervisor.wait(key, cost, timeout)
-            }),
-        }
+        self.member().wait(key, cost, timeout)
+    }
+
+    /// Returns this process's side of the limiter, for a call that keeps it.
+    pub(crate) fn member(&self) -> Member {
+        let member = match &self.0 {
+            Kind::Memory(limiter) => Member::Memory(Arc::clone(limiter)),
+            Kind::Stored(stored) => Member::Stored(stored.with(Arc::clone)),
+        };
+        member.queue().enter_process(process_id());
+        member
     }
 
     /// Starts waiting until a write to the store succeeds.
@@ -119,11 +117,7 @@ impl Handle {
     /// Returns whether both handles are known to share their counters.
     #[must_use]
     pub fn shares_counts_with(&self, other: &Handle) -> bool {
-        match (&self.0, &other.0) {
-            (Kind::Memory(own), Kind::Memory(its)) => own.shares_counts_with(its),
-            (Kind::Stored(own), Kind::Stored(its)) => own.with(|own| its.with(|its| own.shares_counts_with(its))),
-            _ => false,
-        }
+        self.member().shares_counts_with(&other.member())
     }
 }
 
@@ -174,56 +168,6 @@ impl Handle {
         match &self.0 {
             Kind::Memory(limiter) => limiter.policies(),
             Kind::Stored(stored) => stored.supervisor.policies(),
-        }
-    }
-}
-
-#[doc(hidden)]
-impl Member for Handle {
-    fn policies(&self) -> &[Policy] {
-        self.policies()
-    }
-
-    fn time_ms(&self) -> u64 {
-        match &self.0 {
-            Kind::Memory(limiter) => limiter.time_ms(),
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.time_ms()),
-        }
-    }
-
-    fn shares_counts_with(&self, other: &Handle) -> bool {
-        self.shares_counts_with(other)
-    }
-
-    fn only_counts(&self) -> bool {
-        self.capabilities() == Capabilities::OnlyCounts
-    }
-
-    fn start(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Result<Reply, CallError>> {
-        self.start(operation, at_ms)
-    }
-
-    fn wait(&self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<Result<Decision, CallError>> {
-        self.wait(key, cost, timeout)
-    }
-
-    fn try_once(&self, operation: Operation<KeyRef<'_>>, left_ms: i64) -> Call<Result<Reply, CallError>> {
-        match &self.0 {
-            Kind::Memory(limiter) => limiter.try_once(operation, left_ms),
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.try_once(operation, left_ms)),
-        }
-    }
-
-    fn roll_back(
-        &self,
-        key: KeyRef<'_>,
-        decision: Decision,
-        at_ms: Option<u64>,
-        left_ms: i64,
-    ) -> Call<Result<Reply, CallError>> {
-        match &self.0 {
-            Kind::Memory(limiter) => limiter.roll_back(key, decision, at_ms, left_ms),
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.roll_back(key, decision, at_ms, left_ms)),
         }
     }
 }

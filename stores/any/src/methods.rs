@@ -149,7 +149,7 @@ pub fn check_all(parts: &[Part<'_>]) -> Pending<Result<Decisions, CallError>> {
 /// Waits until all parts are allowed at the same time, and takes their permits. A `timeout` of `None` waits
 /// indefinitely.
 ///
-/// It holds no permits while it waits. Such calls are not served FIFO.
+/// It holds no permits while it waits. Later calls of this process for the same keys cannot starve it.
 pub fn consume_all(parts: &[Part<'_>], timeout: Option<Duration>) -> Pending<Result<Decisions, CallError>> {
     Handle::start_consume_all(parts, timeout).into()
 }

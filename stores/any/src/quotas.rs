@@ -33,7 +33,7 @@ impl Handle {
 
     /// Starts rolling back everything that a decision took, because another limit denied the request.
     pub fn start_undo(&self, key: KeyRef<'_>, decision: &Decision, at_ms: Option<u64>) -> Call<Result<u32, CallError>> {
-        self.roll_back(key, *decision, at_ms, i64::MAX).map(|reply| reply.map(Reply::permits))
+        self.member().roll_back(key, *decision, at_ms, i64::MAX).map(|reply| reply.map(Reply::permits))
     }
 
     pub fn start_check_all(parts: &[Part<'_>], at_ms: Option<u64>) -> Call<Result<Decisions, CallError>> {
@@ -45,6 +45,6 @@ impl Handle {
     }
 }
 
-fn owned<'a>(&(handle, key, cost): &Part<'a>) -> (Handle, KeyRef<'a>, u64) {
-    (handle.clone(), key, cost)
+fn owned<'a>(&(handle, key, cost): &Part<'a>) -> (Member, KeyRef<'a>, u64) {
+    (handle.member(), key, cost)
 }

@@ -6,7 +6,7 @@ use crate::process::process_id;
 use crate::remote::Remote;
 use crate::store::Store;
 use crate::validate::validate;
-use ratelimit_core::driver::{CallError, Operation, Reply, Supervisor};
+use ratelimit_core::driver::{CallError, Member, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy, Stats};
 use std::sync::Arc;
 use std::time::Duration;
@@ -177,7 +177,7 @@ impl Shared {
     /// If `cost` is out of range, the limiter is closed, or the wait queue is full.
     pub async fn consume(&self, key: impl AsKey, cost: u64, timeout: Option<Duration>) -> Result<Decision, CallError> {
         self.0.queue().enter_process(process_id());
-        self.0.wait(key.as_key(), cost, timeout).finish(sleep).await
+        Member::Stored(Arc::clone(&self.0)).wait(key.as_key(), cost, timeout).finish(sleep).await
     }
 
     /// Waits until a write to the store succeeds, for startup and health checks.

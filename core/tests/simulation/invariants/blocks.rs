@@ -1,6 +1,7 @@
 //! Invariant 4, that a block lasts, and the rules of lockouts in invariants 5 and 7.
 
 use super::Violations;
+use super::provisional::may_be_in_doubt;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::{MANY_KEYS, StoreKind, Verb};
 use crate::world::RECOVERY_MS;
@@ -243,7 +244,7 @@ fn check_requests(history: &History<'_>, slot: Slot, blocks: &[Block<'_>], viola
         let is_exempt = decision.degraded && decision.decided_by != DecidedBy::Local;
         let is_full = history.scenario.store_cap != MANY_KEYS || history.scenario.fallback_cap != MANY_KEYS;
         violations.require(
-            is_exempt || is_overtaken || has_raced || is_full,
+            is_exempt || is_overtaken || has_raced || is_full || may_be_in_doubt(history, call, slot),
             call,
             "7 a denied check starts its lockout",
         );

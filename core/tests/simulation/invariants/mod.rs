@@ -6,6 +6,7 @@ mod fail_open;
 mod fallback;
 mod grants;
 mod liveness;
+mod provisional;
 mod visibility;
 
 use crate::history::{CallRecord, History};
@@ -32,6 +33,7 @@ pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
         deny_cache::check,
         liveness::check,
         visibility::check,
+        provisional::check,
     ];
     let mut violations = Violations::default();
     checks.iter().for_each(|check| check(history, &mut violations));

@@ -41,7 +41,8 @@ public final class Limiters {
 
     /**
      * Blocks until all requests can be allowed together, and takes their permits. It holds no permits while it waits,
-     * and such calls are not FIFO. If the wait would exceed the timeout, it returns a denial.
+     * and later calls of this process for the same keys cannot starve it. If the wait would exceed the timeout, it
+     * returns a denial.
      *
      * @throws InterruptedException if the thread is interrupted; no permits are taken
      */

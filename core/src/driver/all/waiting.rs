@@ -1,0 +1,129 @@
+//! What `consume_all` adds: it waits in the queue of the part that denied it, and starts over from there.
+//!
+//! `queue/joint.rs` has the rules that make such calls fair within a process.
+
+use super::{All, AllResult};
+use crate::decision::Decision;
+use crate::driver::call::Step;
+use crate::driver::error::CallError;
+use crate::driver::wait::{Wait, WaitEnd};
+use crate::hash::HashSeed;
+use crate::key::AsKey;
+use crate::limiter::Limiter;
+use crate::queue::{Caller, Joint, Place, timeout_ms};
+use core::ops::Deref;
+use core::task::Waker;
+use core::time::Duration;
+
+/// The jitter is up to this many times as long as the later parts took, and at most `MAX_JITTER_MS`.
+const JITTER_FACTOR: u64 = 5;
+const MAX_JITTER_MS: u64 = 1_000;
+
+/// The state of a call with a timeout above 0.
+pub(super) struct Waiter {
+    joint: Joint,
+    /// The end of the timeout, and when the last wait ended. Both are by the clock of the first part.
+    ends_ms: u64,
+    granted_ms: u64,
+    /// How often a later part has denied the call.
+    denials: u64,
+    /// The place in the previous queue, while the call is parked there.
+    parked: Option<Place>,
+}
+
+impl<L: Deref<Target = Limiter>> All<L> {
+    /// Turns a check into a call that waits.
+    pub(crate) fn with_timeout(mut self, timeout: Option<Duration>) -> Result<All<L>, CallError> {
+        if self.parts.iter().skip(1).any(|part| part.member.only_counts()) {
+            return Err(CallError::Unsupported("a store that only counts calls cannot wait together with others"));
+        }
+        self.can_lock_out = false;
+        if let (Some(first), None, timeout_ms @ 1..) = (self.parts.first(), self.refusal, timeout_ms(timeout)) {
+            let joint = Joint::new(self.parts.iter().map(|part| (part.member.queue(), part.key.as_key())));
+            let ends_ms = first.member.time_ms().saturating_add(timeout_ms);
+            self.waiter = Some(Waiter { joint, ends_ms, granted_ms: 0, denials: 0, parked: None });
+            self.wait_in(0);
+        }
+        Ok(self)
+    }
+
+    /// Returns what remains of the timeout. It is negative once that has expired, and `i64::MAX` without one.
+    pub(super) fn left_ms(&self) -> i64 {
+        let ends_ms = self.waiter.as_ref().and_then(|waiter| i64::try_from(waiter.ends_ms).ok());
+        ends_ms.map_or(i64::MAX, |ends_ms| ends_ms.saturating_sub_unsigned(self.parts[0].member.time_ms()))
+    }
+
+    /// Returns a part that is not taken yet, and whose key an older call claims.
+    pub(super) fn claimed_part(&self) -> Option<usize> {
+        self.waiter.as_ref()?.joint.yields_to(|index| self.parts[index].grant.is_none())
+    }
+
+    /// Starts waiting for a part. Without a [`Waiter`] that is a single try, which locks nobody out.
+    pub(super) fn wait_in(&mut self, index: usize) {
+        if self.waiter.is_some() {
+            self.give_up_grants();
+        }
+        let (part, left_ms) = (&self.parts[index], self.left_ms());
+        let caller = match (&self.waiter, left_ms) {
+            (None, _) => Caller::new(part.key.clone(), part.cost, 0),
+            (Some(_), i64::MAX) => Caller::until(part.key.clone(), part.cost, u64::MAX),
+            (Some(_), _) => {
+                Caller::until(part.key.clone(), part.cost, part.member.time_ms().saturating_add_signed(left_ms))
+            }
+        };
+        self.wait = Some((index, Wait::new(caller, self.is_provisional(index))));
+    }
+
+    /// Starts waiting for a later part that has denied the call. It claims the key at once, before any rollback.
+    pub(super) fn wait_after(&mut self, index: usize, denial: &Decision) {
+        self.wait_in(index);
+        let (Some(waiter), Some((_, wait))) = (&mut self.waiter, &mut self.wait) else { return };
+        let (part, mut jitter_ms) = (&self.parts[index], 0);
+        waiter.denials += 1;
+        // Calls of two processes can deny each other and roll back, again and again. So the denial may not hold for long,
+        // and they must not retry together. They are denied by different keys, which gives them different jitter.
+        if let Some(supervisor) = part.member.remote() {
+            supervisor.limit.deny_cache.stop_repeating(part.key.as_key());
+            if waiter.denials > 1 {
+                let took_ms = 1 + self.parts[0].member.time_ms().saturating_sub(waiter.granted_ms);
+                let (seed, bytes) = (HashSeed::new(denial.at_ms, waiter.denials), part.key.as_key().bytes());
+                let random = supervisor
+                    .name()
+                    .as_bytes()
+                    .iter()
+                    .chain(bytes)
+                    .fold(0, |hash, byte| seed.hash(&[hash, (*byte).into()]));
+                jitter_ms = random % took_ms.saturating_mul(JITTER_FACTOR).min(MAX_JITTER_MS);
+            }
+        }
+        wait.caller.claim(&part.member.line(part.cost, Some(&waiter.joint)), part.member.time_ms() + jitter_ms);
+    }
+
+    /// Advances the wait for a part, until it ends or moves to another part.
+    pub(super) fn advance_wait(&mut self, waker: &Waker) -> Result<Result<(), CallError>, Step<AllResult>> {
+        let Some((index, wait)) = &mut self.wait else { return Ok(Ok(())) };
+        let (index, joint) = (*index, self.waiter.as_ref().map(|waiter| &waiter.joint));
+        let part = &mut self.parts[index];
+        let end = wait.advance(&part.member, joint.map(|joint| (joint, index)), waker)?;
+        let (place, parked) = (wait.caller.take_place(), self.waiter.as_mut().and_then(|it| it.parked.take()));
+        drop(parked);
+        match end {
+            WaitEnd::Done(Err(error)) => return Ok(Err(error)),
+            WaitEnd::Done(Ok(decision)) => {
+                wait.count(&part.member, &decision);
+                (part.hold, self.wait) = (wait.hold.take(), None);
+                if let Some(waiter) = &mut self.waiter {
+                    waiter.granted_ms = self.parts[0].member.time_ms();
+                }
+                self.receive_take(index, decision);
+            }
+            WaitEnd::YieldsTo(other) => {
+                if let (Some(waiter), Some(place)) = (&mut self.waiter, place) {
+                    waiter.parked = waiter.joint.park(place, other);
+                }
+                self.wait_in(other);
+            }
+        }
+        Ok(Ok(()))
+    }
+}

@@ -1,0 +1,204 @@
+//! Permits that a call of this process has taken, and may still roll back.
+//!
+//! A denial that such permits may have caused proves nothing about its key. So it starts no lockout, and ends no wait
+//! early. The taker has a [`Hold`], and whoever may be denied has a [`Watch`].
+
+use super::line::{Queue, QueueKey};
+use crate::key::KeyRef;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::task::Waker;
+use hashbrown::HashTable;
+
+/// The keys that have a hold or a watch.
+#[derive(Default)]
+pub(super) struct Provisional {
+    entries: HashTable<Entry>,
+    /// A logical clock, which numbers holds and watches.
+    sequence: u64,
+    /// Those with a lower number belong to the parent process.
+    forgotten: u64,
+}
+
+#[derive(Default)]
+struct Entry {
+    key: u64,
+    /// How many holds and watches it has.
+    users: u32,
+    /// The holds that may still be kept, oldest first.
+    open: Vec<u64>,
+    /// How many holds are being rolled back, and the time at which the last rollback ended.
+    returning: u32,
+    returned: u64,
+    /// Each waker is called when no hold up to its number is open, or a rollback starts.
+    wakers: Vec<(u64, Waker)>,
+}
+
+impl Entry {
+    fn has_returned_since(&self, since: u64) -> bool {
+        self.returning > 0 || self.returned > since
+    }
+
+    fn is_open_until(&self, until: u64) -> bool {
+        self.open.first().is_some_and(|oldest| *oldest <= until)
+    }
+}
+
+impl Provisional {
+    fn entry(&mut self, key: u64) -> Option<&mut Entry> {
+        self.entries.find_mut(key, |entry| entry.key == key)
+    }
+
+    /// Adds a user to a key. Returns its number.
+    fn enter(&mut self, key: u64, is_hold: bool) -> u64 {
+        self.sequence += 1;
+        let entry = self.entries.entry(key, |entry| entry.key == key, |entry| entry.key);
+        let entry = entry.or_insert_with(|| Entry { key, ..Entry::default() }).into_mut();
+        entry.users += 1;
+        entry.open.extend(is_hold.then_some(self.sequence));
+        self.sequence
+    }
+
+    /// Removes a user. The entry that it returns has wakers, so it must be dropped without the lock.
+    fn leave(&mut self, key: u64) -> Option<Entry> {
+        let mut found = self.entries.find_entry(key, |entry| entry.key == key).ok()?;
+        found.get_mut().users -= 1;
+        let entry = (found.get().users == 0).then(|| found.remove().0);
+        if self.entries.is_empty() && self.entries.capacity() > KEPT_CAPACITY {
+            self.entries = HashTable::new();
+        }
+        entry
+    }
+
+    fn unless_forgotten(&mut self, number: u64) -> Option<&mut Provisional> {
+        (number > self.forgotten).then_some(self)
+    }
+
+    /// Forgets the holds and watches of the parent process. Their wakers belong to threads that do not exist here.
+    pub(super) fn forget(&mut self) {
+        core::mem::forget(core::mem::take(&mut self.entries));
+        self.sequence += 1;
+        self.forgotten = self.sequence;
+    }
+}
+
+/// An empty table keeps room for this many keys, so that a single caller does not allocate it for each call.
+const KEPT_CAPACITY: usize = 8;
+
+impl Queue {
+    /// Starts a hold. Call it before the request that takes the permits is sent.
+    pub(crate) fn hold(self: &Arc<Queue>, key: KeyRef<'_>) -> Hold {
+        let key = self.key(key);
+        Hold {
+            number: self.update(|state| state.provisional.get_or_insert_default().enter(key.hash, true)),
+            key,
+            is_returning: false,
+        }
+    }
+
+    /// Starts a watch. Call it before the request that may be denied is sent.
+    pub(crate) fn watch(self: &Arc<Queue>, key: KeyRef<'_>) -> Watch {
+        let key = self.key(key);
+        Watch {
+            since: self.update(|state| state.provisional.get_or_insert_default().enter(key.hash, false)),
+            key,
+            until: None,
+        }
+    }
+
+    /// Returns whether the key has provisional permits, or has had some rolled back since `watch` began.
+    pub(crate) fn is_in_doubt(&self, key: KeyRef<'_>, watch: Option<&Watch>) -> bool {
+        let (key, since) = (self.hash(key), watch.map_or(u64::MAX, |watch| watch.since));
+        self.update(|state| {
+            let entry = state.provisional.as_mut().and_then(|provisional| provisional.entry(key));
+            entry.is_some_and(|entry| entry.has_returned_since(since) || !entry.open.is_empty())
+        })
+    }
+}
+
+/// Provisional permits of one call. Dropping it means that they were kept or never granted, unless it
+/// [`will_return`](Hold::will_return) them.
+pub(crate) struct Hold {
+    key: QueueKey,
+    number: u64,
+    is_returning: bool,
+}
+
+impl Hold {
+    /// Declares that the permits will be rolled back. Drop the hold once that is done.
+    pub(crate) fn will_return(&mut self) {
+        if !core::mem::replace(&mut self.is_returning, true) {
+            self.update(|entry, _| entry.returning += 1);
+        }
+    }
+
+    /// Closes the hold if it is open, and wakes the watches that `change` gives their result.
+    fn update(&self, change: impl FnOnce(&mut Entry, u64)) {
+        let due = self.key.queue.update(|state| {
+            let provisional = state.provisional.as_mut()?.unless_forgotten(self.number)?;
+            provisional.sequence += 1;
+            let (now, entry) = (provisional.sequence, provisional.entry(self.key.hash)?);
+            if let Ok(index) = entry.open.binary_search(&self.number) {
+                entry.open.remove(index);
+            }
+            change(entry, now);
+            let oldest = entry.open.first().copied().filter(|_| entry.returning == 0).unwrap_or(u64::MAX);
+            let due = entry.wakers.partition_point(|(until, _)| *until < oldest);
+            Some(entry.wakers.drain(..due).collect::<Vec<_>>())
+        });
+        due.into_iter().flatten().for_each(|(_, waker)| waker.wake());
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        let is_returning = self.is_returning;
+        self.update(|entry, now| {
+            if is_returning {
+                (entry.returning, entry.returned) = (entry.returning - 1, now);
+            }
+        });
+        self.key.leave_provisional(self.number);
+    }
+}
+
+/// Finds out whether provisional permits have caused the denial of one request.
+pub(crate) struct Watch {
+    key: QueueKey,
+    since: u64,
+    /// The newest hold that the denial can have counted.
+    until: Option<u64>,
+}
+
+impl Watch {
+    /// Returns whether the denial stands: no permits that it may have counted come back. Returns `None` as long as some
+    /// are provisional, and calls the waker when that changes. Call it only once the request is denied.
+    pub(crate) fn poll_denial_stands(&mut self, waker: &Waker) -> Option<bool> {
+        self.key.queue.update(|state| {
+            let provisional = state.provisional.get_or_insert_default();
+            let until = *self.until.get_or_insert(provisional.sequence);
+            let Some(entry) = provisional.entry(self.key.hash) else { return Some(true) };
+            if entry.has_returned_since(self.since) {
+                return Some(false);
+            }
+            if !entry.is_open_until(until) {
+                return Some(true);
+            }
+            let index = entry.wakers.partition_point(|(other, _)| *other <= until);
+            entry.wakers.insert(index, (until, waker.clone()));
+            None
+        })
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.key.leave_provisional(self.since);
+    }
+}
+
+impl QueueKey {
+    fn leave_provisional(&self, number: u64) {
+        drop(self.queue.update(|state| state.provisional.as_mut()?.unless_forgotten(number)?.leave(self.hash)));
+    }
+}

@@ -1,0 +1,71 @@
+//! Invariant 11: permits that another call of the process holds provisionally start no lockout, and end no wait early.
+
+use super::Violations;
+use crate::history::{CallRecord, History, NEVER, Request, Slot, Stamp};
+use crate::scenario::Verb;
+use ratelimit_core::driver::Operation;
+use ratelimit_core::{DecidedBy, Kind};
+
+pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
+    let is_denial = |it: &&Request| {
+        let is_denied = it.decision().is_some_and(|made| made.kind == Kind::Denied && !made.blocked);
+        it.is_check() && it.key.is_some() && is_denied && it.is_confirmed() && !it.is_late
+    };
+    for denial in history.requests.iter().filter(is_denial) {
+        if !was_provisional(history, denial) {
+            continue;
+        }
+        let call = &history.calls[denial.call];
+        let later = || history.requests_of(call).filter(|it| it.slot() == denial.slot() && it.sent > denial.sent);
+        // A batch can check one key several times.
+        let locks_out = later().any(|it| it.block_ms().is_some() && !it.is_background);
+        violations.require(!locks_out || call.is(&[Verb::CheckMany]), call, "11 fairness: no lockout is provisional");
+
+        let is_last = !later().any(Request::is_check);
+        let ends_with_it = history.deliveries_of(call).any(|made| {
+            let is_denied = made.decision.timed_out && made.decision.decided_by == DecidedBy::Store;
+            is_denied && Some(made.slot) == denial.slot() && made.decision.at_ms == denial.decision().unwrap().at_ms
+        });
+        let is_early = call.action.ms.is_some_and(|timeout_ms| call.ended.ms < call.started.ms + timeout_ms);
+        violations.require(
+            !(is_last && ends_with_it && is_early),
+            call,
+            "11 fairness: no early timeout is provisional",
+        );
+    }
+}
+
+/// Returns whether a call has met provisional permits that were not kept, or were still provisional when it ended.
+pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
+    let is_rollback = |it: &Request| {
+        matches!(it.operation, Operation::Release { .. } | Operation::Refund { .. })
+            && !history.calls[it.call].is(&[Verb::Refund, Verb::Settle])
+    };
+    let was_unsettled = |other: &CallRecord| {
+        let overlaps = other.started < call.ended && call.started < other.ended;
+        let has_passed_at_once = other.has_passed() && history.requests_of(other).count() == other.action.parts.len();
+        other.is(&[Verb::CheckAll, Verb::ConsumeAll]) && overlaps && !(has_passed_at_once && other.ended < call.ended)
+    };
+    history.requests_for(slot).any(|it| is_rollback(it) && it.sent < call.ended && call.started < it.dropped)
+        || history.calls_for(slot).any(was_unsettled)
+}
+
+/// Returns whether the store counted permits for a denial that another call of the same process rolled back later.
+fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
+    let of_key = || history.requests_for(denial.slot().unwrap());
+    let is_held = |grant: &Request, until: Stamp| {
+        let is_granted = grant.is_check() && grant.decision().is_some_and(|made| made.is_allowed());
+        // A late grant belongs to no call any more.
+        is_granted && !grant.is_late && grant.is_confirmed() && (grant.applied..until).contains(&denial.applied)
+    };
+    of_key().any(|rollback| {
+        let Operation::Release { decision, .. } = rollback.operation else { return false };
+        let is_of_other = rollback.call != denial.call
+            && history.calls[rollback.call].is(&[Verb::CheckAll, Verb::ConsumeAll])
+            && !rollback.is_background;
+        // The process knows of a rollback only until its deadline.
+        let is_known = rollback.applied != NEVER && !rollback.is_late && rollback.is_confirmed();
+        let is_its_grant = |it: &Request| it.call == rollback.call && it.decision() == Some(decision);
+        is_of_other && is_known && of_key().any(|grant| is_its_grant(grant) && is_held(grant, rollback.applied))
+    })
+}
