@@ -17,8 +17,16 @@ impl Limit {
 
     /// Returns the rules of the policies.
     pub(crate) fn records(&self) -> Result<Records, Error> {
-        let policies = self.0.split('\n').next().unwrap_or_default();
-        Records::new(&Policy::parse_stack(policies)?)
+        Records::new(&self.policies()?)
+    }
+
+    /// Returns whether it has a calendar or stepped window, which older releases cannot parse.
+    pub(crate) fn has_coded_window(&self) -> bool {
+        self.policies().is_ok_and(|policies| policies.iter().any(|policy| policy.window().is_coded()))
+    }
+
+    fn policies(&self) -> Result<Vec<Policy>, Error> {
+        Policy::parse_stack(self.0.split('\n').next().unwrap_or_default())
     }
 }
 
@@ -54,7 +62,8 @@ impl ClusterCall {
             | Operation::Peek { key, .. }
             | Operation::Refund { key, .. }
             | Operation::Reset { key }
-            | Operation::Quota { key, .. } => Some(key),
+            | Operation::Quota { key, .. }
+            | Operation::Usage { key, .. } => Some(key),
             Operation::Clear => None,
         }
     }
@@ -74,6 +83,8 @@ pub(crate) enum Operation {
     Clear,
     /// Only for a leader that supports quotas. `limits` has the limit of each policy in a view, and is otherwise empty.
     Quota { key: StoredKey, limits: Vec<u64>, action: Action },
+    /// Reads a key's usage of the policy at an index. Only for a leader that supports calendars.
+    Usage { key: StoredKey, limits: Vec<u64>, policy: u8 },
 }
 
 impl Operation {
@@ -121,7 +132,7 @@ impl Action {
 /// What a call returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
-    /// To a check, a peek, a charge and a block.
+    /// To a check, a peek, a charge, a block and [`Operation::Usage`].
     Decision(Decision),
     /// To a refund and a release: the number of permits returned.
     Refunded(u32),
@@ -131,6 +142,8 @@ pub(crate) enum Reply {
     Cleared,
     /// The process is leaving the cluster, the leader's release is too old for this call, or the policies are invalid.
     Refused(&'static str),
+    /// The leader's release is too old for the limiter's policies. That lasts, so the limiter must not fail open.
+    UnknownPolicies,
     /// The deadline passed before the call could be sent to a leader.
     NotSent,
 }

@@ -13,6 +13,8 @@ use tokio::sync::oneshot;
 
 /// How long `clear` waits for a leader, unless the deadline is longer.
 const CLEAR_MS: u64 = 10_000;
+const UNKNOWN_POLICIES: &str =
+    "the leader runs an older release, which has no calendar or stepped windows; upgrade all processes";
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterCounts {
@@ -36,14 +38,7 @@ impl ClusterCounts {
         })
     }
 
-    fn start(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Answer<driver::Reply> {
-        let hub = match self.cluster.joined() {
-            Ok(joined) => joined.service.hub.clone(),
-            Err(error) => return Box::pin(ready(Err(error))),
-        };
-        let Some(mut wait_ms) = times.send_until_ms.checked_sub(now_ms()) else {
-            return Box::pin(ready(Err(StoreError::not_sent())));
-        };
+    fn start(&self, operation: driver::Operation<KeyRef<'_>>, mut times: Times) -> Answer<driver::Reply> {
         let wants_count = matches!(operation, driver::Operation::Remaining(_));
         let on = |key, action| Operation::new(key, &self.limits, action);
         let taken = |decision: Decision| if decision.is_allowed() { decision.cost } else { 0 };
@@ -61,21 +56,26 @@ impl ClusterCounts {
             driver::Operation::Block { key, for_ms } => on(key, Action::Block { for_ms }),
             driver::Operation::Reset(key) => Operation::Reset { key },
             driver::Operation::Clear => {
-                wait_ms = wait_ms.min(CLEAR_MS.max(times.deadline_ms));
+                times.send_until_ms = times.send_until_ms.min(now_ms().saturating_add(CLEAR_MS.max(times.deadline_ms)));
                 Operation::Clear
             }
             // The leader sweeps by itself, and does not report its number of keys.
             driver::Operation::Sweep | driver::Operation::Len => return Box::pin(ready(Ok(driver::Reply::Count(0)))),
         };
-        let waiting = InFlightCall::start(
-            hub,
-            ClusterCall { limit: self.limit.clone(), now_ms: times.at_ms, operation },
-            wait_ms,
-        );
-        Box::pin(async move {
-            let reply = waiting.reply().await?;
-            Ok(if wants_count { driver::Reply::Count(reply.count()) } else { reply })
-        })
+        let reply = self.call(operation, times);
+        if wants_count { Box::pin(async move { Ok(driver::Reply::Count(reply.await?.count())) }) } else { reply }
+    }
+
+    fn call(&self, operation: Operation, times: Times) -> Answer<driver::Reply> {
+        let hub = match self.cluster.joined() {
+            Ok(joined) => joined.service.hub.clone(),
+            Err(error) => return Box::pin(ready(Err(error))),
+        };
+        let Some(wait_ms) = times.send_until_ms.checked_sub(now_ms()) else {
+            return Box::pin(ready(Err(StoreError::not_sent())));
+        };
+        let call = ClusterCall { limit: self.limit.clone(), now_ms: times.at_ms, operation };
+        Box::pin(InFlightCall::start(hub, call, wait_ms).reply())
     }
 }
 
@@ -94,6 +94,11 @@ impl Backend for ClusterCounts {
 
     fn send(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Sent {
         self.context.send(|| self.start(operation, times))
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        let operation = Operation::Usage { key: StoredKey::new(key), limits: self.limits.clone(), policy };
+        Some(self.context.send(|| self.call(operation, times)))
     }
 
     fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
@@ -151,6 +156,7 @@ impl InFlightCall {
             Reply::Reset(was_stored) => Ok(driver::Reply::Count(was_stored.into())),
             Reply::Cleared => Ok(driver::Reply::Done),
             Reply::Refused(reason) => Err(StoreError::new(reason)),
+            Reply::UnknownPolicies => Err(StoreError::exhausted(UNKNOWN_POLICIES)),
             Reply::NotSent => Err(StoreError::not_sent()),
         }
     }

@@ -96,6 +96,10 @@ impl Books {
             Operation::Peek { ref key, cost } => (key, None, Action::Peek { cost }),
             Operation::Refund { ref key, cost, at_ms } => (key, None, Action::Refund { cost, at_ms }),
             Operation::Quota { ref key, ref limits, action } => (key, table.policies.view(limits)?, action),
+            Operation::Usage { ref key, ref limits, policy } => {
+                let view = table.policies.view(limits)?;
+                return Ok(table.usage(key, view.as_ref(), policy, now_ms).into());
+            }
             Operation::Reset { ref key } => return Ok(Outcome::Reset(table.reset(key)).into()),
             Operation::Clear => {
                 table.clear();

@@ -1,7 +1,7 @@
 //! One key: the share of each process, and their sum.
 
 use super::Done;
-use super::rule::Rule;
+use super::rule::{Rule, is_same_window};
 use super::share::{Change, Part, Share};
 use super::sum::{MAX_UNITS, Sum, Summed, last_full, missing, read, sum};
 use crate::call::Action;
@@ -87,6 +87,12 @@ impl Row {
         read(&policies.rules, &self.record)
     }
 
+    /// Returns the sum of the shares as a record.
+    pub(super) fn record(&mut self, policies: &Policies) -> &[u8] {
+        self.add_up(policies);
+        &self.record
+    }
+
     /// Has core decide a call, at `swept_ms` at the earliest, and records the result in the caller's share.
     pub(crate) fn answer(&mut self, policies: &Policies, request: Request<'_>, swept_ms: u64) -> Result<Done, Error> {
         let Request { owner, action, view, now_ms } = request;
@@ -156,7 +162,12 @@ impl Row {
         let share = self.share(owner, policies);
         let part = |(index, (before, after)): (usize, (&Summed, &Summed))| {
             let full_at_ms = share.taken(index).last().map_or(0, |(full_at, _)| *full_at);
-            Part { amount: before.at(at_ms).saturating_sub(after.at(at_ms)), full_at_ms, replaces_older: false }
+            let rule = policies.rules[index];
+            Part {
+                amount: before.at(rule, at_ms).saturating_sub(after.at(rule, at_ms)),
+                full_at_ms,
+                replaces_older: false,
+            }
         };
         let change = Change { at_ms, parts: before.states.iter().zip(&after.states).enumerate().map(part).collect() };
         share.subtract(&policies.rules, &change);
@@ -168,9 +179,10 @@ impl Row {
 fn fit_charge(change: &mut Change, view: &[Policy], before: &Sum, after: &Sum) {
     let at_ms = change.at_ms;
     for ((part, policy), (old, new)) in change.parts.iter_mut().zip(view).zip(before.states.iter().zip(&after.states)) {
-        let amount = new.at(at_ms).saturating_sub(old.at(at_ms));
-        match Rule::new(policy.data()) {
-            Rule::Window { window_ms } if before.clock_ms / window_ms == at_ms / window_ms => part.amount = amount,
+        let rule = Rule::new(policy);
+        let amount = new.at(rule, at_ms).saturating_sub(old.at(rule, at_ms));
+        match rule {
+            Rule::Window(window) if is_same_window(window, before.clock_ms, at_ms) => part.amount = amount,
             Rule::Log { .. } => *part = Part { amount, full_at_ms: policy.data().limit, replaces_older: false },
             _ => {}
         }

@@ -1,7 +1,7 @@
 //! Shares: the permits granted to one process for one key.
 
 use super::backup::Backup;
-use super::rule::Rule;
+use super::rule::{Rule, is_same_window};
 use ratelimit_core::records::grant_to_merge;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(crate) enum State {
     Window(u64),
     /// Units taken from a token bucket, each with the last time at which the bucket was full before; oldest first.
     Bucket(Vec<(u64, u64)>),
-    /// Times and permits of a sliding window, oldest first.
+    /// Times and permits of a sliding window, oldest first. A stepped window rounds the times down.
     Log(Vec<(u64, u32)>),
     /// Only for a process that supports quotas.
     Backup(Arc<Backup>),
@@ -104,11 +104,11 @@ impl Share {
         let now = at_ms.max(self.clock_ms);
         for (state, rule) in self.states.iter_mut().zip(rules) {
             match (state, *rule) {
-                (State::Window(count), Rule::Window { window_ms }) if self.clock_ms / window_ms != now / window_ms => {
+                (State::Window(count), Rule::Window(window)) if !is_same_window(window, self.clock_ms, now) => {
                     *count = 0
                 }
-                (State::Log(grants), Rule::Log { window_ms }) => {
-                    grants.drain(..grants.partition_point(|(time, _)| time + window_ms <= now));
+                (State::Log(grants), Rule::Log(window)) => {
+                    grants.drain(..grants.partition_point(|(time, _)| time + window.span_ms() <= now));
                 }
                 _ => {}
             }
@@ -133,11 +133,12 @@ impl Share {
                 State::Log(grants) if part.amount > 0 => {
                     grants.drain(..grants.partition_point(|(time, _)| is_replaced(*time)));
                     let permits = u32::try_from(part.amount).unwrap_or(u32::MAX);
+                    let time_ms = rule.grant_time_ms(self.clock_ms);
                     match grants.last_mut() {
-                        Some((time, sum)) if *time == self.clock_ms => *sum = sum.saturating_add(permits),
+                        Some((time, sum)) if *time == time_ms => *sum = sum.saturating_add(permits),
                         _ => {
                             make_room(grants, *rule, part);
-                            grants.push((self.clock_ms, permits));
+                            grants.push((time_ms, permits));
                         }
                     }
                 }
@@ -150,9 +151,7 @@ impl Share {
     pub(crate) fn subtract(&mut self, rules: &[Rule], change: &Change) {
         for ((state, rule), part) in self.states.iter_mut().zip(rules).zip(&change.parts) {
             match (state, *rule) {
-                (State::Window(count), Rule::Window { window_ms, .. })
-                    if self.clock_ms / window_ms == change.at_ms / window_ms =>
-                {
+                (State::Window(count), Rule::Window(window)) if is_same_window(window, self.clock_ms, change.at_ms) => {
                     *count = count.saturating_sub(part.amount);
                 }
                 (State::Bucket(taken), _) => {
@@ -161,7 +160,7 @@ impl Share {
                     }
                 }
                 (State::Log(grants), _) => {
-                    if let Ok(at) = grants.binary_search_by_key(&change.at_ms, |(time, _)| *time) {
+                    if let Ok(at) = grants.binary_search_by_key(&rule.grant_time_ms(change.at_ms), |(time, _)| *time) {
                         let left = u64::from(grants[at].1).saturating_sub(part.amount);
                         match u32::try_from(left) {
                             Ok(0) | Err(_) => drop(grants.remove(at)),
@@ -179,8 +178,8 @@ impl Share {
 ///
 /// A share cannot copy the merges of the sum: those can move permits of a process that the charge's reply does not reach.
 fn make_room(grants: &mut Vec<(u64, u32)>, rule: Rule, part: &Part) {
-    if let (Rule::Log { window_ms }, Part { full_at_ms: limit @ 1.., replaces_older: false, .. }) = (rule, *part)
-        && let Some(index) = grant_to_merge(limit, window_ms, |index| grants.get(index).map(|(time, _)| *time))
+    if let (Rule::Log(window), Part { full_at_ms: limit @ 1.., replaces_older: false, .. }) = (rule, *part)
+        && let Some(index) = grant_to_merge(limit, window.span_ms(), |index| grants.get(index).map(|(time, _)| *time))
     {
         let (_, permits) = grants.remove(index);
         grants[index].1 = grants[index].1.saturating_add(permits);

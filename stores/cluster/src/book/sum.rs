@@ -32,11 +32,12 @@ pub(crate) enum Summed {
 
 impl Summed {
     /// Returns the number that a call at this time has added to.
-    pub(crate) fn at(&self, at_ms: u64) -> u64 {
+    pub(crate) fn at(&self, rule: Rule, at_ms: u64) -> u64 {
         match self {
             Summed::Number(number) => *number,
             Summed::Log(grants) => {
-                grants.iter().find(|(time, _)| *time == at_ms).map_or(0, |(_, permits)| (*permits).into())
+                let time_ms = rule.grant_time_ms(at_ms);
+                grants.iter().find(|(time, _)| *time == time_ms).map_or(0, |(_, permits)| (*permits).into())
             }
         }
     }
@@ -47,13 +48,14 @@ pub(crate) fn sum(rules: &[Rule], shares: &[&Share]) -> Vec<u8> {
     let block = shares.iter().filter_map(|share| share.blocked_until_ms()).max();
     let clock = shares.iter().map(|share| share.clock_ms).chain(block).max().unwrap_or(0);
     let states = rules.iter().enumerate().map(|(index, rule)| match *rule {
-        Rule::Window { window_ms } => {
-            let in_window = shares.iter().filter(|share| share.clock_ms / window_ms == clock / window_ms);
+        Rule::Window(window) => {
+            let bounds_ms = window.bounds_ms(clock);
+            let in_window = shares.iter().filter(|share| bounds_ms.contains(&share.clock_ms));
             let permits = in_window.fold(0, |sum: u64, share| sum.saturating_add(share.count(index)));
             Summed::Number(permits.min(MAX_PERMITS))
         }
         Rule::Bucket { refill, .. } => Summed::Number(missing(shares, index, refill, clock).min(MAX_UNITS)),
-        Rule::Log { window_ms } => Summed::Log(merge(shares, index, clock, window_ms)),
+        Rule::Log(window) => Summed::Log(merge(shares, index, clock, window.span_ms())),
     });
     // A permit after the end of a block does not end it here: it may come from a leader whose clock is ahead.
     write(&Sum { clock_ms: clock, is_blocked: block.is_some(), states: states.collect() })
@@ -81,9 +83,9 @@ pub(crate) fn last_full(shares: &[&Share], policy: usize) -> u64 {
 }
 
 /// Returns the newest permits of a sliding window, as many as a record holds.
-fn merge(shares: &[&Share], policy: usize, now: u64, window_ms: u64) -> Vec<(u64, u32)> {
+fn merge(shares: &[&Share], policy: usize, now: u64, span_ms: u64) -> Vec<(u64, u32)> {
     let grants = shares.iter().flat_map(|share| share.grants(policy)).copied();
-    let mut all: Vec<_> = grants.filter(|(time, _)| time + window_ms > now).collect();
+    let mut all: Vec<_> = grants.filter(|(time, _)| time + span_ms > now).collect();
     all.sort_unstable();
     let (mut merged, mut room) = (Vec::<(u64, u32)>::new(), MAX_PERMITS);
     for (time, permits) in all.into_iter().rev() {

@@ -8,7 +8,7 @@ use super::{Done, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use indexmap::IndexMap;
-use ratelimit_core::{Decision, Error, Kind, Policy};
+use ratelimit_core::{Decision, Error, Kind, Policy, Records};
 use std::collections::BTreeSet;
 
 /// The keys of one limiter.
@@ -33,7 +33,7 @@ impl Table {
     /// If the policies are not valid.
     pub(crate) fn new(limit: &Limit, max_identities: u64) -> Result<Table, Error> {
         let records = limit.records()?;
-        let rules = records.policies().iter().map(|policy| Rule::new(policy.data())).collect();
+        let rules = records.policies().iter().map(Rule::new).collect();
         Ok(Table {
             policies: Policies { records, rules },
             max_identities,
@@ -67,6 +67,13 @@ impl Table {
             self.rows.insert(key.clone(), new);
         }
         Ok(done)
+    }
+
+    /// Returns a key's usage of the policy at an index. It stores and sweeps nothing.
+    pub(crate) fn usage(&mut self, key: &StoredKey, view: Option<&Records>, policy: u8, now_ms: u64) -> Outcome {
+        let record = self.rows.get_mut(key).map_or(&[][..], |row| row.record(&self.policies));
+        let reply = view.unwrap_or(&self.policies.records).usage_reply(record, policy, now_ms, self.sweeps.began_ms);
+        reply.map_or(Outcome::Failed, |usage| Outcome::Decision(WireDecision(usage)))
     }
 
     fn policies_of<'a>(&'a self, request: Request<'a>) -> &'a [Policy] {

@@ -54,7 +54,7 @@ impl Processes {
     }
 }
 
-const LIMITS: [&str; 9] = [
+const LIMITS: [&str; 13] = [
     "3/s",
     "10/10s",
     "sliding 5/2s",
@@ -64,15 +64,20 @@ const LIMITS: [&str; 9] = [
     "bucket 30 + 100/s",
     "4/s; bucket 9 + 2/s; sliding 12/5s",
     "bucket 2 + 1/300ms; bucket 10 + 1/s",
+    "sliding 8/3s by second",
+    "sliding 30/2m by minute; 3/s",
+    "40/day in UTC+01:45",
+    "60/month from day 15 in UTC+01:45; sliding 8/2s by second",
 ];
 
 #[test]
 fn shares_add_up_to_one_exact_limiter() {
-    for seed in 0..100 {
+    for seed in 0..140 {
         let mut random = Random(seed);
         let limit = random.pick(&LIMITS);
         let policies = Policy::parse_stack(limit).unwrap();
         let (records, mut record) = (Records::new(&policies).unwrap(), Vec::new());
+        // 100 seconds before 15 November starts in UTC+01:45.
         let (mut processes, mut now_ms) = (Processes::new(&policies), 1_700_000_000_000);
         let mut taken = Vec::<(usize, Decision)>::new();
         for step in 0..300 {

@@ -21,6 +21,8 @@ pub(crate) const VERSION: u8 = 1;
 pub(crate) const SLICES: &str = "slices";
 /// The feature name for the operation Quota, the message Backup, backups in shares and blocked decisions.
 pub(crate) const QUOTAS: &str = "quotas";
+/// The feature name for calendar windows, stepped windows and the operation Usage.
+pub(crate) const CALENDARS: &str = "calendars";
 const MAX_INTRODUCTION: usize = 1_024;
 /// How long an unauthenticated connection may stay open.
 const DEADLINE: Duration = Duration::from_secs(2);

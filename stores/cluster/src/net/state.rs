@@ -5,7 +5,7 @@ use crate::net::callers::Callers;
 use crate::net::clock::Clock;
 use crate::net::connection::Connection;
 use crate::net::frame::{Frame, Link, Relay, Relayed};
-use crate::net::introduction::{QUOTAS, SLICES};
+use crate::net::introduction::{CALENDARS, QUOTAS, SLICES};
 use crate::net::members::{Event, Members};
 use crate::net::routes::{Change, Route, Routes};
 use crate::net::targets::Targets;
@@ -246,7 +246,11 @@ impl State {
                     }
                 }
                 Change::Opened(id) => {
-                    for (messages, input) in [(SLICES, Input::KnowsSlices(id)), (QUOTAS, Input::KnowsQuotas(id))] {
+                    for (messages, input) in [
+                        (SLICES, Input::KnowsSlices(id)),
+                        (QUOTAS, Input::KnowsQuotas(id)),
+                        (CALENDARS, Input::KnowsCalendars(id)),
+                    ] {
                         if self.routes.knows(id, messages) {
                             self.step(input, now);
                         }

@@ -255,9 +255,22 @@ mod tests {
         asks.into_iter().chain(others).map(|body| Message { from: 3, to: 4, body }).collect()
     }
 
+    fn calendar_examples() -> Vec<Message> {
+        let policies = "9/month from day 31 in UTC+05:30; 5/week from sunday; sliding 7/day by minute";
+        let (limit, key) = (Limit::new("api", &Policy::parse_stack(policies).unwrap()), StoredKey::new("ada".as_key()));
+        let asks = [Vec::new(), vec![90, 50, 0]].map(|limits| {
+            let operation = Operation::Usage { key: key.clone(), limits, policy: 2 };
+            Body::Ask { ask: 1, call: ClusterCall { limit: limit.clone(), now_ms: None, operation } }
+        });
+        let states = vec![State::Window(3), State::Window(2), State::Log(vec![(60_000, 3)])];
+        let book = vec![(limit, vec![(key, Share { clock_ms: 61_000, states })])];
+        let hello = Body::Hello(Arc::new(Greeting { leaving: false, book, others: Vec::new() }));
+        asks.into_iter().chain([hello]).map(|body| Message { from: 3, to: 4, body }).collect()
+    }
+
     #[test]
     fn a_message_is_read_as_it_was_written() {
-        for message in [examples(), quota_examples()].concat() {
+        for message in [examples(), quota_examples(), calendar_examples()].concat() {
             assert_eq!(Message::decode(&message.encode().unwrap()), Ok(message));
         }
     }
@@ -268,6 +281,7 @@ mod tests {
         for (messages, file) in [
             (examples(), include_str!("../../tests/fixtures/protocol-1-messages.txt")),
             (quota_examples(), include_str!("../../tests/fixtures/protocol-1-quotas.txt")),
+            (calendar_examples(), include_str!("../../tests/fixtures/protocol-1-calendars.txt")),
         ] {
             let written: Vec<_> =
                 messages.iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
@@ -277,7 +291,7 @@ mod tests {
 
     #[test]
     fn damaged_bytes_are_refused() {
-        for message in [examples(), quota_examples()].concat() {
+        for message in [examples(), quota_examples(), calendar_examples()].concat() {
             let bytes = message.encode().unwrap();
             for length in 0..bytes.len() {
                 assert_eq!(Message::decode(&bytes[..length]), Err(MessageError::Damaged), "{length} of {message:?}");

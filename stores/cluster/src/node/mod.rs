@@ -56,6 +56,8 @@ pub(crate) enum Input {
     KnowsSlices(NodeId),
     /// A process was found that supports the quota messages.
     KnowsQuotas(NodeId),
+    /// A process was found that supports calendar windows, stepped windows and usage.
+    KnowsCalendars(NodeId),
     /// Messages to and from a process are delivered FIFO until the next `Closed`.
     Opened(NodeId),
     /// A connection closed. Messages in flight may be lost.
@@ -182,6 +184,10 @@ impl Node {
             Input::KnowsQuotas(peer) => {
                 self.find(peer);
                 self.peers.get(peer).knows_quotas = true;
+            }
+            Input::KnowsCalendars(peer) => {
+                self.find(peer);
+                self.peers.get(peer).knows_calendars = true;
             }
             Input::Opened(peer) => self.meet(peer),
             Input::Closed(peer) => {

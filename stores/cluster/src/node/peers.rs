@@ -26,6 +26,7 @@ pub(super) struct Peer {
     has_ended: bool,
     pub(super) knows_slices: bool,
     pub(super) knows_quotas: bool,
+    pub(super) knows_calendars: bool,
     /// Whether its lack of quota support has been logged.
     pub(super) is_reported: bool,
     /// Whether it gets each backup again, because those from before it joined may not have arrived.
@@ -100,6 +101,10 @@ impl Peers {
 
     pub(super) fn knows_quotas(&self, id: NodeId) -> bool {
         self.0.get(&id).is_some_and(|peer| peer.knows_quotas)
+    }
+
+    pub(super) fn knows_calendars(&self, id: NodeId) -> bool {
+        self.0.get(&id).is_some_and(|peer| peer.knows_calendars)
     }
 
     pub(super) fn transfers(&mut self) -> impl Iterator<Item = (NodeId, Session, &mut Transfer)> {

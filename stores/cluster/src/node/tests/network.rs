@@ -258,6 +258,7 @@ impl Network {
                 if self.are_new(process, other) {
                     self.input(process, Input::KnowsSlices(id));
                     self.input(process, Input::KnowsQuotas(id));
+                    self.input(process, Input::KnowsCalendars(id));
                 }
                 self.input(process, Input::Opened(id));
             }

@@ -34,7 +34,9 @@ fn tell(group: &mut Group, process: usize, input: fn(crate::node::NodeId) -> Inp
 
 fn connect(group: &mut Group, process: usize) {
     group.apart.retain(|apart| *apart != process);
-    [Input::KnowsSlices, Input::KnowsQuotas, Input::Opened].into_iter().for_each(|input| tell(group, process, input));
+    [Input::KnowsSlices, Input::KnowsQuotas, Input::KnowsCalendars, Input::Opened]
+        .into_iter()
+        .for_each(|input| tell(group, process, input));
     group.step(process, Input::Searched);
     later(group, 500);
 }
@@ -249,6 +251,39 @@ fn an_older_leader_gets_no_new_call() {
 }
 
 #[test]
+fn an_older_leader_gets_no_calendar_step_or_usage() {
+    let usage = || Operation::Usage { key: key("ada"), limits: Vec::new(), policy: 0 };
+    for knows_quotas in [false, true] {
+        let mut group = Group::new(2, 10);
+        if knows_quotas {
+            tell(&mut group, 1, Input::KnowsQuotas);
+        }
+        for limit in ["5/hour; 9/month", "sliding 5/hour by minute"].map(limit) {
+            for action in [Action::Take { cost: 1 }, BLOCK] {
+                assert_eq!(act(&mut group, 1, &limit, action), Reply::UnknownPolicies);
+            }
+            assert_eq!(group.call(1, &limit, None, usage()), Reply::UnknownPolicies);
+        }
+        let reply = group.call(1, &limit("5/hour"), None, usage());
+        assert!(matches!(reply, Reply::Refused(reason) if reason.contains("no usage")), "{reply:?}");
+        assert_eq!(take(&mut group, 1, &limit("5/hour"), "ada").remaining, 4);
+        crash(&mut group, 0);
+        assert_eq!(take(&mut group, 1, &limit("9/month"), "ada").remaining, 8);
+    }
+}
+
+#[test]
+fn usage_stores_nothing_and_works_in_a_full_table() {
+    let (mut group, limit) = (Group::new(1, 1), limit("5/month"));
+    take(&mut group, 0, &limit, "ada");
+    for (name, limits, used) in [("bob", vec![], 0), ("ada", vec![0], 1)] {
+        let reply = group.call(0, &limit, None, Operation::Usage { key: key(name), limits, policy: 0 });
+        assert!(matches!(reply, Reply::Decision(usage) if usage.is_allowed() && usage.cost == used), "{reply:?}");
+    }
+    assert_eq!(group.nodes[0].books.len(), 1);
+}
+
+#[test]
 fn an_older_follower_is_refused_in_a_block_and_takes_over_the_counts() {
     let (mut group, limit) = (Group::new(2, 10), limit("5/hour"));
     act(&mut group, 0, &limit, Action::Charge { cost: 3 });
@@ -261,12 +296,14 @@ fn an_older_follower_is_refused_in_a_block_and_takes_over_the_counts() {
 }
 
 /// Each limit, then its views.
-const VIEWS: [&[&str]; 5] = [
+const VIEWS: [&[&str]; 7] = [
     &["6/5s", "2/5s", "40/5s"],
     &["sliding 5/6s", "sliding 2/6s", "sliding 30/6s"],
     &["bucket 7 + 3/700ms"],
     &["bucket 5 + 2/s; bucket 20 + 3/2s"],
     &["4/s; bucket 9 + 2/s; sliding 12/5s", "9/s; bucket 9 + 2/s; sliding 3/5s"],
+    &["sliding 5/4s by second", "sliding 2/4s by second", "sliding 30/4s by second"],
+    &["40/month; sliding 9/3s by second", "400/month; sliding 2/3s by second"],
 ];
 
 fn any_action(random: &mut Random, grants: &mut Vec<Decision>) -> Action {
@@ -284,9 +321,11 @@ fn any_action(random: &mut Random, grants: &mut Vec<Decision>) -> Action {
 
 /// Makes random calls in the last processes and on one record. Meanwhile the leader may start again or be replaced.
 fn compare(callers: usize, has_changes: bool) {
-    for (seed, mut group) in (0..40).zip(std::iter::repeat_with(groups).flatten()) {
+    for (seed, mut group) in (0..56).zip(std::iter::repeat_with(groups).flatten()) {
         let mut random = Random(seed);
         let views = *random.pick(&VIEWS);
+        // 20 seconds before February.
+        group.now.unix_ms = 31 * 86_400_000 - 20_000;
         let (limit, mut record, mut grants) = (limit(views[0]), Vec::new(), vec![Vec::new(); 3]);
         // Units of a bucket that came back from another share count again in a new sum.
         let is_exact = callers == 1 || !has_changes || !views[0].contains("bucket");
@@ -308,6 +347,14 @@ fn compare(callers: usize, has_changes: bool) {
             let action = any_action(&mut random, &mut grants[caller]);
             let view = Policy::parse_stack(random.pick::<&str>(views)).unwrap();
             let limits: Vec<_> = view.iter().map(|policy| policy.data().limit).collect();
+            if is_exact {
+                let (policy, records) =
+                    (u8::try_from(step % view.len()).unwrap(), original.with_policies(&view).unwrap());
+                let usage = Operation::Usage { key: key("ada"), limits: limits.clone(), policy };
+                let expected = records.usage_reply(&record, policy, group.now.unix_ms, 0).unwrap();
+                let got = group.call(caller, &limit, None, usage);
+                assert_eq!(got, Reply::Decision(expected), "{}, seed {seed}, step {step}", views[0]);
+            }
             let got = match group.call(caller, &limit, None, Operation::new(key("ada"), &limits, action)) {
                 Reply::Decision(made) if !is_exact && !made.is_allowed() && !made.blocked => continue,
                 Reply::Decision(made) => driver::Reply::Decision(made),

@@ -28,7 +28,11 @@ enum Faults {
 fn simulate(seed: u64, faults: Faults) {
     // The last line names the simulation that failed.
     println!("{faults:?}, seed {seed}");
-    let limits = ["12/day", "sliding 12/hour", "bucket 12 + 1/day"];
+    // These seeds have no process of an older release.
+    let limits = match seed % 8 {
+        6 | 7 => ["12/month", "sliding 12/hour by second", "bucket 12 + 1/day"],
+        _ => ["12/day", "sliding 12/hour", "bucket 12 + 1/day"],
+    };
     let limits = limits.map(|text| Limit::new("test", &Policy::parse_stack(text).unwrap())).to_vec();
     let mut network = Network::new(seed, limits);
     if seed % 2 == 1 {
