@@ -37,6 +37,7 @@ from ._ratelimit import (
 )
 from ._shared import SharedLimiter, shared
 from ._through import RedisThrough, redis_through
+from ._usage import Usage
 from .decorators import limits, rate_limited, sleep_and_retry
 from .exception import RateLimitException
 
@@ -62,6 +63,7 @@ __all__ = [
     "Restored",
     "SharedLimiter",
     "Stats",
+    "Usage",
     "__version__",
     "acheck_all",
     "aconsume_all",
@@ -90,5 +92,6 @@ for _public in (
     Restored,
     SharedLimiter,
     Stats,
+    Usage,
 ):
     _public.__module__ = __name__

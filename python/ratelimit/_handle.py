@@ -8,6 +8,7 @@ from ._decorate import Timeout, decorate
 from ._guard import Guard
 from ._ratelimit import Decision, Decisions, _Handle
 from ._sleep import finish, finish_in_loop, is_ready
+from ._usage import Usage
 
 if TYPE_CHECKING:
     from ._store import StoreFunction
@@ -132,6 +133,44 @@ class Handle(_Handle):
             The largest cost that `check` would allow now. Other callers can take these permits before you do.
         """
         return await finish_in_loop(self._remaining(key), self)
+
+    def usage(self, key: Key) -> tuple[Usage, ...]:
+        """Returns what a key has used of each policy, for example for a usage page. It takes no permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+
+        Returns:
+            One item per policy, in the order of `policies`.
+
+        Raises:
+            ConnectionError: The store is busy or has failed. `on_store_error` does not apply.
+            ValueError: The store is a function, which cannot be read.
+
+        Examples:
+            >>> api = Limiter("100/minute; 10000/month", clock=ManualClock())
+            >>> api.allow("acme", cost=3)
+            True
+            >>> minute, month = api.usage("acme")
+            >>> month.used, month.remaining
+            (3, 9997)
+        """
+        return tuple(map(Usage._make, finish(self._usage(key), self)))
+
+    async def ausage(self, key: Key) -> tuple[Usage, ...]:
+        """Returns what a key has used of each policy, without taking permits or blocking the event loop.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+
+        Returns:
+            One item per policy, in the order of `policies`.
+
+        Raises:
+            ConnectionError: The store is busy or has failed. `on_store_error` does not apply.
+            ValueError: The store is a function, which cannot be read.
+        """
+        return tuple(map(Usage._make, await finish_in_loop(self._usage(key), self)))
 
     async def arefund(self, key: Key, decision: Decision) -> int:
         """Refunds the permits that an allowed decision took, without blocking the event loop.

@@ -13,6 +13,7 @@ from ._handle import Part as Part
 from ._handle import Stats as Stats
 from ._ratelimit import DEFAULT_MAX_IDENTITIES, Decision, ManualClock, Policy
 from ._sleep import finish
+from ._usage import Usage
 
 logger = logging.getLogger("ratelimit")
 
@@ -109,6 +110,18 @@ class Limiter(_ratelimit.Limiter, Handle):
         view = View(self._view(policies))
         view._original = self._original or self
         return view
+
+    def usage_at(self, key: Key, now_ms: int) -> tuple[Usage, ...]:
+        """Returns what a key has used of each policy at the time `now_ms`. It takes no permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            now_ms: The time to use instead of the clock, in milliseconds, 0 to 2**52 - 1.
+
+        Returns:
+            One item per policy, in the order of `policies`.
+        """
+        return tuple(map(Usage._make, finish(self._usage(key, now_ms))))
 
     def charge_at(self, key: Key, now_ms: int, cost: int) -> Decision:
         """Records a cost at the time `now_ms`, even if it exceeds the limit.

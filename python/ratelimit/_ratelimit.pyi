@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
-from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar, final, overload, type_check_only
+from typing import Any, ClassVar, Generic, Literal, Protocol, TypeAlias, TypeVar, final, overload, type_check_only
 
 import numpy as np
 from numpy.typing import NDArray
@@ -47,6 +47,7 @@ __all__ = [
     "_pause_ms",
 ]
 
+_UsageFields: TypeAlias = tuple[int, int, int, int, int, bool]
 _T = TypeVar("_T")
 
 DEFAULT_DEADLINE_MS: int
@@ -332,6 +333,7 @@ class _Handle:
         """
     def _peek(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _remaining(self, key: Key) -> int | _Call[int]: ...
+    def _usage(self, key: Key, *now_ms: int) -> Iterable[_UsageFields] | _Call[Iterable[_UsageFields]]: ...
     def _refund(self, key: Key, decision: Decision) -> int | _Call[int]: ...
     def _charge(self, key: Key, cost: int, *now_ms: int) -> Decision | _Call[Decision]: ...
     def _settle(self, key: Key, decision: Decision, cost: int, *now_ms: int) -> int | _Call[int]: ...
@@ -507,7 +509,16 @@ class Policy:
         """The permits per window, or the capacity of a token bucket."""
     @property
     def window_ms(self) -> int:
-        """The length of the window, or of a token bucket's refill period, in milliseconds."""
+        """The length of the window, or of a token bucket's refill period, in milliseconds.
+
+        For a month or a year it is the length of the longest one.
+        """
+    @property
+    def period(self) -> str | None:
+        """The period of a calendar window, such as `"month"` or `"week from sunday in UTC+09:00"`; otherwise None."""
+    @property
+    def step(self) -> Literal["second", "minute", "hour", "day"] | None:
+        """The step of a stepped sliding window: `"second"`, `"minute"`, `"hour"` or `"day"`; otherwise None."""
     @property
     def refill(self) -> int | None:
         """The permits that a token bucket gains per `window_ms`; None for a window."""

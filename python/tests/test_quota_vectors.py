@@ -52,6 +52,9 @@ class Quotas(World):
         assert held is not None
         return {"change": self.limiter.settle_at(key(step["key"]), held, step["now_ms"], step["cost"])}
 
+    def usage(self, step: dict[str, Any]) -> Any:
+        return {"usage": [item._asdict() for item in self.limiter.usage_at(key(step["key"]), step["now_ms"])]}
+
     def check_all(self, step: dict[str, Any]) -> Any:
         self.clock.set(step["now_ms"])
         got = check_all(*((self.chosen(part), key(part["key"]), part["cost"]) for part in step["parts"]))

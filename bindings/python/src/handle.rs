@@ -15,7 +15,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PySuper, PyTuple};
 use ratelimit_core::driver::{Operation, Reply};
-use ratelimit_core::{Field, KeyRef};
+use ratelimit_core::{Field, KeyRef, Usage};
 use std::convert::identity;
 use std::sync::Arc;
 
@@ -107,6 +107,16 @@ impl Handle {
 
     fn _remaining(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
         self.with(key, |given| self.count(key.py(), Operation::Remaining(given)))
+    }
+
+    // A list, because a pending call reserves tuples.
+    #[pyo3(signature = (key, *now_ms))]
+    fn _usage(&self, key: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyTuple>) -> ResultOrPending {
+        let at_ms = time(now_ms)?;
+        let fields = |all: Vec<Usage>| -> Vec<_> {
+            all.iter().map(|of| (of.policy, of.limit, of.used, of.remaining, of.reset_after_ms, of.blocked)).collect()
+        };
+        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.start_usage(given, at_ms), fields))
     }
 
     fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> ResultOrPending {

@@ -5,7 +5,7 @@ use crate::number;
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
-use ratelimit_core::Field;
+use ratelimit_core::{Field, Window};
 use std::time::Duration;
 
 /// One rate limit: an algorithm and its parameters.
@@ -53,8 +53,8 @@ impl Policy {
         per_seconds: Option<&Bound<'_, PyAny>>,
         window_ms: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Policy> {
-        let limit = number::integer(limit, Field::Limit)?;
-        Ok(Policy(ratelimit_core::Policy::fixed_window(limit, window(per_seconds, window_ms)?)))
+        let (py, limit) = (limit.py(), number::integer(limit, Field::Limit)?);
+        plain(py, ratelimit_core::Policy::fixed_window(limit, window(per_seconds, window_ms)?))
     }
 
     /// Creates a policy that allows `limit` permits in any span as long as the window.
@@ -73,8 +73,8 @@ impl Policy {
         per_seconds: Option<&Bound<'_, PyAny>>,
         window_ms: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Policy> {
-        let limit = number::integer(limit, Field::Limit)?;
-        Ok(Policy(ratelimit_core::Policy::sliding_window(limit, window(per_seconds, window_ms)?)))
+        let (py, limit) = (limit.py(), number::integer(limit, Field::Limit)?);
+        plain(py, ratelimit_core::Policy::sliding_window(limit, window(per_seconds, window_ms)?))
     }
 
     /// Creates a policy that allows a burst of `capacity` permits and refills at a steady rate.
@@ -116,9 +116,25 @@ impl Policy {
     }
 
     /// The length of the window, or of a token bucket's refill period, in milliseconds.
+    ///
+    /// For a month or a year it is the length of the longest one.
     #[getter]
     fn window_ms(&self) -> u64 {
-        self.0.data().window_ms
+        self.0.window().length_ms()
+    }
+
+    /// The period of a calendar window, such as `"month"` or `"week from sunday in UTC+09:00"`; otherwise None.
+    #[getter]
+    fn period(&self) -> Option<String> {
+        let Window::Calendar { .. } = self.0.window() else { return None };
+        self.0.to_string().split_once('/').map(|(_, period)| period.to_owned())
+    }
+
+    /// The step of a stepped sliding window: `"second"`, `"minute"`, `"hour"` or `"day"`; otherwise None.
+    #[getter]
+    fn step(&self) -> Option<&'static str> {
+        let Window::Stepped { step, .. } = self.0.window() else { return None };
+        Some(step.name())
     }
 
     /// The permits that a token bucket gains per `window_ms`; None for a window.
@@ -140,6 +156,14 @@ impl Policy {
         self.0.validate().or_raise(py)?;
         Ok((self.0.to_string(),))
     }
+}
+
+/// Wraps a policy whose window was given as a duration. Core would read some overlong ones as window codes.
+fn plain(py: Python<'_>, policy: ratelimit_core::Policy) -> PyResult<Policy> {
+    if policy.window().is_coded() {
+        Field::WindowMs.judge(policy.data().window_ms).or_raise(py)?;
+    }
+    Ok(Policy(policy))
 }
 
 fn window(per_seconds: Option<&Bound<'_, PyAny>>, window_ms: Option<&Bound<'_, PyAny>>) -> PyResult<Duration> {

@@ -51,7 +51,8 @@ class Limiters:
         policies = Limiter(given, max_identities=1).policies
         if policies not in self._by_policies:
             # A function store distinguishes limits by name only.
-            suffix = re.sub(r"\W+", "-", f" {policies[0]}") if callable(self.options.get("store")) else ""
+            words = f" {policies[0]}".replace("UTC+", "UTC plus ")
+            suffix = re.sub(r"\W+", "-", words) if callable(self.options.get("store")) else ""
             self._by_policies.setdefault(policies, self.make(policies, suffix))
         return self._by_policies[policies]
 

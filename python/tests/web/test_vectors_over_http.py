@@ -16,7 +16,7 @@ from ratelimit.web._report import made, reported
 
 def cases(kind: str) -> list[tuple[str, dict[str, Any]]]:
     """Gives the cases of one kind in all files on HTTP, each by its name."""
-    files = [json.loads(path.read_text(encoding="utf-8")) for path in sorted(VECTORS.glob("http-[0-9]*.json"))]
+    files = [json.loads(path.read_text(encoding="utf-8")) for path in sorted(VECTORS.glob("*http-[0-9]*.json"))]
     found = [(f"{file['name']}/{case['name']}", case) for file in files for case in file["cases"]]
     return [(name, case) for name, case in found if case["type"] == kind]
 
@@ -60,7 +60,8 @@ def text(written: dict[str, str] | None) -> str | None:
 
 
 def attach(written: dict[str, Any], is_denied: bool) -> RateLimit:
-    policies = list(map(policy, written["policies"]))
+    given = written["policies"]
+    policies = given if isinstance(given, str) else list(map(policy, given))
     options: dict[str, Any] = {name: written[name] for name in OPTIONS if name in written}
     if written["decision"] is None:
         return RateLimit(policies, skip=lambda _: True, **options)
