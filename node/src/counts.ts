@@ -181,6 +181,10 @@ export class Counts implements CallTarget {
     asWritten({ ms: ["ms", ms, BLOCK_RANGE] }, () => this.#run(engine.block, key, nowMs, integer("ms", ms)));
   }
 
+  usage(key: KeyLike, nowMs: number): void {
+    this.#run(engine.usage, key, nowMs);
+  }
+
   reset(key: KeyLike): void {
     this.#run(engine.reset, key);
   }
@@ -205,7 +209,7 @@ export class Counts implements CallTarget {
 
   get policies(): readonly Policy[] {
     this.checkAlive();
-    return (this.#entry.policies ??= Object.freeze(policiesOf(engine.policies(this.number))));
+    return (this.#entry.policies ??= Object.freeze(policiesOf(engine.policies(this.number), this.text)));
   }
 
   get text(): string {

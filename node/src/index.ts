@@ -18,4 +18,5 @@ export {
 export * as internal from "./internal.js";
 export { shared, type SharedLimiter, type SharedOptions } from "./shared.js";
 export { redisThrough, type ClientStore, type Increment, type RedisThroughOptions } from "./stores.js";
+export type { Usage } from "./usage.js";
 export { onWarning, type Warning } from "./warning.js";

@@ -10,6 +10,7 @@ import { type KeyLike, encode, isBytes } from "./key.js";
 import { native, openLocal, openShared } from "./open.js";
 import type { BlockOptions, ConsumeOptions, Handle, Options, Restored, Stats } from "./options.js";
 import type { Policy } from "./policy.js";
+import { type Usage, readUsage } from "./usage.js";
 import { report } from "./warning.js";
 
 /**
@@ -187,6 +188,37 @@ export class Limiter {
   remainingAt(key: KeyLike, nowMs: number): number {
     hot.remaining(this.#counts.begin(key, integer("now_ms", nowMs), 1));
     return result();
+  }
+
+  /**
+   * Returns what a key has used of each policy, for example for a usage page. It takes no permits.
+   *
+   * ```js
+   * const api = new Limiter("100/minute; 10000/month", { clock: new ManualClock() });
+   * api.check("acme", 3);
+   * const [minute, month] = api.usage("acme");
+   * assert.deepEqual([month.used, month.remaining], [3, 9997]);
+   * ```
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @returns One item per policy, in the order of `policies`.
+   * @throws With the code `not_ready` if the limiter has a `path` and that store is busy or has failed.
+   */
+  usage(key: KeyLike): Usage[] {
+    this.#counts.usage(key, this.#counts.now());
+    return readUsage(result());
+  }
+
+  /**
+   * Returns what a key has used of each policy at a given time, without taking permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @param nowMs - The time to use instead of the clock, in milliseconds.
+   * @returns One item per policy, in the order of `policies`.
+   */
+  usageAt(key: KeyLike, nowMs: number): Usage[] {
+    this.#counts.usage(key, integer("now_ms", nowMs));
+    return readUsage(result());
   }
 
   /**

@@ -12,6 +12,11 @@ export interface FixedWindow {
   readonly limit: number;
   /** The window length in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly windowMs: number;
+  /**
+   * The period of a calendar window, as a policy string writes it: `"month"` or `"week from sunday in UTC+09:00"`.
+   * `windowMs` is then the length of the longest such period. Absent for other windows.
+   */
+  readonly period?: string;
 }
 
 /** A token bucket policy. The bucket starts full, and gains `refill` permits per `refillPeriodMs` at an even rate. */
@@ -26,14 +31,16 @@ export interface TokenBucket {
   readonly refillPeriodMs: number;
 }
 
-/** An exact sliding window policy: at most `limit` permits in any span of `windowMs`. */
+/** A sliding window policy: at most `limit` permits in any span of `windowMs`. */
 export interface SlidingWindow {
   /** Identifies the algorithm. */
   readonly algorithm: "sliding_window";
-  /** Permits per window, from 0 to 2^32 - 1. The smaller of `limit` and `windowMs` must not exceed 100,000. */
+  /** Permits per window, from 0 to 2^32 - 1. Above 100,000, a window of over 100 seconds needs a `step`. */
   readonly limit: number;
   /** The window length in milliseconds, from 1 to 31,622,400,000 (366 days). */
   readonly windowMs: number;
+  /** The step of a stepped window, such as `sliding 1000000/day by minute`. Absent for an exact window. */
+  readonly step?: "second" | "minute" | "hour" | "day";
 }
 
 /** A rule for how many permits a key can take. It is plain data, validated when a limiter is created from it. */
@@ -139,7 +146,11 @@ export function slidingWindow(
   return windowed("sliding_window", options);
 }
 
-/** Creates a window policy. `options` may itself be such a policy, so `algorithm` is accepted. */
+/** The field that stands for a window's code in the engine, by algorithm. */
+const DETAILS = { fixed_window: "period", sliding_window: "step" } as const;
+type Details = { readonly period?: unknown; readonly step?: unknown };
+
+/** Creates a window policy. `options` may itself be such a policy, so its other fields are accepted. */
 function windowed<A extends "fixed_window" | "sliding_window">(
   algorithm: A,
   options: { readonly limit: number } & Window,
@@ -148,12 +159,15 @@ function windowed<A extends "fixed_window" | "sliding_window">(
     const name = algorithm === "fixed_window" ? "fixedWindow" : "slidingWindow";
     misuse("options", `write ${name}({ limit: ${options}, perSeconds: 60 })`);
   }
-  checkOptions(options, "limit", "perSeconds", "windowMs", "algorithm");
+  const detail = DETAILS[algorithm];
+  const value = (options as Details | undefined)?.[detail];
+  checkOptions(value === undefined ? options : { ...options, [detail]: undefined }, "limit", "perSeconds", "windowMs", "algorithm");
   const { limit, perSeconds, windowMs } = options;
-  if (perSeconds === undefined) return { algorithm, limit, windowMs: windowMs as number };
+  const policy = { algorithm, limit, windowMs: windowMs as number, ...(value !== undefined && { [detail]: value }) };
+  if (perSeconds === undefined) return policy;
   if (windowMs !== undefined) wrongType("windowMs", windowMs, "left out where perSeconds is given");
   if (typeof perSeconds !== "number") wrongType("perSeconds", perSeconds, "a number");
-  return { algorithm, limit, windowMs: milliseconds(perSeconds) };
+  return { ...policy, windowMs: milliseconds(perSeconds) };
 }
 
 /** Converts seconds to milliseconds. A number such as 0.07 is not exact in binary, but 70 ms are meant. */
@@ -187,9 +201,31 @@ export function numbersOf(given: Policies): Float64Array {
       // The engine has its own error for a fraction of a millisecond.
       return field.endsWith("_ms") && isFraction(value) ? value : integer(field, value);
     });
-    return [algorithm, ...values, 0].slice(0, POLICY_LENGTH);
+    return [algorithm, ...values, codeOf(policy)].slice(0, POLICY_LENGTH);
   });
   return new Float64Array(numbers);
+}
+
+/** Returns the engine's code for a calendar or stepped window, and 0 for any other policy. */
+function codeOf(policy: Policy): number {
+  const { algorithm, windowMs, period, step } = policy as (FixedWindow | SlidingWindow) & Details;
+  if (period === undefined && step === undefined) return 0;
+  const detail = period === undefined ? "step" : "period";
+  if (detail !== DETAILS[algorithm] || (period !== undefined && step !== undefined)) {
+    misuse(detail, "only a fixed window can have a period, and only a sliding window a step");
+  }
+  let numbers: ArrayLike<number> = [];
+  try {
+    numbers = engine.parse(period === undefined ? `sliding 0/${windowMs}ms by ${step}` : `0/${period}`);
+  } catch {
+    // The error would refer to a string that the user did not write.
+  }
+  if (numbers.length !== POLICY_LENGTH) {
+    const steps = '"second", "minute", "hour" or "day", and windowMs two or more whole steps';
+    wrongType(detail, period ?? step, period === undefined ? steps : 'a period such as "month" or "week from sunday"');
+  }
+  if (numbers[2] !== windowMs) wrongType("windowMs", windowMs, `${numbers[2]} for the period "${period}"`);
+  return numbers[3] as number;
 }
 
 /** Throws an error that suggests what to write instead. */
@@ -209,12 +245,13 @@ function isFraction(value: unknown): value is number {
   return Number.isFinite(value) && !Number.isInteger(value) && (value as number) > 0;
 }
 
-/** Decodes policies from the engine. */
-export function policiesOf(all: Float64Array): Policy[] {
-  return Array.from({ length: all.length / POLICY_LENGTH }, (_, index) => {
+/** Decodes policies from the engine. `text` is their canonical policy string, which names periods and steps. */
+export function policiesOf(all: Float64Array, text: string): Policy[] {
+  return text.split("; ").map((written, index) => {
     const [algorithm, ...numbers] = all.slice(index * POLICY_LENGTH);
     const [name, fields] = SHAPES[algorithm as 0 | 1 | 2];
-    const members = fields.map(([member], at) => [member, numbers[at]]);
+    const members: unknown[][] = fields.map(([member], at) => [member, numbers[at]]);
+    if (name !== "token_bucket" && numbers[2] !== 0) members.push([DETAILS[name], written.split(/\/| by /).pop()]);
     return Object.freeze({ algorithm: name, ...Object.fromEntries(members) }) as Policy;
   });
 }

@@ -11,6 +11,7 @@ import { withStores } from "./parts.js";
 import type { Policy } from "./policy.js";
 import { StoredLimiter } from "./stored.js";
 import { ClientStore, type Increment, counterStore } from "./stores.js";
+import type { Usage } from "./usage.js";
 
 /** Options of `shared`. */
 export interface SharedOptions {
@@ -107,6 +108,15 @@ export interface SharedLimiter {
    * @param key - Who or what is limited, such as a user ID or an IP address.
    */
   remaining(key: KeyLike): Promise<number>;
+  /**
+   * Returns what a key has used of each policy, for example for a usage page. It takes no permits.
+   *
+   * @param key - Who or what is limited, such as a user ID or an IP address.
+   * @returns One item per policy, in the order of `policies`.
+   * @throws Rejects with the code `not_ready` if the store is busy or has failed, whatever `onStoreError` says, and
+   *   with `unsupported` if the store is an `Increment` function.
+   */
+  usage(key: KeyLike): Promise<Usage[]>;
   /**
    * Refunds the permits of an allowed decision, for example when the work was not done. If the store that counted them
    * has failed, they may stay taken.

@@ -8,6 +8,7 @@ import type { KeyLike } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import type { Policies, Policy } from "./policy.js";
 import type { SharedLimiter } from "./shared.js";
+import { type Usage, readUsage } from "./usage.js";
 
 /** The `SharedLimiter` implementation for every store. */
 export class StoredLimiter implements SharedLimiter {
@@ -47,6 +48,10 @@ export class StoredLimiter implements SharedLimiter {
 
   remaining(key: KeyLike): Promise<number> {
     return callAsync(this.#counts, () => hot.remaining(this.#counts.begin(key, NaN, 1)));
+  }
+
+  async usage(key: KeyLike): Promise<Usage[]> {
+    return readUsage(await callAsync(this.#counts, () => this.#counts.usage(key, NaN)));
   }
 
   refund(key: KeyLike, decision: Decision): Promise<number> {

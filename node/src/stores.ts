@@ -139,6 +139,8 @@ export interface RecordRequest {
 
 /** Cloudflare's errors for an exhausted quota or capacity. Traffic can cause them, so they must not fail open. */
 const EXHAUSTED = /free tier|spending cap|back off|Too many subrequests|SQLITE_(FULL|TOOBIG)/;
+/** This side has parsed the policy string, so the other side rejects it only if it runs an older version. */
+const UNKNOWN_POLICY = /\(at offset \d+\)/;
 
 /**
  * Creates a store whose `send` delivers each message to `applyToRecord` and returns the reply. An error with
@@ -152,6 +154,7 @@ export function recordStore(description: string, send: (request: RecordRequest) 
     } catch (error) {
       const { overloaded, message: cause } = Object(error);
       if (EXHAUSTED.test(cause)) return `exhausted: ${cause}`;
+      if (UNKNOWN_POLICY.test(cause)) return "exhausted: it does not know this policy. Update ratelimit-rs there";
       if (overloaded === true) return `busy: ${cause}`;
       throw error;
     }

@@ -11,7 +11,7 @@ const ROOM = 4096;
 const KEPT = 1 << 16;
 
 /** The engine methods that hash keys, and so need the seed. */
-const SEEDED = /^(refund|undo|settle|charge|block|reset|restore|ready|check_all)$/;
+const SEEDED = /^(refund|undo|settle|charge|block|usage|reset|restore|ready|check_all)$/;
 
 /** Loads the module. It uses neither the clock nor randomness, which an edge worker lacks during startup. */
 export function useWasm(module: WebAssembly.Module | string): void {

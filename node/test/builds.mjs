@@ -4,10 +4,11 @@ import { readFileSync } from "node:fs";
 const folder = new URL("../../tests/vectors/", import.meta.url);
 const read = (name) => JSON.parse(readFileSync(new URL(name, folder), "utf8"));
 
-const { files, saved_files: savedFiles, quota_files: quotaFiles } = read("index.json");
+const { files, saved_files: savedFiles, quota_files: quotaFiles, string_files: stringFiles } = read("index.json");
 const plain = files.map(({ file }) => read(file));
 export const vectors = [...plain, ...savedFiles.map(({ file }) => read(file))];
 export const quotaCases = quotaFiles.flatMap(({ file }) => read(file).cases);
+export const stringCases = stringFiles.flatMap(({ file }) => read(file).cases);
 
 /** The smallest number of steps that a complete run has. */
 export const LEAST_STEPS = plain

@@ -21,7 +21,7 @@ after(() => rmSync(bundled));
 const rust = await import(bundled);
 
 const folder = join(import.meta.dirname, "../../tests/vectors");
-const files = readdirSync(folder).filter((file) => /^http-\d+/.test(file));
+const files = readdirSync(folder).filter((file) => /^(calendar-)?http-\d+/.test(file));
 const cases = files.flatMap((file) => JSON.parse(readFileSync(join(folder, file), "utf8")).cases);
 
 const wasm = readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm"));
@@ -70,7 +70,7 @@ function ask(question) {
     }
     case "answer": {
       const limits = question.limits.map(({ policies, names, fields, saturated_status: saturatedStatus, decision }) => {
-        const terms = rust.makeTerms(policies.map(policyOf), { names, fields, saturatedStatus });
+        const terms = rust.makeTerms(typeof policies === "string" ? policies : policies.map(policyOf), { names, fields, saturatedStatus });
         return { terms, decision: decisionOf(decision) };
       });
       const { fields, refusal, warning } = rust.respond(limits, () => lines(question.accept));

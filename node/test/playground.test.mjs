@@ -130,6 +130,13 @@ else {
     assert.match(await other.locator(".now").first().textContent(), /^At 0:00, client 1 has 5 requests left/);
   });
 
+  test("calendar and stepped windows are explained", async (context) => {
+    const tab = await open(context);
+    await tab.getByLabel("Limit 2").fill("70/month from day 15; sliding 80/day by hour");
+    await says(tab, result([60, 60], [70, 50]));
+    assert.match(await tab.locator("#meaning-2").textContent(), /each calendar month from day 15\..* 24 hours.* one hour longer/);
+  });
+
   test("a text that is no limit shows the message of the package, and where it is wrong", async (context) => {
     const tab = await open(context);
     const text = "5/second; 10/\u{1f431}<b>fortnight</b>";

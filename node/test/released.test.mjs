@@ -15,6 +15,7 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
 
 for (const [name, ...flags] of [
   ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
+  ["usage", "--types", ""],
   ["held", "--types", ""],
   ["metrics", "--types", "node", "--skipLibCheck"],
   ["web-settle", "--types", "node", "--skipLibCheck"],

@@ -112,6 +112,9 @@ function runStep(limiter, clock, step, way, answers, say) {
     case "remaining":
       got = plain("remaining", () => limiter.remainingAt(key, now));
       break;
+    case "usage":
+      got = plain("usage", () => limiter.usageAt(key, now).map(snakeCased));
+      break;
     case "refund": {
       const given = step.decision === undefined ? answers[step.of] : camelDecision(step.decision);
       got = plain("refunded", () => limiter.refundAt(key, given, now));

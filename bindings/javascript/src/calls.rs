@@ -5,11 +5,12 @@ use crate::failure::{Failure, Result};
 use crate::number::to_f64;
 use crate::slots::{BATCH, CALL, CONTINUED, COUNTED, LENGTH, LISTED, NUMBER, PART_DENIED, SLEEP, SLEEPS, Slots};
 use crate::{clock, decision};
+use alloc::vec::Vec;
 use core::task::Waker;
 use ratelimit_any::{CallError, Handle};
 use ratelimit_core::driver::{Call, Reply, Step};
 use ratelimit_core::queue::{self, Waiting};
-use ratelimit_core::{Decision, Decisions};
+use ratelimit_core::{Decision, Decisions, Usage};
 
 type CallResult<T> = core::result::Result<T, CallError>;
 
@@ -19,6 +20,7 @@ pub(crate) enum Work {
     Decision(Call<CallResult<Decision>>),
     Change(Call<CallResult<i64>>),
     Parts(Call<CallResult<Decisions>>),
+    Usage(Call<CallResult<Vec<Usage>>>),
     /// A wait on an in-memory limiter. Each poll brings its own time, because each thread may have its own clock.
     Wait(Handle, Waiting),
 }
@@ -54,6 +56,7 @@ impl Work {
             Work::Decision(call) => write_step(call.poll(waker), slots, |made, slots| decision::write(&made, 0, slots)),
             Work::Change(call) => write_step(call.poll(waker), slots, write_number),
             Work::Parts(call) => write_step(call.poll(waker), slots, |parts, slots| write_parts(parts, call, slots)),
+            Work::Usage(call) => write_step(call.poll(waker), slots, |all, slots| write_usage(&all, slots)),
             Work::Wait(handle, waiting) => {
                 let limiter = handle.memory().ok_or_else(Failure::disposed)?;
                 Ok(match waiting.poll_at(limiter, at_ms.unwrap_or_else(|| limiter.clock().now_ms()), waker)? {
@@ -93,6 +96,18 @@ pub(crate) fn write_reply(reply: Reply, slots: &mut Slots) -> f64 {
 fn write_number(number: i64, slots: &mut Slots) -> f64 {
     slots[NUMBER] = number as f64;
     COUNTED
+}
+
+/// Writes each policy's usage as a decision whose cost is the used permits.
+fn write_usage(all: &[Usage], slots: &mut Slots) -> f64 {
+    slots[LENGTH] = to_f64(all.len() as u64);
+    for (index, usage) in all.iter().enumerate() {
+        let mut made = Decision::default();
+        (made.policy, made.limit, made.remaining, made.cost) = (usage.policy, usage.limit, usage.remaining, usage.used);
+        (made.reset_after_ms, made.blocked) = (usage.reset_after_ms, usage.blocked);
+        decision::write(&made, index, slots);
+    }
+    LISTED
 }
 
 /// Writes the denial, or as many decisions as fit. The rest become the call's next result.

@@ -61,6 +61,13 @@ impl Engine {
         self.begin(Work::Decision(self.handle(limiter)?.start_block(key.as_key(), unsigned(ms), at_ms)))
     }
 
+    /// Reads a key's usage of each policy.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn usage(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64) -> Result<u32> {
+        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
+        self.begin(Work::Usage(self.handle(limiter)?.start_usage(key.as_key(), at_ms)))
+    }
+
     /// Removes a key.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn reset(&self, limiter: u32, key: &[u8], is_list: bool) -> Result<u32> {

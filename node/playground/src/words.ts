@@ -32,13 +32,14 @@ export function explain(policy: Policy): string {
   if ((policy.algorithm === "token_bucket" ? policy.capacity : policy.limit) === 0) return "No request is allowed.";
   switch (policy.algorithm) {
     case "fixed_window": {
-      const window = period(policy.windowMs);
+      const window = policy.period === undefined ? period(policy.windowMs) : `calendar ${policy.period}`;
       return `At most ${plural(policy.limit, "request")} in each ${window}. Then the count starts again.`;
     }
     case "sliding_window": {
       const window = period(policy.windowMs);
       const span = SPANS[window] ?? window;
-      return `At most ${plural(policy.limit, "request")} within any ${span}, wherever you start to count.`;
+      const late = policy.step === undefined ? "" : ` A request can count for up to one ${policy.step} longer.`;
+      return `At most ${plural(policy.limit, "request")} within any ${span}, wherever you start to count.${late}`;
     }
     case "token_bucket": {
       const refill = `${count(policy.refill)} more each ${period(policy.refillPeriodMs)}`;

@@ -2,7 +2,7 @@
 import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import type { Key } from "../key.js";
-import type { Policy } from "../policy.js";
+import type { FixedWindow, Policy } from "../policy.js";
 import { wrongType } from "../internal.js";
 import type { Taken } from "./charges.js";
 import { checkTypes } from "./options.js";
@@ -32,7 +32,7 @@ export interface OptionsUsed {
   readonly limit: number;
   /** An alias of `limit`. */
   readonly max: number;
-  /** That policy's window in milliseconds. For a token bucket, it is the time to refill from empty. */
+  /** That policy's window in milliseconds: the longest month or year, or a bucket's time to refill from empty. */
   readonly windowMs: number;
 }
 
@@ -110,7 +110,9 @@ export function draftHeaders(decision: Decision, policy: Policy, { standardHeade
   const counts: Header[] = standardHeaders === "draft-7"
     ? [["ratelimit", `limit=${limit}, remaining=${remaining}, reset=${reset}`]]
     : countHeaders("ratelimit", decision, reset);
-  return [["ratelimit-policy", `${limit};w=${Math.ceil(windowOf(policy) / 1000)}`], ...counts];
+  // Months and years differ in length.
+  const window = /^(month|year)/.test((policy as FixedWindow).period ?? "") ? "" : `;w=${Math.ceil(windowOf(policy) / 1000)}`;
+  return [["ratelimit-policy", `${limit}${window}`], ...counts];
 }
 
 export function countHeaders(prefix: string, { limit, remaining }: Decision, reset: number): Header[] {

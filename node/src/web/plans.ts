@@ -58,7 +58,8 @@ export class Plans {
     if (found === undefined) {
       const canonical = String(new Limiter(checkPolicies(policies), { maxIdentities: 1 }));
       // The suffix is part of the storage key, and Python's middleware derives the same one.
-      const named = hasSuffix ? { ...options, name: name + ` ${canonical}`.replace(/\W+/g, "-") } : options;
+      const suffix = ` ${canonical}`.replace("UTC+", "UTC plus ").replace(/\W+/g, "-");
+      const named = hasSuffix ? { ...options, name: name + suffix } : options;
       found = known.get(settings + canonical) ?? { limiter: this.#make(policies, named), maxIdentities };
       known.set(written, found).set(settings + canonical, found);
       if (++known.count > MANY_PLANS) {

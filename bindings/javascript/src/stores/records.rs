@@ -39,6 +39,32 @@ pub(super) fn open(channel: Channel, description: &str, name: &str, policies: &[
     Arc::new(RemoteRecords { channel, description: description.into(), limit, view: policies.clone(), policies })
 }
 
+impl RemoteRecords {
+    fn request(&self, name: &'static str, numbers: &str, key: Option<KeyRef<'_>>, times: Times) -> Sent {
+        let at_ms = times.at_ms.map(decimal).unwrap_or_default();
+        let message = [name, numbers, &at_ms, &self.policies, &self.view].join("\n");
+        let key = key.map(name_of);
+        // Without a key, the request is for this many shards.
+        let shard = decimal(key.as_deref().map_or(SHARDS, shard_of) as u64);
+        let response = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
+        Sent::Later(Box::pin(async move {
+            let response = response.await.map_err(driver::Failure::Error)?;
+            if let Some(cause) = response.strip_prefix("busy: ") {
+                return Err(driver::Failure::Busy(cause.into()));
+            }
+            if let Some(cause) = response.strip_prefix("exhausted: ") {
+                return Err(driver::Failure::Exhausted(cause.into()));
+            }
+            let reply = match name {
+                "check" | "peek" | "charge" | "block" | "usage" => read_decision(&response).map(Reply::Decision),
+                "clear" => Some(Reply::Done),
+                _ => response.parse().ok().map(Reply::Count),
+            };
+            reply.ok_or_else(|| driver::Failure::Error("its answer is not one of ratelimit".into()))
+        }))
+    }
+}
+
 impl Backend for RemoteRecords {
     fn capabilities(&self) -> Capabilities {
         Capabilities::Remote
@@ -68,27 +94,11 @@ impl Backend for RemoteRecords {
             Operation::Clear => ("clear", String::new()),
             Operation::Sweep | Operation::Len => return Sent::Done(Ok(Reply::Count(0))),
         };
-        let at_ms = times.at_ms.map(decimal).unwrap_or_default();
-        let message = [name, &numbers, &at_ms, &self.policies, &self.view].join("\n");
-        let key = operation.key().map(|key| name_of(*key));
-        // Without a key, the request is for this many shards.
-        let shard = decimal(key.as_deref().map_or(SHARDS, shard_of) as u64);
-        let response = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
-        Sent::Later(Box::pin(async move {
-            let response = response.await.map_err(driver::Failure::Error)?;
-            if let Some(cause) = response.strip_prefix("busy: ") {
-                return Err(driver::Failure::Busy(cause.into()));
-            }
-            if let Some(cause) = response.strip_prefix("exhausted: ") {
-                return Err(driver::Failure::Exhausted(cause.into()));
-            }
-            let reply = match name {
-                "check" | "peek" | "charge" | "block" => read_decision(&response).map(Reply::Decision),
-                "clear" => Some(Reply::Done),
-                _ => response.parse().ok().map(Reply::Count),
-            };
-            reply.ok_or_else(|| driver::Failure::Error("its answer is not one of ratelimit".into()))
-        }))
+        self.request(name, &numbers, operation.key().copied(), times)
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        Some(self.request("usage", &decimal(policy.into()), Some(key), times))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
@@ -121,11 +131,15 @@ pub(super) fn apply(message: &str, mut record: Vec<u8>, now_ms: f64) -> Result<V
     let [name, numbers, at_ms, policies, view] = message.split('\n').collect::<Vec<_>>()[..] else {
         return Err(unknown());
     };
-    let operation = read_operation(name, numbers).ok_or_else(unknown)?;
     let records = Records::new(&Policy::parse_stack(policies)?)?.with_policies(&Policy::parse_stack(view)?)?;
     let now_ms = checked(Field::NowMs, now_ms)?;
     let at_ms = at_ms.parse().unwrap_or(now_ms);
-    let reply = match records.apply(&mut record, operation, at_ms).map_err(damaged)? {
+    let reply = if name == "usage" {
+        records.usage_reply(&record, numbers.parse().map_err(|_| unknown())?, at_ms, 0).map(Reply::Decision)
+    } else {
+        records.apply(&mut record, read_operation(name, numbers).ok_or_else(unknown)?, at_ms)
+    };
+    let reply = match reply.map_err(damaged)? {
         Reply::Decision(decision) => write_decision(&decision),
         reply => decimal(reply.count()),
     };
