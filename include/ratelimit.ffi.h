@@ -146,6 +146,15 @@ typedef struct {
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
 
 typedef struct {
+  uint32_t policy;
+  uint32_t limit;
+  uint32_t used;
+  uint32_t remaining;
+  uint64_t reset_after_ms;
+  bool blocked;
+} ratelimit_usage_t;
+
+typedef struct {
   ratelimit_limiter *limiter;
   ratelimit_key key;
   uint64_t cost;
@@ -329,6 +338,13 @@ ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
                                  uint64_t now_ms,
                                  ratelimit_decision *decision);
 
+ratelimit_status ratelimit_usage(const ratelimit_limiter *limiter,
+                                 const ratelimit_key *key,
+                                 uint64_t now_ms,
+                                 ratelimit_usage_t *usage,
+                                 size_t capacity,
+                                 size_t *count);
+
 ratelimit_status ratelimit_check_all(const ratelimit_request *requests,
                                      size_t count,
                                      uint64_t now_ms,
@@ -385,6 +401,10 @@ ratelimit_status ratelimit_policies_to_text(const ratelimit_policy *policies,
                                             char *buffer,
                                             size_t capacity,
                                             size_t *length);
+
+const char *ratelimit_policy_period(const ratelimit_policy *policy);
+
+const char *ratelimit_policy_step(const ratelimit_policy *policy);
 
 ratelimit_status ratelimit_key_join(const ratelimit_part *parts,
                                     size_t count,

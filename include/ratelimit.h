@@ -282,15 +282,26 @@ typedef struct ratelimit_cluster ratelimit_cluster;
 /** A rate limiter. It is thread-safe: create it once and share it. */
 typedef struct ratelimit_limiter ratelimit_limiter;
 
-/** One rate limit: an algorithm with its parameters. */
+/**
+ * One rate limit: an algorithm with its parameters.
+ *
+ * Create a calendar window ("10000/month") or a stepped sliding window ("sliding 1000000/day by minute") with
+ * ratelimit_policies_from_text. You can change the limit of such a policy; copy its other fields unchanged.
+ */
 typedef struct {
   /** A ratelimit_algorithm. */
   int32_t algorithm;
   /** Permits in a window, or the capacity of a bucket: 0 to 2^32 - 1. With 0 no request passes. */
   uint64_t limit;
-  /** Length of a window, or of a bucket's refill period, in milliseconds: 1 to 31,622,400,000 (366 days). */
+  /**
+   * Length of a window, or of a bucket's refill period, in milliseconds: 1 to 31,622,400,000 (366 days). For
+   * a calendar month or year it is the length of the longest one.
+   */
   uint64_t window_ms;
-  /** Permits that a bucket gains every window_ms: 1 to 2^32 - 1. Ignored for the other algorithms. */
+  /**
+   * Permits that a bucket gains every window_ms: 1 to 2^32 - 1. A calendar or stepped window keeps an opaque value
+   * here, which ratelimit_policy_period and ratelimit_policy_step read. Other windows ignore it.
+   */
   uint64_t refill;
 } ratelimit_policy;
 
@@ -489,6 +500,28 @@ typedef struct {
  * normally: no exception, longjmp or thread exit.
  */
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
+
+/** What a key has used of one policy. A blocked key shows its state at the end of the block. */
+typedef struct {
+  /** The index of the policy. */
+  uint32_t policy;
+  /** The limit or capacity of that policy. */
+  uint32_t limit;
+  /**
+   * Permits that count against the key. Charges and views can put it above the limit. For a token bucket it is the
+   * missing permits, rounded up.
+   */
+  uint32_t used;
+  /** The limit minus `used`, or 0 if that is negative. */
+  uint32_t remaining;
+  /**
+   * The time until a fixed window ends, even if it is unused. For other algorithms it is the time until `remaining`
+   * increases, or 0 if it cannot.
+   */
+  uint64_t reset_after_ms;
+  /** Whether the key is blocked, by ratelimit_block or a lockout. */
+  bool blocked;
+} ratelimit_usage_t;
 
 /** One part of ratelimit_check_all or ratelimit_consume_all: a limiter, a key and a cost. */
 typedef struct {
@@ -1028,6 +1061,29 @@ ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
                                  uint64_t now_ms,
                                  ratelimit_decision *decision);
 
+/* ---- Usage ---- */
+
+/**
+ * Returns what a key has used of each policy, for example for a usage page. It takes no permits and stores nothing.
+ * With a store, the items are not an atomic snapshot.
+ *
+ * - `now_ms`: as for ratelimit_check.
+ * - `usage`: receives one item per policy, in order, and has room for `capacity`; RATELIMIT_MAX_POLICIES is always
+ *   enough.
+ * - `count`: receives how many there are.
+ *
+ * Fails with RATELIMIT_NOT_READY if the store is busy or has failed, whatever config.on_store_error says. Also fails
+ * with RATELIMIT_UNSUPPORTED (config.increment), RATELIMIT_BUFFER_TOO_SMALL, and as ratelimit_remaining does.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_usage(const ratelimit_limiter *limiter,
+                                 const ratelimit_key *key,
+                                 uint64_t now_ms,
+                                 ratelimit_usage_t *usage,
+                                 size_t capacity,
+                                 size_t *count);
+
 /* ---- Several limits at once: all or nothing ---- */
 
 /**
@@ -1226,7 +1282,7 @@ RATELIMIT_API ratelimit_status ratelimit_on_warning(ratelimit_warning_fn warning
 /* ---- Policies ---- */
 
 /**
- * Parses a policy string, such as "100/minute", "5/second; 1000/day", "sliding 30/10s" or "bucket 10 + 1/s".
+ * Parses a policy string, such as "100/minute", "5/second; 10000/month", "sliding 30/10s" or "bucket 10 + 1/s".
  *
  * - `text`: `length` bytes; it need not be NUL-terminated.
  * - `policies`: receives up to `capacity` policies; RATELIMIT_MAX_POLICIES is always enough.
@@ -1264,6 +1320,21 @@ ratelimit_status ratelimit_policies_to_text(const ratelimit_policy *policies,
                                             char *buffer,
                                             size_t capacity,
                                             size_t *length);
+
+/**
+ * Returns the period of a calendar window: "day", "week", "month" or "year". ratelimit_policies_to_text also gives its
+ * start day and UTC offset.
+ *
+ * The result is "" for other policies, including a day in UTC, and for NULL. It is never NULL. Do not free it.
+ */
+RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_policy_period(const ratelimit_policy *policy);
+
+/**
+ * Returns the step of a stepped sliding window: "second", "minute", "hour" or "day".
+ *
+ * The result is "" for other policies and for NULL. It is never NULL. Do not free it.
+ */
+RATELIMIT_API RATELIMIT_MUST_USE const char *ratelimit_policy_step(const ratelimit_policy *policy);
 
 /* ---- Keys ---- */
 

@@ -22,7 +22,7 @@ type vectorQuestion struct {
 	Lines  []vectorKey
 	Parts  []*vectorKey
 	Limits []struct {
-		Policies        []vectorPolicy
+		Policies        json.RawMessage
 		Names           []string
 		Fields          *string
 		SaturatedStatus *uint32 `json:"saturated_status"`
@@ -37,8 +37,12 @@ type vectorQuestion struct {
 	Expect   json.RawMessage
 }
 
-func TestVectorsOverHTTP(t *testing.T) {
-	eachCase(t, "http_files", func(t *testing.T, text json.RawMessage) {
+func TestVectorsOverHTTP(t *testing.T) { replayHTTP(t, "http_files") }
+
+func TestCalendarVectorsOverHTTP(t *testing.T) { replayHTTP(t, "calendar_http_files") }
+
+func replayHTTP(t *testing.T, list string) {
+	eachCase(t, list, func(t *testing.T, text json.RawMessage) {
 		var asked vectorQuestion
 		parse(t, text, &asked)
 		switch asked.Type {
@@ -167,10 +171,21 @@ func refusalOf(response Response) vectorRefusal {
 	return vectorRefusal{response.Status, response.ContentType, response.Body}
 }
 
+// listOrString reads policies that are given as a list or as a policy string.
+func listOrString(t *testing.T, given json.RawMessage) []Policy {
+	var limits string
+	if json.Unmarshal(given, &limits) == nil {
+		return must(ParsePolicies(limits))
+	}
+	var list []vectorPolicy
+	parse(t, given, &list)
+	return policiesOf(t, list)
+}
+
 func respondTo(t *testing.T, asked vectorQuestion) {
 	limits := make([]AttachedLimit, len(asked.Limits))
 	for i, given := range asked.Limits {
-		limits[i] = AttachedLimit{Policies: policiesOf(t, given.Policies), Names: given.Names, SaturatedStatus: 429}
+		limits[i] = AttachedLimit{Policies: listOrString(t, given.Policies), Names: given.Names, SaturatedStatus: 429}
 		if given.SaturatedStatus != nil {
 			limits[i].SaturatedStatus = *given.SaturatedStatus
 		}

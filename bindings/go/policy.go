@@ -6,7 +6,7 @@ import "C"
 import "time"
 
 // Policy is one rate limit: an algorithm with its parameters. Create it with [FixedWindow], [TokenBucket] or
-// [SlidingWindow], or parse it with [ParsePolicies].
+// [SlidingWindow], or parse it with [ParsePolicies], which also accepts calendar and stepped windows.
 type Policy struct {
 	algorithm int32
 	limit     uint64
@@ -36,7 +36,7 @@ func SlidingWindow(limit uint64, window time.Duration) Policy {
 	return Policy{C.RATELIMIT_SLIDING_WINDOW, limit, ms, 0, err}
 }
 
-// ParsePolicies parses a policy string, such as "5/second; 1000/day" or "sliding 30/10s".
+// ParsePolicies parses a policy string, such as "5/second; 10000/month" or "sliding 30/10s".
 func ParsePolicies(limits string) ([]Policy, error) {
 	made := C.go_policies_from_text(text(limits), C.size_t(len(limits)))
 	if made.error != nil {
@@ -60,6 +60,24 @@ func (p Policy) String() string {
 		return "invalid policy: " + takeError(written.error).Error()
 	}
 	return C.GoString(&written.text[0])
+}
+
+// Window returns the length of the window, or of a bucket's refill period. For a calendar month or year it is the
+// length of the longest one.
+func (p Policy) Window() time.Duration { return time.Duration(p.windowMS) * time.Millisecond }
+
+// Period returns the period of a calendar window: "day", "week", "month" or "year". It is empty for other policies,
+// including a day in UTC. [Policy.String] also gives the start day and the UTC offset.
+func (p Policy) Period() string {
+	policy := p.c()
+	return C.GoString(C.ratelimit_policy_period(&policy))
+}
+
+// Step returns the step of a stepped sliding window: "second", "minute", "hour" or "day". It is empty for other
+// policies.
+func (p Policy) Step() string {
+	policy := p.c()
+	return C.GoString(C.ratelimit_policy_step(&policy))
 }
 
 func (p Policy) c() C.ratelimit_policy {

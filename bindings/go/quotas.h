@@ -1,4 +1,4 @@
-/* The cgo shims for views, true costs, blocks and several limiters; see calls.h. */
+/* The cgo shims for views, true costs, blocks, usage and several limiters; see calls.h. */
 #ifndef RATELIMIT_GO_QUOTAS_H
 #define RATELIMIT_GO_QUOTAS_H
 
@@ -41,6 +41,20 @@ static inline go_counted go_undo(go_limiter limiter, const char *bytes, size_t l
   uint32_t refunded = 0;
   go_error *error = go_failed(ratelimit_undo(POINTER(limiter), &key, &decision, now_ms, &refunded));
   return (go_counted){error, refunded};
+}
+
+typedef struct {
+  go_error *error;
+  size_t count;
+  ratelimit_usage_t items[RATELIMIT_MAX_POLICIES];
+} go_used;
+
+static inline go_used go_usage(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t now_ms) {
+  ratelimit_key key = {bytes, length, kind};
+  go_used result = {0};
+  result.error =
+      go_failed(ratelimit_usage(POINTER(limiter), &key, now_ms, result.items, RATELIMIT_MAX_POLICIES, &result.count));
+  return result;
 }
 
 /* A ratelimit_request without pointers. */

@@ -139,4 +139,6 @@ func TestAClusterWarnsAndCanBeLeft(t *testing.T) {
 	expect(t, warned.Err(), context.Canceled)
 	expect(t, LeaveClusters(time.Minute), true)
 	expect(t, limiter.Check("ada").DecidedBy(), DecidedByNobody)
+	_, err := limiter.Usage("ada")
+	expectError(t, err, ErrNotReady, "is not ready")
 }

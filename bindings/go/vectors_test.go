@@ -256,6 +256,8 @@ func replay(t *testing.T, steps []vectorStep, limiters ...*Limiter) {
 			got, err = key.Block(step.MS * time.Millisecond)
 		case "settle":
 			got, err = key.Settle(decisions[*step.Of], step.Cost)
+		case "usage":
+			got, err = key.Usage()
 		case "check_all":
 			got, err = CheckAll(requestsOf(t, limiters, step)...)
 		case "check":
@@ -322,6 +324,8 @@ func expectedOf(t *testing.T, step vectorStep) any {
 	switch step.Op {
 	case "settle":
 		return e.Change
+	case "usage":
+		return expectedUsage(t, step)
 	case "check_all":
 		return expectedOfAll(t, step)
 	case "check", "peek", "charge", "block":

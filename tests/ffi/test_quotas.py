@@ -1,4 +1,4 @@
-"""Replays the vectors of views, true costs, blocks and check_all on the shared library."""
+"""Replays the vectors of policy strings, views, true costs, blocks, usage and check_all on the shared library."""
 
 import json
 import unittest
@@ -48,11 +48,11 @@ def written(decision: Any) -> Json:
 
 
 def make(given: Json) -> Any:
-    policies, config = ffi.new("ratelimit_policy[4]"), ffi.new("ratelimit_config *")
+    (policies, count), config = parse(given["limits"]), ffi.new("ratelimit_config *")
     named = [(*text(name), *text(str(value))) for name, value in given.items() if name != "limits"]
     options = ffi.new("ratelimit_option[]", named)
     config.size, config.max_identities = ffi.sizeof("ratelimit_config"), 100_000
-    config.policies, config.policy_count = policies, call("policies_from_text", *text(given["limits"]), policies, 4)[0]
+    config.policies, config.policy_count = policies, count
     config.options, config.option_count = options, len(named)
     return ffi.gc(call("new", config)[0], c.ratelimit_free)
 
@@ -84,6 +84,9 @@ def run(limiters: list[Any], step: Json, number: int, decisions: dict[int, Any])
     if op == "restore":
         saved = bytes.fromhex(step["bytes"])
         return members(call(op, limiter, saved, len(saved), now_ms))
+    if op == "usage":
+        items = ffi.new("ratelimit_usage_t[4]")
+        return {"usage": [members(item) for item in items[0 : call(op, limiter, key, now_ms, items, 4)[0]]]}
     if op == "stats":
         return {"stats": members(call(op, limiter))}
     held = decisions.get(step.get("of", -1))
@@ -102,6 +105,17 @@ def read(name: str) -> Any:
     return json.loads((ROOT / "tests/vectors" / name).read_text("utf-8"))
 
 
+def cases(listed_as: str) -> list[Json]:
+    found = [case for file in read("index.json")[listed_as] for case in read(file["file"])["cases"]]
+    assert found, listed_as
+    return found
+
+
+def parse(limits: str) -> tuple[Any, int]:
+    policies = ffi.new("ratelimit_policy[4]")
+    return policies, call("policies_from_text", *text(limits), policies, 4)[0]
+
+
 class Quotas(unittest.TestCase):
     def replay(self, case: Json) -> None:
         limiters = [make(given) for given in case["limiters"]]
@@ -115,8 +129,33 @@ class Quotas(unittest.TestCase):
             self.assertEqual(got, step["expect"], f"step {number}: {step}")
 
     def test_every_case_has_its_results(self) -> None:
-        cases = [case for file in read("index.json")["quota_files"] for case in read(file["file"])["cases"]]
-        self.assertTrue(cases)
-        for case in cases:
+        for case in cases("quota_files"):
             with self.subTest(case["name"]):
                 self.replay(case)
+
+    def test_every_policy_string_has_its_windows_and_survives_the_round_trip(self) -> None:
+        for case in cases("string_files"):
+            with self.subTest(case["name"]):
+                expect = case["expect"]
+                if "error" in expect:
+                    with self.assertRaises(Failed) as raised:
+                        parse(case["text"])
+                    del expect["error"]["name"]
+                    self.assertEqual(raised.exception.args[0], expect["error"])
+                    self.assertIn(expect.get("advice", ""), ffi.string(c.ratelimit_last_error_message()).decode())
+                    continue
+                (policies, count), buffer = parse(case["text"]), ffi.new("char[256]")
+                call("policies_to_text", policies, count, buffer, len(buffer))
+                self.assertEqual(ffi.string(buffer).decode(), expect["canonical"])
+                lengths = [policy.window_ms for policy in policies[0:count]]
+                self.assertEqual(lengths, [window["window_ms"] for window in expect["windows"]])
+
+    def test_usage_reports_too_little_room_and_a_failed_store(self) -> None:
+        items = ffi.new("ratelimit_usage_t[2]")
+        in_memory = make({"limits": "5/second; 9/day"})
+        has_left = make({"limits": "5/second; 9/day", "store": "cluster://?listen=127.0.0.1:0", "name": "api"})
+        call("cluster_leave_all", 60_000)
+        for limiter, room, status in (in_memory, 1, c.RATELIMIT_BUFFER_TOO_SMALL), (has_left, 2, c.RATELIMIT_NOT_READY):
+            with self.assertRaises(Failed) as raised:
+                call("usage", limiter, [text("ada")], 0, items, room)
+            self.assertEqual((raised.exception.args[0]["code"], items[0].limit), (status, 0))

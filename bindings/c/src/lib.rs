@@ -21,6 +21,8 @@ mod view;
 
 mod quotas;
 
+mod usage;
+
 mod all;
 
 mod housekeeping;
@@ -93,6 +95,7 @@ pub use quotas::*;
 pub use response::{ratelimit_http_respond, ratelimit_http_response};
 pub use saved::*;
 pub use status::*;
+pub use usage::*;
 pub use version::*;
 pub use view::*;
 pub use waiting::*;

@@ -3,8 +3,8 @@
 use crate::failure::{Failure, guarded};
 use crate::memory::{self, Buffer, Items, OutPtr};
 use crate::status::ratelimit_status;
-use core::ffi::c_char;
-use ratelimit_core::{Error, Policy, PolicyData};
+use core::ffi::{CStr, c_char};
+use ratelimit_core::{Error, Field, Policy, PolicyData, Window};
 
 /// The most policies that a limiter can have.
 pub const RATELIMIT_MAX_POLICIES: usize = 4;
@@ -25,6 +25,9 @@ pub enum ratelimit_algorithm {
 }
 
 /// One rate limit: an algorithm with its parameters.
+///
+/// Create a calendar window ("10000/month") or a stepped sliding window ("sliding 1000000/day by minute") with
+/// ratelimit_policies_from_text. You can change the limit of such a policy; copy its other fields unchanged.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ratelimit_policy {
@@ -32,29 +35,52 @@ pub struct ratelimit_policy {
     pub algorithm: i32,
     /// Permits in a window, or the capacity of a bucket: 0 to 2^32 - 1. With 0 no request passes.
     pub limit: u64,
-    /// Length of a window, or of a bucket's refill period, in milliseconds: 1 to 31,622,400,000 (366 days).
+    /// Length of a window, or of a bucket's refill period, in milliseconds: 1 to 31,622,400,000 (366 days). For
+    /// a calendar month or year it is the length of the longest one.
     pub window_ms: u64,
-    /// Permits that a bucket gains every window_ms: 1 to 2^32 - 1. Ignored for the other algorithms.
+    /// Permits that a bucket gains every window_ms: 1 to 2^32 - 1. A calendar or stepped window keeps an opaque value
+    /// here, which ratelimit_policy_period and ratelimit_policy_step read. Other windows ignore it.
     pub refill: u64,
 }
 
 impl From<&Policy> for ratelimit_policy {
     fn from(policy: &Policy) -> ratelimit_policy {
         let PolicyData { number, limit, window_ms, refill, .. } = policy.data();
-        ratelimit_policy { algorithm: number.into(), limit, window_ms, refill: refill.unwrap_or(0) }
+        // The struct cannot grow, so a window's code goes into the field that windows do not use.
+        let window = policy.window();
+        let refill = if window.is_coded() { window_ms } else { refill.unwrap_or(0) };
+        ratelimit_policy { algorithm: number.into(), limit, window_ms: window.length_ms(), refill }
     }
 }
 
 impl ratelimit_policy {
     /// Returns core's policy, without validation.
     fn to_core(self) -> Result<Policy, Failure> {
-        let number = u8::try_from(self.algorithm).ok();
-        let policy = number.and_then(|number| Policy::from_numbers(number, self.limit, self.window_ms, self.refill));
-        policy.ok_or(Failure::Unknown {
+        if let Some(policy) = self.coded() {
+            return Ok(policy);
+        }
+        let policy = self.with_window(self.window_ms).ok_or(Failure::Unknown {
             field: "policy.algorithm",
             value: self.algorithm.into(),
             known: "a ratelimit_algorithm, 1 to 3",
-        })
+        })?;
+        // Core would accept a code, but here it is a duration that is out of range.
+        if policy.window().is_coded() {
+            Field::WindowMs.judge(self.window_ms)?;
+        }
+        Ok(policy)
+    }
+
+    /// Returns the calendar or stepped policy, if `refill` holds the code of a window of this length. Released programs
+    /// may leave any other value there.
+    fn coded(self) -> Option<Policy> {
+        let policy = self.with_window(self.refill)?;
+        let window = policy.window();
+        (window.is_coded() && window.length_ms() == self.window_ms).then_some(policy)
+    }
+
+    fn with_window(self, window_ms: u64) -> Option<Policy> {
+        Policy::from_numbers(u8::try_from(self.algorithm).ok()?, self.limit, window_ms, self.refill)
     }
 }
 
@@ -96,7 +122,7 @@ fn as_text(bytes: &[u8]) -> String {
     text
 }
 
-/// Parses a policy string, such as "100/minute", "5/second; 1000/day", "sliding 30/10s" or "bucket 10 + 1/s".
+/// Parses a policy string, such as "100/minute", "5/second; 10000/month", "sliding 30/10s" or "bucket 10 + 1/s".
 ///
 /// - `text`: `length` bytes; it need not be NUL-terminated.
 /// - `policies`: receives up to `capacity` policies; RATELIMIT_MAX_POLICIES is always enough.
@@ -175,4 +201,38 @@ pub unsafe extern "C" fn ratelimit_policies_to_text(
         unsafe { memory::put_if_wanted(length, written) }
         Ok(())
     })
+}
+
+/// Returns the period of a calendar window: "day", "week", "month" or "year". ratelimit_policies_to_text also gives its
+/// start day and UTC offset.
+///
+/// The result is "" for other policies, including a day in UTC, and for NULL. It is never NULL. Do not free it.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_policy_period(policy: *const ratelimit_policy) -> *const c_char {
+    // SAFETY: the header requires NULL or a policy.
+    c_unit(if let Some(Window::Calendar { period, .. }) = unsafe { coded_window(policy) } { period.name() } else { "" })
+}
+
+/// Returns the step of a stepped sliding window: "second", "minute", "hour" or "day".
+///
+/// The result is "" for other policies and for NULL. It is never NULL. Do not free it.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_policy_step(policy: *const ratelimit_policy) -> *const c_char {
+    // SAFETY: the header requires NULL or a policy.
+    c_unit(if let Some(Window::Stepped { step, .. }) = unsafe { coded_window(policy) } { step.name() } else { "" })
+}
+
+/// # Safety
+/// A pointer that is not NULL points to a policy.
+unsafe fn coded_window(policy: *const ratelimit_policy) -> Option<Window> {
+    // SAFETY: guaranteed by this function's safety contract.
+    Some(unsafe { memory::read(policy, "policy") }.ok()?.coded()?.window())
+}
+
+/// Returns the name of a unit as a static C string.
+fn c_unit(name: &str) -> *const c_char {
+    const UNITS: [&CStr; 7] = [c"second", c"minute", c"hour", c"day", c"week", c"month", c"year"];
+    UNITS.into_iter().find(|unit| unit.to_bytes() == name.as_bytes()).unwrap_or(c"").as_ptr()
 }

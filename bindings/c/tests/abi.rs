@@ -136,6 +136,7 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
     layout!(out, ratelimit_http_statuses { first, last });
     layout!(out, ratelimit_restored { keys, changed_policies });
     layout!(out, ratelimit_stats_t { allowed, denied, saturated, exceeds_limit });
+    layout!(out, ratelimit_usage_t { policy, limit, used, remaining, reset_after_ms, blocked });
     numbers!(out, ratelimit_algorithm { RATELIMIT_FIXED_WINDOW, RATELIMIT_TOKEN_BUCKET, RATELIMIT_SLIDING_WINDOW });
     numbers!(out, ratelimit_key_kind { RATELIMIT_KEY_PLAIN, RATELIMIT_KEY_PARTS });
     numbers!(out, ratelimit_http_style { RATELIMIT_HTTP_STANDARD, RATELIMIT_HTTP_LEGACY, RATELIMIT_HTTP_OFF });

@@ -96,3 +96,16 @@ fn only_policies_that_a_limiter_takes_are_written() {
     let status = unsafe { ratelimit_policies_to_text(&policy, 1, (&raw mut buffer).cast(), 256, null_mut()) };
     assert_eq!((status, &buffer[..15]), (RATELIMIT_OK, b"fixed 5/second\0".as_slice()));
 }
+
+#[test]
+fn a_window_code_is_no_duration_and_counts_only_beside_its_length() {
+    for (text, plain) in [("5/month", "fixed 5/31d"), ("sliding 5/hour by minute", "sliding 5/hour")] {
+        let policy = read(text.as_bytes(), 1).unwrap()[0];
+        let as_duration = ratelimit_policy { window_ms: policy.refill, ..policy };
+        assert_eq!((write(&[as_duration], 256), field()), (Err(RATELIMIT_OUT_OF_RANGE), "window_ms"));
+        assert_eq!(write(&[ratelimit_policy { refill: u64::MAX, ..policy }], 256).as_deref(), Ok(plain));
+        assert!(write(&[ratelimit_policy { window_ms: 1_000, ..policy }], 256).unwrap().ends_with(" 5/second"));
+    }
+    let longest = read(b"4294967295/week from wednesday in UTC+05:30", 1).unwrap()[0];
+    assert!(write(&[longest; 4], 256).is_ok());
+}

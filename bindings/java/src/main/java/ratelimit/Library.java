@@ -103,6 +103,8 @@ final class Library {
 
     static native int ratelimit_block(long limiter, long key, long ms, long nowMs, long decision);
 
+    static native int ratelimit_usage(long limiter, long key, long nowMs, long usage, long capacity, long count);
+
     static native int ratelimit_check_all(long requests, long count, long nowMs, long decisions, long index);
 
     static native int ratelimit_consume_all_or_start(
@@ -146,6 +148,10 @@ final class Library {
 
     static native int ratelimit_policies_to_text(
             long policies, long count, long buffer, long capacity, long length);
+
+    static native String ratelimit_policy_period(long policy);
+
+    static native String ratelimit_policy_step(long policy);
 
     static native int ratelimit_key_join(long parts, long count, long buffer, long capacity, long length);
 

@@ -150,6 +150,24 @@ public final class Limiter implements AutoCloseable {
         return Integer.toUnsignedLong(scratch.getInt(0));
     }
 
+    /**
+     * Returns what a key has used of each policy, in order. It takes no permits and stores nothing.
+     *
+     * @throws RateLimitException if the store is busy or has failed, whatever {@link OnStoreError} says
+     */
+    public List<Usage> usage(String key) {
+        return usage(Key.of(key));
+    }
+
+    /**
+     * Returns what a key has used of each policy, in order. It takes no permits and stores nothing.
+     *
+     * @throws RateLimitException if the store is busy or has failed, whatever {@link OnStoreError} says
+     */
+    public List<Usage> usage(Key key) {
+        return open().usage(key, now());
+    }
+
     /** Releases the permits of an allowed decision, unless its window has ended. Returns the number released. */
     public long refund(String key, Decision decision) {
         return refund(Key.of(key), decision);

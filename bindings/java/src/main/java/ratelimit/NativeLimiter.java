@@ -4,6 +4,7 @@ import com.sun.jna.Callback;
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
 import java.util.List;
+import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 
 /** Owns a C limiter. It is freed once this object is unreachable, so never during a call. */
@@ -73,6 +74,18 @@ final class NativeLimiter {
         Reference.reachabilityFence(this);
         RateLimitException.check(status, cost, nowMs);
         return scratch.getLong(0);
+    }
+
+    List<Usage> usage(Key key, long nowMs) {
+        Scratch scratch = Scratch.begin();
+        long written = key.write(scratch);
+        long count = scratch.result(8 + Policy.MAX_COUNT * Usage.SIZE);
+        int status = Library.ratelimit_usage(address, written, nowMs, count + 8, Policy.MAX_COUNT, count);
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, nowMs);
+        return IntStream.range(0, (int) scratch.getLong(0))
+                .mapToObj(index -> Usage.read(scratch, 8 + index * Usage.SIZE))
+                .toList();
     }
 
     byte[] save() {

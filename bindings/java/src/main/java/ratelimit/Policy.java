@@ -5,14 +5,19 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * One rate limit: an algorithm with its parameters.
  *
+ * <p>Create a calendar window ({@code "10000/month"}) or a stepped sliding window with {@link #parse}.
+ *
  * @param algorithm how permits are counted
  * @param limit permits in a window, or the capacity of a bucket
- * @param windowMs length of a window, or of a bucket's refill period, in milliseconds
- * @param refill permits that a bucket gains in each period; 0 for the other algorithms
+ * @param windowMs length of a window, or of a bucket's refill period, in milliseconds. For a calendar month or year it
+ *     is the length of the longest one
+ * @param refill permits that a bucket gains in each period. A calendar or stepped window keeps an opaque value here,
+ *     which {@link #period} and {@link #step} read. It is 0 for other windows
  */
 public record Policy(Algorithm algorithm, long limit, long windowMs, long refill) {
     static final int MAX_COUNT = 4;
@@ -82,6 +87,23 @@ public record Policy(Algorithm algorithm, long limit, long windowMs, long refill
         long text = scratch.result(TEXT_SIZE);
         RateLimitException.check(Library.ratelimit_policies_to_text(policy, 1, text, TEXT_SIZE, 0), numbers());
         return scratch.getText(0);
+    }
+
+    /**
+     * Returns the period of a calendar window: "day", "week", "month" or "year". It is empty for other policies,
+     * including a day in UTC. {@link #toText} also gives the start day and the UTC offset.
+     */
+    public Optional<String> period() {
+        return nonEmpty(Library.ratelimit_policy_period(write(Scratch.begin(), List.of(this))));
+    }
+
+    /** Returns the step of a stepped sliding window: "second", "minute", "hour" or "day". Otherwise it is empty. */
+    public Optional<String> step() {
+        return nonEmpty(Library.ratelimit_policy_step(write(Scratch.begin(), List.of(this))));
+    }
+
+    private static Optional<String> nonEmpty(String name) {
+        return name.isEmpty() ? Optional.empty() : Optional.of(name);
     }
 
     /** Writes an array of ratelimit_policy and returns its address. */

@@ -22,6 +22,11 @@ class HttpVectorsTest {
         return Vectors.each("http_files", HttpVectorsTest::run);
     }
 
+    @TestFactory
+    List<DynamicTest> calendarsOverHttp() {
+        return Vectors.each("calendar_http_files", HttpVectorsTest::run);
+    }
+
     private static void run(JsonObject given) {
         JsonObject expect = given.getAsJsonObject("expect");
         switch (given.get("type").getAsString()) {
@@ -92,8 +97,11 @@ class HttpVectorsTest {
                 return;
             }
             JsonElement decision = limit.get("decision");
+            JsonElement policies = limit.get("policies");
             limits.add(new AttachedLimit(
-                    Vectors.policies(limit.getAsJsonArray("policies")),
+                    policies.isJsonArray()
+                            ? Vectors.policies(policies.getAsJsonArray())
+                            : Policy.parse(policies.getAsString()),
                     limit.has("names") ? Vectors.strings(limit.getAsJsonArray("names")) : List.of(),
                     STYLES.get(style),
                     limit.has("saturated_status") ? limit.get("saturated_status").getAsInt() : 429,

@@ -32,6 +32,7 @@ class StoreTest {
             Decision taken = second.check("ada");
             assertEquals(Decision.Decider.STORE, taken.decidedBy());
             assertFalse(first.allow("ada"), store);
+            assertEquals(1, first.usage("ada").get(0).used(), store);
             assertEquals(1, second.refund("ada", taken));
             assertTrue(first.allow("ada"), store);
         }
@@ -81,6 +82,7 @@ class StoreTest {
             assertTrue(warned.await(1, TimeUnit.MINUTES));
             assertTrue(Limiter.leaveClusters(LONG));
             assertEquals(Decision.Decider.NOBODY, limiter.check("ada").decidedBy());
+            assertEquals(112, assertThrows(RateLimitException.class, () -> limiter.usage("ada")).code());
         } finally {
             logger.setFilter(null);
         }

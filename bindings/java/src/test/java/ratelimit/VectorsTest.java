@@ -30,6 +30,24 @@ class VectorsTest {
         return Vectors.each("quota_files", given -> replay(given, Vectors.objects(given.getAsJsonArray("limiters"))));
     }
 
+    @TestFactory
+    List<DynamicTest> policyStrings() {
+        return Vectors.each("string_files", given -> {
+            String text = given.get("text").getAsString();
+            JsonObject expect = given.getAsJsonObject("expect");
+            if (Vectors.failed(expect, () -> new Limiter(text))) {
+                return;
+            }
+            List<Policy> policies = Limiter.builder(new Limiter(text).policies()).build().policies();
+            String written = policies.stream().map(Policy::toText).collect(Collectors.joining("; "));
+            assertEquals(expect.get("canonical").getAsString(), written);
+            List<JsonObject> windows = Vectors.objects(expect.getAsJsonArray("windows"));
+            assertEquals(
+                    windows.stream().map(window -> Vectors.number(window, "window_ms")).toList(),
+                    policies.stream().map(Policy::windowMs).toList());
+        });
+    }
+
     private static void run(JsonObject given) {
         switch (given.get("type").getAsString()) {
             case "world" -> replay(given, List.of(given));
@@ -120,6 +138,7 @@ class VectorsTest {
                     .map(part -> new PermitRequest(
                             view(limiters, part), key(part.getAsJsonObject("key")), Vectors.number(part, "cost")))
                     .toList());
+            case "usage" -> () -> limiter.usage(key);
             case "remaining" -> () -> limiter.remaining(key);
             case "refund" -> {
                 Decision given = step.has("of")
@@ -153,6 +172,15 @@ class VectorsTest {
                 List<JsonObject> each = Vectors.objects(expect.getAsJsonArray("decisions"));
                 yield new Decisions(each.stream().map(Vectors::decision).toList(), Optional.empty(), -1);
             }
+            case "usage" -> Vectors.objects(expect.getAsJsonArray("usage")).stream()
+                    .map(item -> new Usage(
+                            item.get("policy").getAsInt(),
+                            Vectors.number(item, "limit"),
+                            Vectors.number(item, "used"),
+                            Vectors.number(item, "remaining"),
+                            Vectors.number(item, "reset_after_ms"),
+                            item.get("blocked").getAsBoolean()))
+                    .toList();
             case "remaining" -> Vectors.number(expect, "remaining");
             case "refund" -> Vectors.number(expect, "refunded");
             case "reset" -> expect.get("had_row").getAsBoolean();
