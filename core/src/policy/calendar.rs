@@ -4,15 +4,17 @@ use core::ops::Range;
 
 pub(super) const DAY_MS: u64 = 86_400_000;
 pub(super) const QUARTER_HOUR_MINUTES: i16 = 15;
+/// Far beyond every valid time, and early enough for four times its day to fit in 32 bits.
+pub(super) const MAX_TIME_MS: u64 = 1 << 56;
 
 /// Days are counted from 1 March of the year 0, so that none is negative and a leap day ends its year.
-const DAYS_BEFORE_1970: u64 = 719_468;
+const DAYS_BEFORE_1970: u32 = 719_468;
 /// Day 0 is a Wednesday.
-const FIRST_WEEKDAY: u64 = Weekday::Wednesday as u64;
-const DAYS_IN_400_YEARS: u64 = 146_097;
-const DAYS_IN_4_YEARS: u64 = 1_461;
+const FIRST_WEEKDAY: u32 = Weekday::Wednesday as u32;
+const DAYS_IN_400_YEARS: u32 = 146_097;
+const DAYS_IN_4_YEARS: u32 = 1_461;
 /// The days from 1 March to 1 January.
-const DAYS_BEFORE_JANUARY: u64 = 306;
+const DAYS_BEFORE_JANUARY: u32 = 306;
 
 /// The unit of a calendar window, and the day on which it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -94,27 +96,28 @@ impl Calendar {
         Calendar { period, utc_offset_ms: i32::from(utc_offset_minutes) * 60_000 }
     }
 
-    /// Returns the period that contains a Unix time below 2^63. A start before 1970 is 0.
+    /// Returns the period that contains a Unix time of at most [`MAX_TIME_MS`]. A start before 1970 is 0.
     #[inline(never)]
     pub(crate) fn bounds_ms(&self, time_ms: u64) -> Range<u64> {
-        let shift_ms = (DAYS_BEFORE_1970 * DAY_MS).wrapping_add_signed(self.utc_offset_ms.into());
-        let day = (time_ms + shift_ms) / DAY_MS;
+        let shift_ms = (u64::from(DAYS_BEFORE_1970) * DAY_MS).wrapping_add_signed(self.utc_offset_ms.into());
+        #[allow(clippy::cast_possible_truncation, reason = "the last day is below 2^30")]
+        let day = ((time_ms + shift_ms) / DAY_MS) as u32;
         let days = match self.period {
             Period::Day => day..day + 1,
             Period::Week { from } => {
-                let first = day - (day + FIRST_WEEKDAY + 7 - from as u64) % 7;
+                let first = day - (day + FIRST_WEEKDAY + 7 - from as u32) % 7;
                 first..first + 7
             }
-            Period::Month { from_day } => month_of(day, u64::from(from_day) - 1),
+            Period::Month { from_day } => month_of(day, u32::from(from_day) - 1),
             Period::Year => year_of(day),
         };
-        (days.start * DAY_MS).saturating_sub(shift_ms)..days.end * DAY_MS - shift_ms
+        (u64::from(days.start) * DAY_MS).saturating_sub(shift_ms)..u64::from(days.end) * DAY_MS - shift_ms
     }
 }
 
 /// Returns a day's year, which starts in March, and the days since that start.
 #[inline(always)]
-fn split(day: u64) -> (u64, u64) {
+fn split(day: u32) -> (u32, u32) {
     // Put back the leap days that centuries skip. Then every fourth year has one.
     let centuries = (4 * day + 3) / DAYS_IN_400_YEARS;
     let quarter_days = 4 * (day + centuries - centuries / 4) + 3;
@@ -123,33 +126,33 @@ fn split(day: u64) -> (u64, u64) {
 
 /// Returns 1 if February has 29 days in this year of the civil calendar, else 0.
 #[inline(always)]
-fn leap_days(year: u64) -> u64 {
+fn leap_days(year: u32) -> u32 {
     (year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))).into()
 }
 
 /// Returns the days of the month that contains `day`, for months that start `skipped` days after the first.
 #[inline(always)]
-fn month_of(day: u64, skipped: u64) -> Range<u64> {
+fn month_of(day: u32, skipped: u32) -> Range<u32> {
+    /// From the February before a year to the March after it.
+    const LENGTHS: [u8; 16] = [28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31, 31, 28, 31, 0, 0];
     let (year, day_of_year) = split(day);
     // From March on, every five months have 153 days.
     let month = (5 * day_of_year + 2) / 153;
     let first = day - day_of_year + (153 * month + 2) / 5;
-    // Index 0 is the February before this year, and 13 the March after it.
-    let length = |index: u64| match index {
-        0 | 12 => 28 + leap_days(year + index / 12),
-        2 | 4 | 7 | 9 => 30,
-        _ => 31,
+    let length = |index: u32| match LENGTHS[index as usize % 16] {
+        28 => 28 + leap_days(year + u32::from(index > 0)),
+        days => days.into(),
     };
     let own_length = length(month + 1);
     let start = first + skipped.min(own_length - 1);
     if day >= start {
-        start..first + own_length + skipped.min(length(month + 2) - 1)
+        start..first + own_length + if skipped < 28 { skipped } else { skipped.min(length(month + 2) - 1) }
     } else {
         first - length(month).saturating_sub(skipped).max(1)..start
     }
 }
 
-fn year_of(day: u64) -> Range<u64> {
+fn year_of(day: u32) -> Range<u32> {
     let (year, day_of_year) = split(day);
     let january = day - day_of_year + DAYS_BEFORE_JANUARY;
     if day >= january { january..january + 365 + leap_days(year + 1) } else { january - 365 - leap_days(year)..january }

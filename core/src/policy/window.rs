@@ -141,7 +141,7 @@ impl Window {
     #[must_use]
     pub fn bounds_ms(self, time_ms: u64) -> Range<u64> {
         if let Window::Calendar { period, utc_offset_minutes } = self {
-            return calendar::Calendar::new(period, utc_offset_minutes).bounds_ms(time_ms.min(u64::MAX / 2));
+            return calendar::Calendar::new(period, utc_offset_minutes).bounds_ms(time_ms.min(calendar::MAX_TIME_MS));
         }
         let start_ms = time_ms - time_ms.checked_rem(self.length_ms()).unwrap_or(0);
         start_ms..start_ms.saturating_add(self.length_ms())
