@@ -30,6 +30,18 @@ pub(crate) struct SimulatedStore {
     pub(crate) view: usize,
 }
 
+impl SimulatedStore {
+    fn start(&self, operation: Operation<KeyRef<'_>>, usage_of: Option<u8>, times: Times) -> Sent {
+        let mut network = self.network.lock();
+        let path = [self.process, self.limit, self.view];
+        let id = network.send(path, operation.map(|key| OwnedKey::new(*key)), usage_of, times.send_until_ms);
+        match network.requests[id].result.clone() {
+            Some(result) => Sent::Done(result),
+            None => Sent::Later(Box::pin(PendingReply(self.network.clone(), id))),
+        }
+    }
+}
+
 impl Backend for SimulatedStore {
     fn capabilities(&self) -> Capabilities {
         match self.scenario.store {
@@ -51,13 +63,11 @@ impl Backend for SimulatedStore {
     }
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        let mut network = self.network.lock();
-        let path = [self.process, self.limit, self.view];
-        let id = network.send(path, operation.map(|key| OwnedKey::new(*key)), times.send_until_ms);
-        match network.requests[id].result.clone() {
-            Some(result) => Sent::Done(result),
-            None => Sent::Later(Box::pin(PendingReply(self.network.clone(), id))),
-        }
+        self.start(operation, None, times)
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        self.scenario.has_quotas().then(|| self.start(Operation::Remaining(key), Some(policy), times))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

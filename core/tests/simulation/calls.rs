@@ -1,7 +1,7 @@
 //! Turns an action of the workload into a call of the real driver.
 
 use crate::history::CallResult;
-use crate::network::key_name;
+use crate::network::{as_decision, key_name};
 use crate::scenario::{Action, Part, Verb};
 use ratelimit_core::driver::{All, Call, CallError, Member, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, Decisions};
@@ -38,6 +38,10 @@ pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<D
             return Member::Stored(Arc::clone(handle))
                 .wait(key, cost.into(), timeout)
                 .map(|decision| Ok(vec![(0, decision?)]));
+        }
+        Verb::Usage => {
+            let call = handle.start_usage(key, None);
+            return call.map(|usage| Ok(usage?.into_iter().map(|item| (0, as_decision(item))).collect()));
         }
         Verb::Ready => return handle.start_ready(timeout).map(|result| result.map(|()| Vec::new())),
         Verb::Close => {

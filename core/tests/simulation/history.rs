@@ -1,8 +1,8 @@
 //! What happened in a run, seen from outside the driver: calls, requests to the store, and warnings.
 
 use crate::scenario::{Action, Fault, Options, Part, START_MS, Scenario, Verb};
-use ratelimit_core::Decision;
 use ratelimit_core::driver::{CallError, Failure, Operation, Reply};
+use ratelimit_core::{Decision, Usage};
 use std::fmt;
 
 /// A point in a run. No two are equal, so they also order the events of one millisecond.
@@ -50,6 +50,10 @@ pub(crate) struct Request {
     /// `None` for `Clear`, and for the driver's own keys.
     pub(crate) key: Option<usize>,
     pub(crate) operation: Operation<()>,
+    /// For a read of usage: the index of its policy, and what the store found. Its `operation` is `Remaining`, and it has
+    /// no `reply`, because it teaches the driver nothing.
+    pub(crate) usage_of: Option<u8>,
+    pub(crate) usage: Option<Usage>,
     /// The call that sent it, or that spawned the task that did.
     pub(crate) call: usize,
     pub(crate) is_background: bool,
@@ -158,7 +162,7 @@ impl Request {
 
     /// Returns whether the driver has read the store's reply. A probe only shows that its server is back.
     pub(crate) fn is_confirmed(&self) -> bool {
-        self.read != NEVER && matches!(self.result, Some(Ok(_))) && !self.is_probe()
+        self.read != NEVER && matches!(self.result, Some(Ok(_))) && !self.is_probe() && self.usage_of.is_none()
     }
 }
 
@@ -173,7 +177,7 @@ impl History<'_> {
     }
 
     pub(crate) fn deliveries_of<'a>(&'a self, call: &'a CallRecord) -> impl Iterator<Item = Delivery<'a>> {
-        call.result.iter().flatten().flatten().map(move |&(index, decision)| {
+        call.result.iter().flatten().flatten().filter(|_| !call.is(&[Verb::Usage])).map(move |&(index, decision)| {
             let part = call.action.parts[index];
             Delivery {
                 call,

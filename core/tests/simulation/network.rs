@@ -4,7 +4,7 @@ use crate::history::{NEVER, Request, Stamp, Warning};
 use crate::random::Random;
 use crate::scenario::{Fault, Outage, START_MS, Scenario, StoreKind};
 use ratelimit_core::driver::{Failure, Health, Operation, OwnedKey, Reply, Task, apply_in_memory};
-use ratelimit_core::{AsKey, Config, Limiter, ManualClock};
+use ratelimit_core::{AsKey, Config, Decision, Limiter, ManualClock, Usage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
@@ -120,7 +120,13 @@ impl Network {
     }
 
     /// Records a request and sends it on its way. Returns its index.
-    pub(crate) fn send(&mut self, path: [usize; 3], operation: Operation<OwnedKey>, send_until_ms: u64) -> usize {
+    pub(crate) fn send(
+        &mut self,
+        path: [usize; 3],
+        operation: Operation<OwnedKey>,
+        usage_of: Option<u8>,
+        send_until_ms: u64,
+    ) -> usize {
         let (id, [process, limit, view]) = (self.requests.len(), path);
         let key = operation.key().and_then(|key| key_index(key.as_key()));
         let faults = [Fault::Delay, Fault::LostRequest, Fault::LostReply, Fault::ErrorReply, Fault::Overload];
@@ -131,6 +137,8 @@ impl Network {
             view,
             key,
             operation: operation.map(|_| ()),
+            usage_of,
+            usage: None,
             call: self.actor.0,
             is_background: self.actor.1,
             fault,
@@ -227,6 +235,11 @@ impl Network {
         // A function is told the window, so the caller's time decides.
         let at_ms = if self.scenario.store == StoreKind::Function { request.sent.ms } else { applied.ms };
         let (views, at_ms) = (&self.counters[request.limit], self.scenario.store_ms(at_ms));
+        if let Some((policy, key)) = request.usage_of.zip(operation.key()) {
+            let usage = views[request.view].usage_at(key, at_ms).unwrap()[usize::from(policy)];
+            (request.applied, request.usage) = (applied, Some(usage));
+            return Ok(Reply::Decision(as_decision(usage)));
+        }
         let remaining = || -> Vec<u32> {
             operation
                 .key()
@@ -265,6 +278,14 @@ impl Network {
         let request = &self.requests[id];
         &mut self.connections[request.process][self.scenario.shard(request.key)]
     }
+}
+
+/// Returns usage in the form of a store's reply.
+pub(crate) fn as_decision(usage: Usage) -> Decision {
+    let mut made = Decision::default();
+    (made.policy, made.limit, made.cost, made.remaining) = (usage.policy, usage.limit, usage.used, usage.remaining);
+    (made.reset_after_ms, made.blocked) = (usage.reset_after_ms, usage.blocked);
+    made
 }
 
 pub(crate) fn key_name(key: usize) -> String {

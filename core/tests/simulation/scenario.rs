@@ -3,8 +3,8 @@
 //! Each seed enables a random subset of the verbs and faults, so that rare combinations get runs of their own.
 
 use crate::random::Random;
-use ratelimit_core::Policy;
 use ratelimit_core::driver::OnFailure;
+use ratelimit_core::{Policy, Window};
 
 /// The kinds of backend that the product has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,7 @@ pub(crate) enum Verb {
     Check,
     Peek,
     Remaining,
+    Usage,
     CheckMany,
     CheckAll,
     Consume,
@@ -82,12 +83,13 @@ pub(crate) const FAULTS: [Fault; 11] = {
 };
 
 /// Each verb with its weight in a workload.
-pub(crate) const VERBS: [(Verb, usize); 16] = {
+pub(crate) const VERBS: [(Verb, usize); 17] = {
     use Verb::*;
     [
         (Check, 24),
         (Peek, 4),
         (Remaining, 3),
+        (Usage, 3),
         (CheckMany, 4),
         (CheckAll, 6),
         (Consume, 16),
@@ -105,9 +107,12 @@ pub(crate) const VERBS: [(Verb, usize); 16] = {
 };
 
 /// The policy strings of a limit: the original, then its views.
-const LIMITS: [&[&str]; 8] = [
+const LIMITS: [&[&str]; 11] = [
     &["4/2s", "9/2s", "2/2s"],
     &["5/minute", "0/minute", "12/minute"],
+    &["6/month from day 15 in UTC+01:45", "15/month from day 15 in UTC+01:45"],
+    &["sliding 4/3s by second", "sliding 9/3s by second"],
+    &["sliding 3/2s by second; 12/day in UTC+01:45", "sliding 5/2s by second; 20/day in UTC+01:45"],
     &["sliding 3/1s", "sliding 8/1s"],
     &["sliding 3/30s", "sliding 20/30s", "sliding 1/30s"],
     &["bucket 4 + 1/s"],
@@ -116,7 +121,8 @@ const LIMITS: [&[&str]; 8] = [
     &["bucket 5 + 2/s; sliding 8/10s", "bucket 5 + 2/s; sliding 16/10s"],
 ];
 
-pub(crate) const START_MS: u64 = 1_700_000_000_000;
+/// Four seconds before 15 November 2023 begins in UTC+01:45, so that most runs cross a calendar boundary.
+pub(crate) const START_MS: u64 = 1_700_000_096_000;
 /// The cap on keys that no run reaches.
 pub(crate) const MANY_KEYS: u64 = 1_000;
 
@@ -237,7 +243,7 @@ impl Scenario {
 
     fn add_handles(&mut self, random: &mut Random) {
         for limit in 0..1 + random.index(2) {
-            let texts = random.pick(if self.store == StoreKind::Function { &LIMITS[..2] } else { &LIMITS });
+            let texts = random.pick(if self.store == StoreKind::Function { &LIMITS[..3] } else { &LIMITS });
             let views = if self.has_quotas() { 1 + random.index(texts.len()) } else { 1 };
             self.limits.push(texts[..views].iter().map(|text| Policy::parse_stack(text).unwrap()).collect());
             for process in 0..self.processes {
@@ -302,7 +308,9 @@ impl Scenario {
             Verb::Block => Some(random.pick(&[3, 450, 4_500, 150_000])),
             _ => None,
         };
-        Action { verb, parts, ms }
+        // Nobody waits for the next month.
+        let has_calendar = parts.iter().flat_map(|part| self.policies(part.handle)).any(is_calendar);
+        Action { verb, parts, ms: ms.or(has_calendar.then_some(60_000)) }
     }
 
     fn add_outages(&mut self, random: &mut Random) {
@@ -321,4 +329,8 @@ impl Scenario {
             }
         }
     }
+}
+
+pub(crate) fn is_calendar(policy: &Policy) -> bool {
+    matches!(policy.window(), Window::Calendar { .. })
 }

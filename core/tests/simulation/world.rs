@@ -70,13 +70,13 @@ pub(crate) fn run(scenario: &Arc<Scenario>, random: Random) -> History<'_> {
     }
     let has_ended = (0..MAX_EVENTS).any(|_| !world.step());
     let has_waiters = world.handles.iter().any(|handle| !handle.queue().is_idle());
-    network.lock().clock.advance(86_400_000).unwrap();
+    network.lock().clock.advance(32 * 86_400_000).unwrap();
     let holds_counts = limits.iter().filter_map(Weak::upgrade).any(|limit| limit.holds_counts());
     world.handles.clear();
     let leaks = [
         (!has_ended, "events never stop"),
         (has_waiters, "a queue has waiters"),
-        (holds_counts, "a limit still holds state a day later"),
+        (holds_counts, "a limit still holds state a month later"),
         (limits.iter().any(|limit| limit.strong_count() > 0), "a limit outlives its handles"),
     ];
     let leaks = leaks.into_iter().filter_map(|(has_leaked, what)| has_leaked.then_some(what)).collect();
@@ -245,7 +245,7 @@ impl World {
                 let key = OwnedKey::new(hit.key.rsplit(':').next().map_or_else(|| key_name(0), String::from));
                 let mut network = self.network.lock();
                 let request =
-                    network.send([process, limit, 0], Operation::Decide { key, cost: 1, take: true }, u64::MAX);
+                    network.send([process, limit, 0], Operation::Decide { key, cost: 1, take: true }, None, u64::MAX);
                 network.wakers.insert(request, caller.waker.clone());
                 caller.counting = Some((request, network.now_ms() + sleep_ms));
                 Some(sleep_ms)

@@ -30,10 +30,12 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
 /// Returns whether the simulator has really hit the key's shard in the last moments, or its probe is still in flight.
 fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
     let (scenario, call) = (history.scenario, made.call);
-    let own =
-        || history.requests.iter().filter(|request| request.process == made.slot.process && request.sent < call.ended);
     // On a connection, a request holds up the later ones until its reply arrives.
     let has_connections = scenario.store == StoreKind::Connections;
+    let own = || {
+        let sent = history.requests.iter().filter(|it| it.process == made.slot.process && it.sent < call.ended);
+        sent.filter(|it| has_connections || it.usage_of.is_none())
+    };
     let ended_ms =
         |request: &Request| if has_connections { request.arrived.ms } else { request.read.min(request.dropped).ms };
     let is_unknown = scenario.store == StoreKind::Client;
@@ -84,7 +86,9 @@ fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
     let related = history.requests.iter().filter(|request| {
         let is_same_shard = scenario.shard(request.key) == scenario.shard(Some(made.slot.key));
         let is_clear = matches!(request.operation, Operation::Clear);
+        // Only a connection learns anything from a read of usage.
         request.process == made.slot.process
+            && (request.usage_of.is_none() || scenario.store == StoreKind::Connections)
             && match scenario.store {
                 StoreKind::Connections => is_same_shard,
                 StoreKind::Objects => {

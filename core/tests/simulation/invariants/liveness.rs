@@ -25,7 +25,9 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             violations.require(decisions().all(|made| !made.degraded), call, "8 liveness: the store decides again");
         }
         if scenario.faults.is_empty() {
-            let is_ready = !matches!(call.result, Some(Err(CallError::NotReady(_)))) || call.action.ms < Some(600);
+            let is_ready = !matches!(call.result, Some(Err(CallError::NotReady(_))))
+                || call.action.ms < Some(600)
+                || call.is(&[Verb::Usage]);
             // The round trips of several parts can use up the overtime.
             let is_out_of_time = |made: Decision| made.timed_out && call.is(&[Verb::ConsumeAll]);
             let is_exact = is_ready && decisions().all(|made| !made.degraded || is_out_of_time(made));

@@ -7,6 +7,7 @@ mod fallback;
 mod grants;
 mod liveness;
 mod provisional;
+mod usage;
 mod visibility;
 
 use crate::history::{CallRecord, History};
@@ -34,6 +35,7 @@ pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
         liveness::check,
         visibility::check,
         provisional::check,
+        usage::check,
     ];
     let mut violations = Violations::default();
     checks.iter().for_each(|check| check(history, &mut violations));

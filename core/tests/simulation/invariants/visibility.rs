@@ -2,7 +2,7 @@
 
 use super::Violations;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Stamp, Warning};
-use crate::scenario::{StoreKind, Verb};
+use crate::scenario::{StoreKind, Verb, is_calendar};
 use crate::world::RECOVERY_MS;
 use ratelimit_core::driver::{Failure, OnFailure, Operation};
 use ratelimit_core::{DecidedBy, Kind};
@@ -111,9 +111,11 @@ fn check_fields(history: &History<'_>, made: Delivery<'_>, violations: &mut Viol
     let has_cost = !(call.takes() || call.is(&[Verb::Peek, Verb::Charge])) || decision.cost == part.cost;
     let has_limit =
         history.scenario.policies(part.handle).iter().any(|it| it.data().limit == u64::from(decision.limit));
+    let calendars = history.scenario.policies(part.handle).iter().filter(|it| is_calendar(it));
+    let longest_ms = 3_600_000 + calendars.map(|it| it.window().length_ms()).sum::<u64>();
     let has_wait = match decision.kind {
         Kind::Allowed => decision.retry_after_ms == Some(0),
-        Kind::Denied | Kind::Saturated => matches!(decision.retry_after_ms, Some(1..=3_600_000)),
+        Kind::Denied | Kind::Saturated => decision.retry_after_ms.is_some_and(|ms| (1..=longest_ms).contains(&ms)),
         Kind::ExceedsLimit => decision.retry_after_ms.is_none(),
     };
     violations.require(
