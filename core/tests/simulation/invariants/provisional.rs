@@ -17,8 +17,11 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         }
         let call = &history.calls[denial.call];
         let later = || history.requests_of(call).filter(|it| it.slot() == denial.slot() && it.sent > denial.sent);
+        // A call also resends the unconfirmed blocks of others, with their remaining time.
+        let lockouts =
+            || call.action.parts.iter().filter_map(|it| history.scenario.handles[it.handle].options.lockout_ms);
+        let locks_out = later().any(|it| lockouts().any(|ms| it.block_ms() == Some(ms)) && !it.is_background);
         // A batch can check one key several times.
-        let locks_out = later().any(|it| it.block_ms().is_some() && !it.is_background);
         violations.require(!locks_out || call.is(&[Verb::CheckMany]), call, "11 fairness: no lockout is provisional");
 
         let is_last = !later().any(Request::is_check);
