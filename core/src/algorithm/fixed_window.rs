@@ -3,33 +3,38 @@
 use super::divisor::Divisor;
 use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow, unlikely};
 use crate::policy::{Calendar, Window};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct FixedWindow {
     limit: u32,
     /// For a calendar window, the longest length.
     window_ms: Divisor,
-    calendar: Option<Calendar>,
+    /// Behind a pointer, because its cache is mutable: inline, it would make every check reload the other fields.
+    calendar: Option<Arc<Calendar>>,
 }
 
 impl FixedWindow {
     pub(crate) fn new(limit: u64, window: Window) -> FixedWindow {
         let calendar = match window {
-            Window::Calendar { period, utc_offset_minutes } => Some(Calendar::new(period, utc_offset_minutes)),
+            Window::Calendar { period, utc_offset_minutes } => {
+                Some(Arc::new(Calendar::new(period, utc_offset_minutes)))
+            }
             _ => None,
         };
         FixedWindow { limit: narrow(limit), window_ms: Divisor::new(window.length_ms()), calendar }
     }
 
     /// Returns the window that contains a time.
-    #[inline(always)]
+    #[inline]
     fn window(&self, time: u64) -> Range<u64> {
-        if let Some(calendar) = &self.calendar {
-            unlikely();
-            return calendar.bounds_ms(time);
-        }
+        self.calendar.as_ref().map_or_else(|| self.plain_window(time), |calendar| calendar.bounds_ms(time))
+    }
+
+    #[inline(always)]
+    fn plain_window(&self, time: u64) -> Range<u64> {
         let start = self.window_ms.divide(time) * self.window_ms.get();
         start..start + self.window_ms.get()
     }
@@ -37,9 +42,23 @@ impl FixedWindow {
     /// Returns the permits taken in the window of `call.now`, and when that window ends.
     #[inline(always)]
     fn current(&self, count: u64, call: CallInput) -> (u64, u64) {
-        let window = self.window(call.now);
-        (if call.clock >= window.start { count } else { 0 }, window.end)
+        if let Some(calendar) = &self.calendar {
+            unlikely();
+            return current_in_calendar(calendar, count, call.clock, call.now);
+        }
+        current_in(self.plain_window(call.now), count, call.clock)
     }
+}
+
+#[inline(always)]
+fn current_in(window: Range<u64>, count: u64, clock: u64) -> (u64, u64) {
+    (if clock >= window.start { count } else { 0 }, window.end)
+}
+
+/// Not inlined, so that a check of a plain window keeps its registers.
+#[inline(never)]
+fn current_in_calendar(calendar: &Calendar, count: u64, clock: u64, now: u64) -> (u64, u64) {
+    current_in(calendar.bounds_ms(now), count, clock)
 }
 
 impl Algorithm for FixedWindow {

@@ -98,6 +98,14 @@ impl<G: GrantList> SlidingWindow<G> {
         time - time % u64::from(self.step_ms)
     }
 
+    /// Not inlined, so that a check of an exact log keeps its registers.
+    #[cold]
+    #[inline(never)]
+    fn take_in_step(&self, log: &mut Log<G>, now: u64, cost: u32) {
+        log.grants.remove_oldest(self.expired(log, now));
+        log.add(self.round_down(now), cost);
+    }
+
     /// Returns how many of the oldest grants have expired at `now`.
     #[inline(always)]
     fn expired(&self, log: &Log<G>, now: u64) -> usize {
@@ -131,8 +139,11 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
 
     #[inline(always)]
     fn take(&self, log: &mut Log<G>, call: CallInput, expired: u64) {
+        if self.step_ms > 1 {
+            return self.take_in_step(log, call.now, call.cost);
+        }
         log.grants.remove_oldest(usize::try_from(expired).unwrap_or(usize::MAX));
-        log.add(self.round_down(call.now), call.cost);
+        log.add(call.now, call.cost);
     }
 
     fn denial(&self, log: &Log<G>, call: CallInput) -> Denial {

@@ -137,7 +137,7 @@ pub(crate) enum Any<G = Grants> {
 }
 
 /// A policy whose state is one number.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) enum Counter {
     Fixed(FixedWindow),
     Bucket(TokenBucket),
@@ -153,7 +153,7 @@ impl Upto4 {
     /// Returns the same policies for logs in another kind of list.
     pub(crate) fn with_list<G>(&self) -> Upto4<G> {
         let convert = |policy: &Any| match policy {
-            Any::Counter(counter) => Any::Counter(*counter),
+            Any::Counter(counter) => Any::Counter(counter.clone()),
             Any::Sliding(window) => Any::Sliding(window.with_list()),
         };
         Stack { policies: array::from_fn(|index| self.policies[index].as_ref().map(convert)) }

@@ -1,6 +1,8 @@
 //! The boundaries of days, weeks, months and years in the Gregorian calendar, at a fixed offset from UTC.
 
 use core::ops::Range;
+#[cfg(feature = "std")]
+use core::sync::atomic::{AtomicU64, Ordering};
 
 pub(super) const DAY_MS: u64 = 86_400_000;
 pub(super) const QUARTER_HOUR_MINUTES: i16 = 15;
@@ -85,20 +87,48 @@ impl Weekday {
 }
 
 /// A calendar window, prepared for checks.
-#[derive(Clone, Copy)]
 pub(crate) struct Calendar {
     period: Period,
     utc_offset_ms: i32,
+    /// The period that was found last, in quarter hours: its end, and in the low 16 bits its length. Nearly every check
+    /// falls into it, and finding a month would make a check a third slower.
+    #[cfg(feature = "std")]
+    last: AtomicU64,
 }
 
 impl Calendar {
     pub(crate) fn new(period: Period, utc_offset_minutes: i16) -> Calendar {
-        Calendar { period, utc_offset_ms: i32::from(utc_offset_minutes) * 60_000 }
+        Calendar {
+            period,
+            utc_offset_ms: i32::from(utc_offset_minutes) * 60_000,
+            #[cfg(feature = "std")]
+            last: AtomicU64::new(0),
+        }
     }
 
     /// Returns the period that contains a Unix time of at most [`MAX_TIME_MS`]. A start before 1970 is 0.
-    #[inline(never)]
+    #[cfg(feature = "std")]
+    #[inline(always)]
     pub(crate) fn bounds_ms(&self, time_ms: u64) -> Range<u64> {
+        const QUARTER_HOUR_MS: u64 = 900_000;
+        let last = self.last.load(Ordering::Relaxed);
+        let (end_ms, length_ms) = ((last >> 16) * QUARTER_HOUR_MS, (last & 0xffff) * QUARTER_HOUR_MS);
+        if (end_ms - length_ms..end_ms).contains(&time_ms) {
+            return end_ms - length_ms..end_ms;
+        }
+        let found = self.find(time_ms);
+        let (end, length) = (found.end / QUARTER_HOUR_MS, (found.end - found.start) / QUARTER_HOUR_MS);
+        self.last.store(end << 16 | length, Ordering::Relaxed);
+        found
+    }
+
+    #[cfg(not(feature = "std"))]
+    pub(crate) fn bounds_ms(&self, time_ms: u64) -> Range<u64> {
+        self.find(time_ms)
+    }
+
+    #[inline(never)]
+    fn find(&self, time_ms: u64) -> Range<u64> {
         let shift_ms = (u64::from(DAYS_BEFORE_1970) * DAY_MS).wrapping_add_signed(self.utc_offset_ms.into());
         #[allow(clippy::cast_possible_truncation, reason = "the last day is below 2^30")]
         let day = ((time_ms + shift_ms) / DAY_MS) as u32;
@@ -134,19 +164,19 @@ fn leap_days(year: u32) -> u32 {
 #[inline(always)]
 fn month_of(day: u32, skipped: u32) -> Range<u32> {
     /// From the February before a year to the March after it.
-    const LENGTHS: [u8; 16] = [28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31, 31, 28, 31, 0, 0];
+    const LENGTHS: [u8; 14] = [28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31, 31, 28, 31];
     let (year, day_of_year) = split(day);
     // From March on, every five months have 153 days.
     let month = (5 * day_of_year + 2) / 153;
     let first = day - day_of_year + (153 * month + 2) / 5;
-    let length = |index: u32| match LENGTHS[index as usize % 16] {
+    let length = |index: u32| match LENGTHS[index as usize % LENGTHS.len()] {
         28 => 28 + leap_days(year + u32::from(index > 0)),
         days => days.into(),
     };
     let own_length = length(month + 1);
     let start = first + skipped.min(own_length - 1);
     if day >= start {
-        start..first + own_length + if skipped < 28 { skipped } else { skipped.min(length(month + 2) - 1) }
+        start..first + own_length + skipped.min(length(month + 2) - 1)
     } else {
         first - length(month).saturating_sub(skipped).max(1)..start
     }
