@@ -10,6 +10,8 @@ use core::ops::Range;
 #[derive(Clone)]
 pub(crate) struct FixedWindow {
     limit: u32,
+    /// Whether `calendar` is set. Testing that pointer instead would cost a check a register.
+    is_calendar: bool,
     /// For a calendar window, the longest length.
     window_ms: Divisor,
     /// Behind a pointer, because its cache is mutable: inline, it would make every check reload the other fields.
@@ -24,41 +26,46 @@ impl FixedWindow {
             }
             _ => None,
         };
-        FixedWindow { limit: narrow(limit), window_ms: Divisor::new(window.length_ms()), calendar }
+        FixedWindow {
+            limit: narrow(limit),
+            is_calendar: calendar.is_some(),
+            window_ms: Divisor::new(window.length_ms()),
+            calendar,
+        }
     }
 
     /// Returns the window that contains a time.
     #[inline]
     fn window(&self, time: u64) -> Range<u64> {
-        self.calendar.as_ref().map_or_else(|| self.plain_window(time), |calendar| calendar.bounds_ms(time))
+        if let Some(calendar) = &self.calendar {
+            return calendar.bounds_ms(time);
+        }
+        let start = self.plain_start(time);
+        start..start + self.window_ms.get()
     }
 
     #[inline(always)]
-    fn plain_window(&self, time: u64) -> Range<u64> {
-        let start = self.window_ms.divide(time) * self.window_ms.get();
-        start..start + self.window_ms.get()
+    fn plain_start(&self, time: u64) -> u64 {
+        self.window_ms.divide(time) * self.window_ms.get()
     }
 
     /// Returns the permits taken in the window of `call.now`, and when that window ends.
     #[inline(always)]
     fn current(&self, count: u64, call: CallInput) -> (u64, u64) {
-        if let Some(calendar) = &self.calendar {
+        if self.is_calendar {
             unlikely();
-            return current_in_calendar(calendar, count, call.clock, call.now);
+            return self.current_in_calendar(count, call.clock, call.now);
         }
-        current_in(self.plain_window(call.now), count, call.clock)
+        let start = self.plain_start(call.now);
+        (if call.clock >= start { count } else { 0 }, start + self.window_ms.get())
     }
-}
 
-#[inline(always)]
-fn current_in(window: Range<u64>, count: u64, clock: u64) -> (u64, u64) {
-    (if clock >= window.start { count } else { 0 }, window.end)
-}
-
-/// Not inlined, so that a check of a plain window keeps its registers.
-#[inline(never)]
-fn current_in_calendar(calendar: &Calendar, count: u64, clock: u64, now: u64) -> (u64, u64) {
-    current_in(calendar.bounds_ms(now), count, clock)
+    /// Not inlined, so that a check of a plain window keeps its registers.
+    #[inline(never)]
+    fn current_in_calendar(&self, count: u64, clock: u64, now: u64) -> (u64, u64) {
+        let window = self.window(now);
+        (if clock >= window.start { count } else { 0 }, window.end)
+    }
 }
 
 impl Algorithm for FixedWindow {
