@@ -18,7 +18,7 @@ fn months() -> impl Iterator<Item = (u64, u64)> {
 }
 
 fn assert_boundaries(period: Period, offset_minutes: i16, days: impl Iterator<Item = u64>) {
-    let window = Policy::calendar_window(1, period, offset_minutes).unwrap().window();
+    let window = Policy::calendar_window(1, period, offset_minutes).expect("in range").window();
     let to_ms = |day: u64| (day * DAY_MS).saturating_add_signed(-60_000 * i64::from(offset_minutes));
     for pair in days.map(to_ms).collect::<Vec<_>>().windows(2) {
         for time_ms in [pair[0], pair[0].midpoint(pair[1]), pair[1] - 1] {
