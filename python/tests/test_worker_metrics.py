@@ -136,16 +136,85 @@ def test_a_process_reports_later_limiters_and_its_cluster_and_at_exit_only_count
 
 @pytest.mark.usefixtures("directory")
 @pytest.mark.parametrize(
+    ("at_start", "per_scrape"),
+    [
+        ("REGISTRY.register(collector())", "MultiProcessCollector(registry)"),
+        ("REGISTRY.register(collector())", "registry = REGISTRY"),
+        ("pass", "MultiProcessCollector(registry); registry.register(collector())"),
+    ],
+)
+def test_a_collector_gives_each_total_once_however_it_is_scraped(at_start: str, per_scrape: str) -> None:
+    program = f"""
+        import os, sys
+        from prometheus_client import REGISTRY, CollectorRegistry
+        from prometheus_client.multiprocess import MultiProcessCollector
+        from ratelimit import Limiter
+        from ratelimit.metrics.prometheus import LimiterCollector
+
+        def collector():
+            return LimiterCollector(dict(api=api))
+
+        def scrape():
+            registry = CollectorRegistry()
+            {per_scrape}
+            samples = [one for family in registry.collect() for one in family.samples]
+            return [one.value for one in samples if one.labels == dict(limiter="api", kind="allowed")]
+
+        for calls in (30, 10):
+            if os.fork() == 0:
+                api = Limiter("100/day")
+                {at_start}
+                scrape()
+                api.check_many(range(calls))
+                sys.exit()
+            os.wait()
+        api = Limiter("100/day")
+        {at_start}
+        print(scrape(), scrape())
+    """
+    assert said(program) == "[40.0] [40.0]\n"
+
+
+@pytest.mark.usefixtures("directory")
+def test_collectors_add_their_limiters_and_replace_those_of_the_same_name() -> None:
+    program = """
+        import weakref
+        from ratelimit import Limiter
+        from ratelimit.metrics.prometheus import LimiterCollector
+
+        class Limiters(dict): ...
+
+        LimiterCollector({"login": Limiter("5/day")})
+        replaced = weakref.ref(LimiterCollector(Limiters(api=Limiter("5/day")))._limiters)
+        families = LimiterCollector({"api": Limiter("5/day")}).collect()
+        print(sorted({one.labels["limiter"] for family in families for one in family.samples}), replaced())
+    """
+    assert said(program) == "['api', 'login'] None\n"
+
+
+@pytest.mark.usefixtures("directory")
+@pytest.mark.parametrize(
     ("program", "message"),
     [
-        ("register({}); register({})", "ValueError: limiters are registered already"),
+        ("register({}); register({})", "Duplicated timeseries"),
         ("register({'api': None})", "TypeError: limiters['api'] is NoneType"),
         ("register(all := {}); all['api'] = None", "metrics cannot be written"),
-        ("LimiterCollector({})", "reports only one worker"),
     ],
 )
 def test_a_mistake_is_reported(program: str, message: str) -> None:
     assert message in run(f"from ratelimit.metrics.prometheus import *; {program}").stderr
+
+
+def test_a_directory_that_is_set_too_late_for_prometheus_client_is_ignored(tmp_path: Path) -> None:
+    program = f"""
+        import os, prometheus_client, ratelimit
+        os.environ["PROMETHEUS_MULTIPROC_DIR"] = {str(tmp_path)!r}
+        from ratelimit.metrics.prometheus import register
+
+        register(dict(api=ratelimit.Limiter("5/day", max_identities=7)))
+        print(prometheus_client.REGISTRY.get_sample_value("ratelimit_max_identities", dict(limiter="api")))
+    """
+    assert said(program) == "7\n"
 
 
 def test_one_process_reports_to_the_registry() -> None:

@@ -4,11 +4,13 @@ import atexit
 import logging
 import os
 from _thread import allocate_lock, start_new_thread
+from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from time import sleep
+from typing import Any
 
-from prometheus_client import Counter, Gauge
-from prometheus_client.multiprocess import mark_process_dead
+from prometheus_client import Counter, Gauge, Metric, values
+from prometheus_client.multiprocess import MultiProcessCollector, mark_process_dead
 
 from .._handle import Handle, Stats
 from . import (
@@ -34,16 +36,12 @@ logger = logging.getLogger("ratelimit")
 INTERVAL_S = 1.0
 
 
-def directory() -> str | None:
-    """Returns the directory of the files, or None unless multiprocess mode is on."""
-    return os.environ.get("PROMETHEUS_MULTIPROC_DIR", os.environ.get("prometheus_multiproc_dir"))  # noqa: SIM112
-
-
 class Publisher:
     """Copies the limiters' statistics to this process's files: periodically, before a fork, and at exit."""
 
-    def __init__(self, limiters: Mapping[str, Handle], path: str) -> None:
-        self._limiters, self._path = limiters, path
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._limiters: ChainMap[str, Handle] = ChainMap()
         self._decisions = Counter(DECISIONS, DECISIONS_SAYS, ["limiter", "kind"], registry=None)
         self._degraded = Counter(DEGRADED, DEGRADED_SAYS, ["limiter", "reason"], registry=None)
         # The maximum, because the fullest worker saturates first, and all workers see the same keys of a file store.
@@ -63,11 +61,29 @@ class Publisher:
         """Each limiter's statistics as last published. A child inherits them, and so adds only its own decisions."""
         self._gauges: set[Gauge] = set()
         self._lock = allocate_lock()
-        self._has_failed = self._has_ended = False
+        self._has_started = self._has_failed = self._has_ended = False
 
-    def start(self) -> None:
-        self._write_counters()
-        self._write_gauges()
+    def add(self, limiters: Mapping[str, Handle]) -> None:
+        """Publishes a mapping from now on. If a name is in several mappings, the latest counts."""
+        with self._lock:
+            # Dropping the mappings that this one hides keeps a collector per scrape from leaking.
+            earlier = [old for old in self._limiters.maps if not old or old.keys() - limiters.keys()]
+            mappings: list[Any] = [limiters, *(old for old in earlier if old is not limiters)]
+            self._limiters = ChainMap(*mappings)
+            self._publish(with_gauges=True)
+            is_first, self._has_started = not self._has_started, True
+        if is_first:
+            self._start()
+
+    def totals(self) -> list[Metric]:
+        """Returns the limiters' metrics across all processes."""
+        with self._lock:
+            self._publish(with_gauges=True)
+        names = (DECISIONS, DEGRADED, IDENTITIES, MAX_IDENTITIES, CLUSTER_MEMBERS, CLUSTER_ROLE)
+        families = MultiProcessCollector(None, self._path).collect()  # type: ignore[no-untyped-call]
+        return [family for family in families if family.name in names]
+
+    def _start(self) -> None:
         self._start_thread()
         atexit.register(self._end)
         if hasattr(os, "register_at_fork"):
@@ -130,11 +146,11 @@ class Publisher:
             self._published[name] = limiter, stats
 
     def _write_gauges(self) -> None:
-        values = dict(self._gauge_values())
+        current = dict(self._gauge_values())
         # A sample cannot be removed from a file, so that of a removed limiter becomes 0.
-        self._gauges.update(values)
+        self._gauges.update(current)
         for gauge in self._gauges:
-            gauge.set(values.get(gauge, 0))
+            gauge.set(current.get(gauge, 0))
 
     def _gauge_values(self) -> Iterator[tuple[Gauge, int]]:
         for name, limiter in list(self._limiters.items()):
@@ -144,3 +160,10 @@ class Publisher:
         for gauge, samples in ((self._members, _cluster_members), (self._roles, _cluster_roles)):
             for labels, value in samples(self._limiters):
                 yield gauge.labels(**labels), value
+
+
+_path = os.environ.get("PROMETHEUS_MULTIPROC_DIR", os.environ.get("prometheus_multiproc_dir"))  # noqa: SIM112
+
+# prometheus_client chooses its mode when it is imported, and writes no files if the variable is set later.
+publisher = Publisher(_path) if _path and values.ValueClass is not values.MutexValue else None
+"""This process's publisher, or None unless multiprocess mode is on."""

@@ -1,9 +1,10 @@
 """Limiter metrics for Prometheus."""
 
-import logging
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.multiprocess import MultiProcessCollector
 from prometheus_client.registry import REGISTRY, Collector, CollectorRegistry
 
 from .._handle import Handle
@@ -25,42 +26,31 @@ from . import (
     _cluster_roles,
     _validate,
 )
-from ._multiprocess import Publisher, directory
-
-logger = logging.getLogger("ratelimit")
-
-_publisher: Publisher | None = None
+from ._multiprocess import publisher
 
 
 def register(limiters: Mapping[str, Handle], registry: CollectorRegistry = REGISTRY) -> None:
     """Reports the limiters' statistics to Prometheus, from one process or from several workers. Call it once.
 
-    With one process, it registers a `LimiterCollector`. If `PROMETHEUS_MULTIPROC_DIR` is set, a background thread in
-    each process writes the statistics to that directory once a second, for prometheus_client's `MultiProcessCollector`.
+    It is short for `registry.register(LimiterCollector(limiters))`.
 
     Args:
         limiters: The limiters, keyed by the value of their `limiter` label. Entries can be added later.
-        registry: The registry for one process. Defaults to the global one. Multiprocess mode does not use it.
+        registry: The registry. Defaults to the global one.
 
     Raises:
         TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
-        ValueError: Limiters are registered already.
-        OSError: `PROMETHEUS_MULTIPROC_DIR` is not a writable directory.
+        ValueError: The registry has limiters already.
     """
-    global _publisher
-    if (path := directory()) is None:
-        registry.register(LimiterCollector(limiters))
-        return
-    _validate(limiters)
-    if _publisher is not None:
-        raise ValueError("limiters are registered already: call register once, and add later limiters to its mapping")
-    publisher = Publisher(limiters, path)
-    publisher.start()
-    _publisher = publisher
+    registry.register(LimiterCollector(limiters))
 
 
 class LimiterCollector(Collector):
-    """A Prometheus collector that reads this process's statistics on each scrape. For several workers, use `register`.
+    """A Prometheus collector that reports the limiters' statistics on each scrape.
+
+    In prometheus_client's multiprocess mode, creating it starts a background thread that writes the statistics to
+    `PROMETHEUS_MULTIPROC_DIR` once a second. Both this collector and `MultiProcessCollector` then report the totals of
+    all workers.
 
     Args:
         limiters: The limiters, keyed by the value of their `limiter` label. The mapping is read on each scrape, so
@@ -85,15 +75,18 @@ class LimiterCollector(Collector):
     def __init__(self, limiters: Mapping[str, Handle]) -> None:
         _validate(limiters)
         self._limiters = limiters
-        if directory() is not None:
-            logger.warning(
-                "PROMETHEUS_MULTIPROC_DIR is set, but a LimiterCollector reports only one worker: "
-                "write ratelimit.metrics.prometheus.register(limiters) instead",
-                extra={"ratelimit_warning": "metrics"},
-            )
+        if publisher is not None:
+            publisher.add(limiters)
 
     def collect(self) -> Iterator[Metric]:
         """Yields the current metrics. Other threads may add limiters concurrently."""
+        if publisher is None:
+            return self._own_metrics()
+        # A registry that also reads the files would report each series twice. Only the stack shows the caller.
+        collectors = getattr(sys._getframe(1).f_locals.get("self"), "_collector_to_names", ())
+        return iter(() if any(isinstance(one, MultiProcessCollector) for one in collectors) else publisher.totals())
+
+    def _own_metrics(self) -> Iterator[Metric]:
         decisions = CounterMetricFamily(DECISIONS, DECISIONS_SAYS, labels=["limiter", "kind"])
         degraded = CounterMetricFamily(DEGRADED, DEGRADED_SAYS, labels=["limiter", "reason"])
         identities = GaugeMetricFamily(IDENTITIES, IDENTITIES_SAYS, labels=["limiter"])
