@@ -7,9 +7,13 @@ from ._handle import Handle, Key
 from ._held import Held
 from ._ratelimit import Decision, Decisions, _check_all, _consume_all
 from ._sleep import finish, finish_in_loop
+from ._store import StoreFunction
+from ._through import RedisThrough
 
 Part: TypeAlias = tuple[Handle, Key] | tuple[Handle, Key, int]
 """A limiter, a key, and an optional cost that defaults to 1."""
+
+IMMUTABLE = frozenset((str, int, bytes))
 
 
 @dataclass(frozen=True)
@@ -110,7 +114,7 @@ class AllDecisions:
 
     @property
     def _held(self) -> Held:
-        return getattr(self, "_parts", None) or Held((), ())
+        return getattr(self, "_parts", None) or Held((), self.decisions)
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self)
@@ -209,11 +213,18 @@ async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
 class Parts:
     """The normalized parts of one call, and the user code that the caller must run for their stores."""
 
+    __slots__ = ("_clients", "_function", "parts")
+
     def __init__(self, given: tuple[Part, ...]) -> None:
-        self.parts = [parse_part(index, part) for index, part in enumerate(given)]
-        # Only the last part can have a function store.
-        self._function = self.parts[-1][0]._function if given else None
-        self._clients = tuple(client for limiter, _, _ in self.parts for client in limiter._clients)
+        self.parts: list[tuple[Handle, Key, int]] = []
+        self._function: StoreFunction | None = None
+        self._clients: tuple[RedisThrough, ...] = ()
+        for index, part in enumerate(given):
+            limiter, key, cost = parse_part(index, part)
+            self.parts.append((limiter, key if type(key) in IMMUTABLE else snapshot(key), cost))
+            self._clients += limiter._clients
+            # Only the last part can have a function store.
+            self._function = limiter._function
 
     def result(self, fields: dict[str, Any]) -> AllDecisions:
         result = AllDecisions(**fields)
@@ -225,11 +236,22 @@ class Parts:
             raise TypeError(f"the store is an async function, so {name} cannot call it: write await a{name}(...)")
 
 
+def snapshot(key: Any) -> Any:
+    """Copies the buffers in a key, which the caller may reuse before it settles."""
+    if isinstance(key, tuple):
+        for part in key:
+            if type(part) not in IMMUTABLE:
+                return tuple(map(snapshot, key))
+        return key
+    return bytes(key) if isinstance(key, (bytearray, memoryview)) else key
+
+
 def parse_part(index: int, part: Any) -> tuple[Handle, Key, int]:
     match part:
-        case (Handle() as limiter, key):
+        # A guard is faster than a class pattern.
+        case (limiter, key) if isinstance(limiter, Handle):
             return limiter, key, 1
-        case (Handle() as limiter, key, cost):
+        case (limiter, key, cost) if isinstance(limiter, Handle):
             return limiter, key, cost
         # Only types are shown, because a key may be a secret.
         case tuple():

@@ -1,10 +1,10 @@
 """The permits that an allowed `check_all` or `consume_all` holds until they are settled."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ._handle import Handle, Key
-from ._ratelimit import Decision, _Call
+from ._ratelimit import Decisions, _Call
 from ._sleep import finish
 from ._store import NEEDS_AWAIT
 from ._tasks import finish as finish_in_loop
@@ -16,15 +16,17 @@ MAX_COST = 2**32 - 1
 class Held:
     """The parts of one result. Each is open until it is settled."""
 
-    def __init__(self, parts: Sequence[tuple[Handle, Key, int]], decisions: Iterable[Decision]) -> None:
-        self._limiters = [limiter for limiter, _, _ in parts]
-        self._open = {index: (snapshot(parts[index][1]), decision) for index, decision in enumerate(decisions)}
+    __slots__ = ("_decisions", "_open", "_parts")
+
+    def __init__(self, parts: Sequence[tuple[Handle, Key, int]], decisions: Decisions) -> None:
+        self._parts, self._decisions = parts, decisions
+        self._open = dict(enumerate(parts)) if decisions else {}
 
     def select(self, limiter: object, cost: object) -> list[int]:
         """Validates the arguments of `settle`, and returns the indices of the limiter's parts."""
-        indices = [index for index, own in enumerate(self._limiters) if own is limiter]
+        indices = [index for index, (own, _, _) in enumerate(self._parts) if own is limiter]
         # A copy of a result does not know its limiters.
-        if not isinstance(limiter, Handle) or (self._limiters and not indices):
+        if not isinstance(limiter, Handle) or (self._parts and not indices):
             is_limiter = isinstance(limiter, Handle)
             error, shown = (ValueError, repr(limiter)) if is_limiter else (TypeError, type(limiter).__name__)
             raise malformed(error, "limiter", shown, "the limiter object of one of the parts")
@@ -35,10 +37,10 @@ class Held:
         return indices
 
     def all(self) -> range:
-        return range(len(self._limiters))
+        return range(len(self._parts))
 
     def settle(self, indices: Sequence[int], cost: int) -> int:
-        if any(client._is_async for index in indices for client in self._limiters[index]._clients):
+        if any(client._is_async for index in indices for client in self._parts[index][0]._clients):
             raise TypeError(NEEDS_AWAIT.format("the client of redis_through"))
         return total([finish(outcome, limiter) for limiter, outcome in self._start(indices, cost)])
 
@@ -57,9 +59,9 @@ class Held:
         for index in indices:
             # `pop` is atomic, so only one thread gets the part.
             if part := self._open.pop(index, None):
-                limiter = self._limiters[index]
+                limiter, key, _ = part
                 try:
-                    started.append((limiter, limiter._settle(*part, cost)))
+                    started.append((limiter, limiter._settle(key, self._decisions[index], cost)))
                 except ValueError as unsupported:
                     started.append((limiter, unsupported))
         return started
@@ -71,13 +73,6 @@ def total(changes: list[Any]) -> int:
         if isinstance(change, Exception):
             raise change
     return int(sum(changes))
-
-
-def snapshot(key: Any) -> Any:
-    """Copies the buffers in a key, which the caller may reuse before it settles."""
-    if isinstance(key, tuple):
-        return tuple(map(snapshot, key))
-    return bytes(key) if isinstance(key, (bytearray, memoryview)) else key
 
 
 def malformed(kind: type[Exception], field: str, value: str, rule: str) -> Exception:

@@ -60,6 +60,18 @@ def test_settle_closes_the_parts_of_its_limiter_and_cancel_the_rest() -> None:
     assert [tokens.remaining("ada"), tokens.remaining(("team", "bob")), calls.remaining("ada")] == [9990, 9990, 10000]
 
 
+def test_a_buffer_may_be_reused_while_the_call_waits(redis: Redis) -> None:
+    async def run() -> int:
+        call = asyncio.ensure_future(acheck_all((tokens, buffer, 100)))
+        with redis.stopped():
+            await asyncio.sleep(0)
+            buffer[:] = b"eve"
+        return await (await call).acancel()
+
+    tokens, buffer = in_store(redis.url), bytearray(b"bob")
+    assert (asyncio.run(run()), tokens.remaining("bob")) == (-100, 10000)
+
+
 def test_a_denial_has_no_open_parts() -> None:
     tokens = Limiter(DAILY)
     tokens.check("ada", 9000)
