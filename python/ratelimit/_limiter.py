@@ -106,7 +106,8 @@ class Limiter(_ratelimit.Limiter, Handle):
             >>> api.check("ada", 10).remaining, api.with_limits("sliding 100/day").check("ada").remaining
             (0, 89)
         """
-        view = View(self._view(policies))
+        # Skips `__init__`, which a view does not need, for speed.
+        view = View.__new__(View, self._view(policies))
         view._original = self._original or self
         return view
 
@@ -213,6 +214,8 @@ class Limiter(_ratelimit.Limiter, Handle):
 
 class View(Limiter):
     """The limiter that `with_limits` returns."""
+
+    __slots__ = ("_original",)
 
     def __repr__(self) -> str:
         return f"{self._original!r}.with_limits('{'; '.join(map(str, self.policies))}')"

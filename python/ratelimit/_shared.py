@@ -40,22 +40,22 @@ class SharedLimiter(Handle):
     """
 
     def __new__(cls, *args: Any, **options: Any) -> "Self":
-        # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open`.
+        # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open_handle`.
         is_deferred = cls.__init__ is not _Handle.__init__
         inner = _Handle._deferred(open_store, *args, **options) if is_deferred else open_store(*args, **options)
         limiter = super().__new__(cls, inner, {})
-        limiter._attach(args, options)
+        limiter._keep_user_store(args, options)
         return limiter
 
     if TYPE_CHECKING:
 
         def __init__(self, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> None: ...
 
-    def _open(self, *args: Any, **options: Any) -> _Handle:
-        self._attach(args, options)
+    def _open_handle(self, *args: Any, **options: Any) -> _Handle:
+        self._keep_user_store(args, options)
         return open_store(*args, **options)
 
-    def _attach(self, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+    def _keep_user_store(self, args: tuple[Any, ...], options: dict[str, Any]) -> None:
         """Keeps the user code that callers must run for the store."""
         store = by_name(args[1:], options).get("store")
         self._clients = (store,) if isinstance(store, RedisThrough) else ()

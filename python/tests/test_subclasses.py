@@ -88,6 +88,17 @@ def test_a_subclass_may_leave_the_arguments_to_new() -> None:
     assert Mixed("5/day").text == "5/day"
 
 
+def test_a_subclass_can_use_common_private_names() -> None:
+    class Breaker:
+        _open = _attach = False
+
+        def __init__(self, *args: Any, **options: Any) -> None:
+            pass
+
+    assert type("Local", (Breaker, Limiter), {})("5/day").allow("ada")
+    assert type("Shared", (Breaker, SharedLimiter), {})("5/day", name="breaker", store="memory://").allow("ada")
+
+
 def test_a_missing_or_second_call_of_init_is_an_error() -> None:
     class Forgetful(Limiter):
         def __init__(self) -> None:

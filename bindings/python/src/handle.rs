@@ -30,11 +30,7 @@ pub(crate) type ResultOrPending = PyResult<Py<PyAny>>;
 impl Handle {
     #[new]
     pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
-        // Wraps the result of `_view` or `_deferred` in a public class.
-        if let Ok(inner) = policies.cast_exact::<Handle>() {
-            return Ok(Handle(Arc::clone(&inner.get().0)));
-        }
-        Ok(Handle(Opening::now(Opened::new(policies, options)?)))
+        Handle::sharing(policies).map_or_else(|| Ok(Handle(Opening::now(Opened::new(policies, options)?))), Ok)
     }
 
     #[pyo3(signature = (*args, **options))]
@@ -52,7 +48,7 @@ impl Handle {
                     "the limiter is in use already: call super().__init__ first, and once",
                 ));
             }
-            return opening.open(&slf.call_method(intern!(py, "_open"), args, options)?).map(drop);
+            return opening.open(&slf.call_method(intern!(py, "_open_handle"), args, options)?).map(drop);
         }
         opening.get()?;
         // The arguments were for `__new__`, and for a later base class that has an `__init__`.
@@ -232,6 +228,11 @@ impl Handle {
 }
 
 impl Handle {
+    /// If `given` is the result of `_view` or `_deferred`, returns its state for a public class to wrap.
+    pub(crate) fn sharing(given: &Bound<'_, PyAny>) -> Option<Handle> {
+        given.cast_exact::<Handle>().ok().map(|inner| Handle(Arc::clone(&inner.get().0)))
+    }
+
     fn handle(&self) -> PyResult<&ratelimit_any::Handle> {
         Ok(&self.0.get()?.handle)
     }

@@ -40,9 +40,10 @@ impl Limiter {
         options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<PyClassInitializer<Limiter>> {
         exit::protect_thread();
-        let base = match has_own_init(class)? {
-            true => Handle::_deferred(&class.getattr("_open")?, args, options)?,
-            false => Limiter::_open(args, options)?,
+        let base = match args.iter_borrowed().next().and_then(|first| Handle::sharing(&first)) {
+            Some(view) => view,
+            None if has_own_init(class)? => Handle::_deferred(&class.getattr("_open_handle")?, args, options)?,
+            None => Limiter::_open_handle(args, options)?,
         };
         let limiter = Limiter { opening: Arc::clone(&base.0) };
         Ok(PyClassInitializer::from(base).add_subclass(limiter))
@@ -50,7 +51,7 @@ impl Limiter {
 
     #[staticmethod]
     #[pyo3(signature = (*args, **options))]
-    fn _open<'py>(args: &Bound<'py, PyTuple>, options: Option<&Bound<'py, PyDict>>) -> PyResult<Handle> {
+    fn _open_handle<'py>(args: &Bound<'py, PyTuple>, options: Option<&Bound<'py, PyDict>>) -> PyResult<Handle> {
         let missing =
             |_| PyTypeError::new_err("policies is missing, must be the first argument: Limiter(\"5/minute\")");
         let policies = args.get_item(0).map_err(missing)?;
