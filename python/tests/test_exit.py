@@ -4,8 +4,8 @@ import pytest
 from interpreter import said
 
 PROGRAM = """
-    import _thread, gc, logging, sys, time, uuid, weakref
-    import ratelimit
+    import _thread, logging, sys, time, uuid, weakref
+    import greenlet, ratelimit
     from ratelimit import *
 
     limiter = Limiter("5/day")
@@ -36,6 +36,7 @@ PROGRAM = """
     "call",
     [
         "limiter.check_many(stay() for _ in 'a')",
+        "greenlet.greenlet(limiter.check_many).switch(stay() for _ in 'a')",
         "shared('5/day', name='a', store='memory://').check_many(staying('__iter__')())",
         "limiter.check('ada', staying('__index__')())",
         "limiter.check('ada', staying('__repr__')())",

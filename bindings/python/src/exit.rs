@@ -36,6 +36,9 @@ mod glibc {
 
     /// A registered cleanup handler. glibc runs one once unwinding has passed its buffer, which for a buffer on the heap
     /// is before the first frame.
+    ///
+    /// It stays registered between calls, because greenlets interleave calls and the list must be popped in LIFO order.
+    /// A `longjmp` in the thread unlinks it without running it, which is sound but ends the protection.
     pub(super) struct Handler(*mut Buffer);
 
     impl Handler {
