@@ -67,7 +67,11 @@ PAGES = {
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_the_python_blocks_of_a_page_are_one_program_that_runs(page: str, request: pytest.FixtureRequest) -> None:
+def test_the_python_blocks_of_a_page_are_one_program_that_runs(
+    page: str, request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
+) -> None:
+    # A page may set the level, which this restores after the test.
+    caplog.set_level("NOTSET", "ratelimit")
     program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])
     exec(compile(program, page, "exec"), {"__name__": "page"})
 
