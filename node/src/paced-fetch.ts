@@ -104,7 +104,8 @@ export function pacedFetch(limiter: Limiter | SharedLimiter, options: PacedFetch
     const key = typeof givenKey === "function" ? await onCopy(givenKey, request ?? url, init) : (givenKey ?? hostAndPort(url));
     const cost = typeof givenCost === "function" ? await onCopy(givenCost, request ?? url, init) : givenCost;
     const signal = (init?.signal === undefined ? request?.signal : init.signal) ?? undefined;
-    const decision = await limiter.consume(key, { cost, timeoutMs, signal });
+    // `consume` would take a missing cost for 1.
+    const decision = await limiter.consume(key, { cost: integer("cost", cost), timeoutMs, signal });
     if (!decision.allowed) throw new RateLimited(decision, key);
     const response = await send(input, init);
     await pause(key, response);

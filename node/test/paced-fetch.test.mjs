@@ -97,6 +97,13 @@ for (const [build, { Limiter, ManualClock, RateLimited, onWarning, pacedFetch, s
     assert.deepEqual(codes, ["pause_failed"]);
   });
 
+  test(`${build}: a cost function that returns nothing is an error, and the request is not sent`, async (context) => {
+    const api = await startApi(context);
+    const paced = pacedFetch(new Limiter("5/s"), { timeoutMs: 0, cost: () => {} });
+    await assert.rejects(paced(api.url), { message: /^cost is undefined, must be/ });
+    assert.deepEqual(api.bodies, []);
+  });
+
   test(`${build}: wrong options fail at once`, () => {
     const limiter = new Limiter("5/s");
     assert.throws(() => pacedFetch("5/s", { timeoutMs: 1 }), /limiter is "5\/s", must be a limiter/);
