@@ -18,9 +18,10 @@ class Kind(NamedTuple):
 
 
 FOR_DJANGO_SITE = 'Add "ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE, and set RATELIMIT'
+FOR_ONE_VIEW = "For one view write @limit.flask, @limit.django or dependencies=[limit.fastapi()]"
 FOR_VIEWS = (
-    "For one view write @limit.flask, @limit.django or dependencies=[limit.fastapi()]. For an application write "
-    "limit.init_app(app) in Flask, and otherwise app = limit.asgi(app) or app = limit.wsgi(app)"
+    f"{FOR_ONE_VIEW}. For an application write limit.init_app(app) in Flask, and otherwise app = limit.asgi(app) or "
+    "app = limit.wsgi(app)"
 )
 
 # By package and class name, so that no framework is imported.

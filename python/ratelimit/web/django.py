@@ -20,7 +20,8 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
-from ._results import Results, results_of
+from ._results import Results, clear_suspicion, is_routed, is_suspect, results_of, suspect
+from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit, limit_of
 from .routes import NO_ROUTE, Exemption, Route, exemption_of_view
@@ -178,8 +179,11 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         request = next((value for value in (*args, *options.values()) if hasattr(value, "META")), None)
         if request is None:
             raise TypeError(
-                f"{results.name} has @limit.django, but was called without the request. Pass it the request"
+                f"{results.name} has @limit.django, but was called without Django's request. Pass it the request. "
+                + FOR_ONE_VIEW
             )
+        if results.are_responses is None and is_routed(view, request):
+            results.record(is_response=True)
         can_wait = is_async or (is_dispatch and is_of_async_class(view, (*args, request)[0]))
         coroutine = handle_request(
             cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, results
@@ -219,27 +223,38 @@ async def handle_request(
         if not is_default:
             check_setting_is_used()
     try:
-        denial = None
+        denial, first_entry = None, len(exchange.attached)
         if limit is not None:
             denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default)
         if denial is None:
             try:
-                response = get_response(request)
-                if not isinstance(response, HttpResponseBase) and isawaitable(response):
-                    response = await response
+                with exchange.serving(first_entry):
+                    response = get_response(request)
+                    if not isinstance(response, HttpResponseBase) and isawaitable(response):
+                        response = await response
             except AnsweredRequest as raised:
                 # Without the middleware, a view responds in its place.
                 if not (is_outermost and results and results.are_responses):
                     raise
                 response = response_of(raised.denial)
-            if results and not results.record(isinstance(response, HttpResponseBase)):
+            except Exception:
+                if results:
+                    results.has_raised = True
+                raise
+            if is_suspect(response):
+                # An inner function's denial says nothing about what this one returns.
+                if results is None or results.are_responses:
+                    clear_suspicion(response)
+            elif results and not results.record(isinstance(response, HttpResponseBase)):
                 # A later call may have a response to add the headers to.
                 exchange.has_sender = not is_outermost
                 return response
-        elif results and results.are_responses is False:
+        elif results and results.raises_denials(request):
             raise AnsweredRequest(denial)
         else:
             response = response_of(denial)
+            if results and results.are_responses is None:
+                suspect(response, results, AnsweredRequest(denial))
             # Django renders a template response only if a view returns it.
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()

@@ -2,7 +2,8 @@
 
 import json
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, AnyStr, NamedTuple
 
 from .._guard import RateLimited
@@ -79,6 +80,7 @@ class Exchange:
         "has_default",
         "has_sender",
         "is_finalized",
+        "served",
         "will_flush",
     )
 
@@ -89,6 +91,8 @@ class Exchange:
         self.decisions: list[Decision] = []
         self.due: list[tuple[Charge, int | None]] = []
         """The charges that the handler has closed, with their costs, until `flush` sends them to the store."""
+        self.served: tuple[int, ...] = ()
+        """The header entries of decorated functions that have run. A later denial does not roll back their charges."""
         self.will_flush = False
         """Whether a middleware or hook will still call `flush`."""
         self.has_custom_denial = False
@@ -116,14 +120,30 @@ class Exchange:
         return Denial(*(denial or _missing_key_refusal(accept)), None, decision, key)
 
     async def _roll_back(self, can_wait: bool) -> None:
-        """Rolls back every charge, even if the task is cancelled while one rollback is in flight."""
-        if self.charges:
+        """Rolls back the unserved charges, even if the task is cancelled while one rollback is in flight."""
+        if unserved := [charge for charge in self.charges if charge[0] not in self.served]:
             try:
-                charge = self.charges.pop()
+                self.charges.remove(charge := unserved[-1])
                 entry = charge[0]
                 self.attached[entry] = self.attached[entry][0], await roll_back(charge, can_wait)
             finally:
                 await self._roll_back(can_wait)
+
+    @contextmanager
+    def serving(self, first_entry: int) -> Iterator[None]:
+        """Surrounds the call of a function whose limits begin at `first_entry`, and then marks them as served.
+
+        Otherwise a request that tries passwords until it is denied would get all its attempts back.
+        """
+        is_denied = False
+        try:
+            yield
+        except (RateLimited, RateLimitException):
+            is_denied = True
+            raise
+        finally:
+            if not is_denied:
+                self.served += tuple(range(first_entry, len(self.attached)))
 
     def close(self, limit: object, cost: int | None) -> None:
         """Settles the open charges of a limit at `cost`, or refunds them if that is None."""

@@ -8,7 +8,8 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar, cast
 
-from flask import Blueprint, Flask, Response, after_this_request, current_app, request, request_started
+from flask import Blueprint, Flask, Response, after_this_request, current_app, has_request_context, request
+from flask.signals import request_started, request_tearing_down
 from flask.views import View
 from werkzeug.exceptions import HTTPException, TooManyRequests
 
@@ -17,6 +18,7 @@ from ..exception import RateLimitException
 from ._function import is_loop_running, run
 from ._report import report_once
 from ._request import EnvironRequest
+from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, NAMES, Denial, Exchange, as_text
 from .limit import RateLimit
 from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view
@@ -161,13 +163,19 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
 
     @functools.wraps(view)
     def limited(*args: P.args, **options: P.kwargs) -> Any:
-        if denial := check(limit):
+        if not has_request_context():
+            name = getattr(view, "__qualname__", view)
+            raise RuntimeError(f"{name} has @limit.flask, but was called outside a Flask request. {FOR_ONE_VIEW}")
+        exchange, flask_request = current()
+        first_entry = len(exchange.attached)
+        if denial := run(limit.decide(flask_request, exchange)):
             # The limit may have been attached after this request started.
             bypass_error_handlers(cast(Any, current_app)._get_current_object())
             # Not returned: the caller may not be Flask, and would take the response for a truthy result.
             raise AnsweredRequest(denial)
-        # In an async view, the caller awaits an async function itself.
-        return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
+        with exchange.serving(first_entry):
+            # In an async view, the caller awaits an async function itself.
+            return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
 
     request_started.connect(bypass_error_handlers)
     limit._mark(limited)
@@ -195,12 +203,12 @@ def layers(view: Any) -> Iterator[Any]:
         view = getattr(view, "__wrapped__", None)
 
 
-def check(limit: RateLimit, group: Flask | Blueprint | None = None) -> Denial | None:
-    """Checks the current request against the limit of a view or `group`. Returns the denial, if any."""
+def check(limit: RateLimit, group: Flask | Blueprint) -> Denial | None:
+    """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
     exchange, flask_request = current(group)
-    if limit._override_defaults and group is not None and limit._is_waived(flask_request):
+    if limit._override_defaults and limit._is_waived(flask_request):
         return None
-    return run(limit.decide(flask_request, exchange, group is not None))
+    return run(limit.decide(flask_request, exchange, True))
 
 
 def rate_limited(raised: Exception) -> Response:
@@ -239,6 +247,13 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
     for name, value in limit_headers:
         response.headers.add(name, value)
     return response
+
+
+@request_tearing_down.connect
+def settle_due_charges(_: Flask, **__: Any) -> None:
+    """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
+    if exchange := request.environ.get(NAME):
+        exchange.stop_flushing()
 
 
 def response_of(denial: Denial) -> Response:

@@ -265,7 +265,8 @@ class RateLimit:
         """Limits one Django view: `@limit.django`, or `limit.django(view)` in `urlpatterns`.
 
         A denied view returns its 429. A function that has returned anything but a response, or is annotated to return
-        `bool`, is not a view: a warning is logged, and its denials are raised as `RateLimited`.
+        `bool`, is not a view: a warning is logged, and its denials are raised as `RateLimited`. Before its first
+        result, testing its 429 for truth raises the denial too.
 
         Args:
             view: The view function, sync or async, or a `View` class.

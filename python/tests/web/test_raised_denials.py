@@ -1,14 +1,18 @@
 """A denial never reaches application code as a return value, and the client still gets the same response."""
 
 import json
+from contextlib import suppress
 from typing import Any
 
 import flask
 import flask_restful
 import pytest
-from django.http import HttpResponse
+from django.http import Http404, HttpResponse, JsonResponse
+from django.test import RequestFactory
 from django.urls import path
 from django.utils.decorators import method_decorator
+from django.views import View
+from django.views.decorators.csrf import csrf_exempt
 from interfaces import Answer, call, django_site, warns
 from werkzeug.exceptions import HTTPException
 
@@ -151,3 +155,89 @@ def test_a_django_predicate_raises_from_its_first_call_and_a_view_returns() -> N
     ]
     with django_site("wsgi", urls) as app:
         assert (call(app, "/login").status, call(app, "/view").body) == (429, b"429")
+
+
+@pytest.mark.parametrize("server", ["wsgi", "asgi"])
+@pytest.mark.parametrize("kind", ["function", "async", "stacked", "own response", "no middleware"])
+def test_a_first_denial_cannot_pass_for_a_right_password(kind: str, server: str, caplog: Any) -> None:
+    limit = closed(on_denied=lambda *_: JsonResponse({}, status=429) if kind == "own response" else None)
+    is_right = limit.django(lambda request: False)
+    if kind == "stacked":
+        # The first request is denied by the inner limit, the second by the outer one.
+        is_right = RateLimit("1/minute", name="outer", store=lambda *_: counts.pop()).django(is_right)
+
+    @limit.django
+    async def is_right_later(request: Any) -> Any:
+        return False
+
+    def login(request: Any) -> HttpResponse:
+        return HttpResponse(status=200 if is_right(request) else 401)
+
+    async def async_login(request: Any) -> HttpResponse:
+        return HttpResponse(status=200 if await is_right_later(request) else 401)
+
+    counts = [2, 1]
+    view, settings = async_login if kind == "async" else login, {}
+    if kind == "no middleware":
+        view, settings = RateLimit("9/day", name="view").django(login), {"MIDDLEWARE": []}
+    with warns(caplog, "wrong_result"), django_site(server, [path("", view)], **settings) as app:
+        answers = [call(app) for _ in range(2)]
+    assert [(answer.status, "retry-after" in dict(answer.headers)) for answer in answers] == [(429, True)] * 2
+
+
+def test_a_view_that_has_only_raised_returns_its_denial() -> None:
+    @RateLimit("1/minute", clock=ManualClock()).django
+    def missing(request: Any) -> None:
+        raise Http404
+
+    with django_site("wsgi", [path("", missing)], MIDDLEWARE=[]) as app:
+        with pytest.raises(Http404):
+            missing(RequestFactory().get("/", REMOTE_ADDR="192.0.2.1"))
+        assert missing(RequestFactory().get("/", REMOTE_ADDR="192.0.2.1")).status_code == call(app).status == 429
+
+
+def truth_testing(get_response: Any) -> Any:
+    return lambda request: get_response(request) or HttpResponse(status=500)
+
+
+@pytest.mark.parametrize("kind", ["function", "class", "method", "delegate"])
+def test_a_middleware_may_test_the_first_denial_of_a_view(kind: str, caplog: Any) -> None:
+    class Page(View):
+        def get(self, request: Any) -> None: ...
+
+    page, middleware = closed().django(lambda request: HttpResponse()), [f"{__name__}.truth_testing"]
+    if kind == "delegate":
+        middleware.append("ratelimit.web.django.RateLimitMiddleware")
+    view = {
+        "function": lambda: csrf_exempt(page),
+        "class": lambda: closed().django(Page).as_view(),
+        "method": lambda: method_decorator(closed().django, name="get")(Page).as_view(),
+        "delegate": lambda: lambda request: page(request),
+    }[kind]()
+    with warns(caplog), django_site("wsgi", [path("", view)], MIDDLEWARE=middleware) as app:
+        assert call(app).status == 429
+
+
+@pytest.mark.parametrize("framework", ["flask", "django"])
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_denial_does_not_roll_back_the_calls_that_ran(framework: str, fails: bool) -> None:
+    site, guesses = RateLimit("sliding 9/day", name="site"), []
+
+    @getattr(RateLimit("sliding 2/day"), framework)
+    def is_right(request: Any) -> Any:
+        guesses.append(request)
+        if fails:
+            raise KeyError
+
+    def batch(request: Any = None) -> HttpResponse:
+        for _ in range(3):
+            with suppress(KeyError):
+                is_right(request)
+        return HttpResponse()
+
+    with django_site("wsgi", [path("", batch)], RATELIMIT=site) as app:
+        if framework == "flask":
+            app = flask.Flask("app")
+            app.get("/")(site.flask(batch))
+        assert [call(app).status for _ in range(3)] == [429] * 3
+    assert (len(guesses), site.limiter.remaining("192.0.2.1")) == (2, 9)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
 
@@ -142,6 +143,36 @@ def test_a_cost_stands_if_the_handler_then_fails_or_has_ended(sites: ExitStack, 
     call(site("fastapi async", limit, sites, requests.append))
     limit.settle(requests[0], 20)
     assert limit.limiter.remaining(PEER) == 73
+
+
+@pytest.mark.parametrize("place", ["flask async", "flask async in wsgi"])
+def test_a_cost_stands_if_flask_propagates_the_error(place: str, sites: ExitStack, redis: Redis) -> None:
+    limit = RateLimit(HUNDRED, name=f"failing {place}", store=redis.url)
+
+    def fail(request: Any) -> None:
+        limit.settle(request, 7)
+        raise Broken
+
+    app = site(place, limit, sites, fail)
+    getattr(app, "app", app).testing = True
+    with pytest.raises(Broken):
+        call(app)
+    assert limit.limiter.remaining(PEER) == 93
+
+
+@pytest.mark.parametrize("place", ["fastapi async", "flask async", "flask async in wsgi", "django asgi async"])
+def test_the_middleware_settles_for_an_async_handler(place: str, sites: ExitStack, redis: Redis) -> None:
+    """Settling in the handler would block its event loop, and a task would be cancelled when Flask's loop ends."""
+    limit, tasks = RateLimit(HUNDRED, name=f"deferred {place}", store=redis.url), []
+
+    def settle(request: Any) -> None:
+        before = asyncio.all_tasks()
+        limit.settle(request, 7)
+        tasks.extend(asyncio.all_tasks() - before)
+        assert ThreadPoolExecutor(1).submit(limit.limiter.remaining, PEER).result() == 99
+
+    assert (call(site(place, limit, sites, settle)).status, tasks) == (200, [])
+    assert limit.limiter.remaining(PEER) == 93
 
 
 def test_a_limit_that_took_nothing_only_checks_the_cost(sites: ExitStack) -> None:

@@ -46,6 +46,18 @@ def test_the_wrong_object_is_an_error_that_says_what_to_write(make: Any, methods
                 spelling(make())
 
 
+@pytest.mark.parametrize(("method", "error"), [("flask", RuntimeError), ("django", TypeError)])
+def test_a_handler_of_another_framework_says_what_to_write_when_called(method: str, error: type[Exception]) -> None:
+    with pytest.raises(error, match=f"has @limit.{method}, but .* dependencies="):
+        getattr(RateLimit(TWO), method)(lambda number: "")(1)
+
+
+@pytest.mark.parametrize("option", ["limit", "key", "cost", "skip"])
+def test_a_function_of_group_and_request_is_an_error_at_startup(option: str) -> None:
+    with pytest.raises(TypeError, match=rf"{option} .* takes \(group, request\), must take only the request"):
+        RateLimit(**{"limit": TWO, option: lambda group, request: None})
+
+
 @pytest.mark.parametrize("kind", ["app", "blueprint", "class", "resource"])
 def test_the_flask_decorator_takes_groups_of_views(kind: str) -> None:
     class Page(flask_restful.Resource if kind == "resource" else MethodView):
