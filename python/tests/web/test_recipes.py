@@ -17,7 +17,7 @@ from django.core.management import call_command
 from django.http import HttpResponse
 from django.test import Client
 from django.urls import path
-from fastapi import FastAPI, Request, Response
+from fastapi import Depends, FastAPI, Request, Response
 from flask import Blueprint
 from interfaces import INTERFACES, call, django_site, passed
 from interfaces import Request as Sent
@@ -295,13 +295,14 @@ def test_the_views_of_django(load: Load, server: str) -> None:
     page, migrating = load(WEB), load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
     views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), migrating["view"], hello]
-    views += [migrating.with_option(option).django(hello) for option in ("skip=lambda", "key=by_header")]
+    options = ["skip=lambda request: request.method !", "key=by_header", "skip=lambda request: request.method in"]
+    views += [migrating.with_option(option).django(hello) for option in [*options, "key=lambda request: request.POST"]]
     urls = [path(str(number), view) for number, view in enumerate(views)]
     with django_site(server, urls, MIDDLEWARE=page["MIDDLEWARE"], RATELIMIT=page["RATELIMIT"]) as app:
-        for number, allowed in enumerate([3, 3, 3, 5, 100, 2, 2]):
+        for number, allowed in enumerate([3, 3, 3, 5, 100, 2, 2, 2, 2]):
             client: Any = {"peer": f"192.0.2.{number}", "lines": [("x-api-key", b"a")]}
             assert passed(app, f"/{number}", "POST", allowed + 1, **client) == allowed
-        assert call(app, "/5", peer="192.0.2.5").status == 200
+        assert [call(app, f"/{number}", peer=f"192.0.2.{number}").status for number in (5, 7)] == [200, 200]
     with django_site(server, urls, RATELIMIT=page.inline('{"limit"')) as app:
         assert passed(app, "/4", times=101) == 100
 
@@ -314,6 +315,17 @@ def test_the_user_or_the_address_in_django(load: Load, server: str, ada: Any) ->
         client.force_login(ada)
         session = [("cookie", f"sessionid={client.cookies['sessionid'].value}".encode())]
         assert [passed(app, lines=session), passed(app, lines=session, peer="192.0.2.2"), passed(app)] == [2, 0, 2]
+
+
+def test_authentication_before_a_limit_in_fastapi(load: Load) -> None:
+    def authenticate(request: Request) -> None:
+        request.state.user = "ada"
+
+    app, limit = FastAPI(), RateLimit("2/hour", key=lambda request: request.state.user)
+    page, names = load(MIGRATING), {"authenticate": authenticate, "limit": limit, "Depends": Depends}
+    page.inline("service.add_middleware(", service=app)
+    app.get("/", **page.inline("dependencies=[Depends", "dict({})", **names))(lambda: "")
+    assert passed(app) == 2
 
 
 def test_a_view_sees_the_denial_of_a_dry_run(load: Load) -> None:
