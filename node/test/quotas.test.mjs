@@ -53,6 +53,18 @@ for (const [name, api] of builds) {
     if (name === "wasm") assertParts(2);
   });
 
+  test(`${name}: the first checkAll of a limiter does not disturb the calls that wait for it`, async () => {
+    const clock = new ManualClock(0);
+    const limiter = new Limiter("sliding 2/minute", { clock });
+    limiter.check("ada", { cost: 2 });
+    const passed = [];
+    for (const call of [1, 2]) limiter.consume("ada", { timeoutMs: Infinity }).then(() => passed.push(call));
+    assert.ok(checkAll([[limiter, "bob"]]).allowed);
+    clock.set(60_000);
+    await turn();
+    assert.deepEqual(passed, [1, 2]);
+  });
+
   test(`${name}: checkAll takes any number of parts, and answers later only with a shared limiter`, async () => {
     const limiter = new Limiter("sliding 1000/day");
     for (const length of [0, 64, 130]) {

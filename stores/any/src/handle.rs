@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 use ratelimit_core::driver::{Call, CallError, Capabilities, Member, Operation, Reply, apply_in_memory};
+use ratelimit_core::queue::Permits;
 use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats};
 
 /// A rate limiter backed by any store: memory, a file, Redis or a cluster.
@@ -174,6 +175,10 @@ impl Handle {
 
 impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
+        // Callers that wait on the limiter directly must not look like those of a parent process later.
+        if limiter.queue().is_idle() {
+            limiter.queue().enter_process(process_id());
+        }
         Handle(Kind::Memory(limiter))
     }
 }
