@@ -41,6 +41,7 @@ impl Workload {
             store_cap: MANY_KEYS,
             fallback_cap: MANY_KEYS,
             latency_ms: if store == StoreKind::File { 0 } else { random.pick(&[0, 1, 4, 20]) },
+            has_steady_latency: random.one_in(2),
             skew_ms: 0,
             faults: Vec::new(),
             rarity: 1,
@@ -179,6 +180,19 @@ fn the_backlog_of_one_user_does_not_hold_up_others() {
         }
         let longest_ms = 10 * workload.round_trip_ms();
         workload.run(|_, calls| assert_all_pass_within(&calls[45..], longest_ms));
+    });
+}
+
+#[test]
+fn calls_that_queue_behind_the_backlog_of_one_user_pass_it() {
+    Workload::each(20, |mut workload| {
+        let (site, users) = (workload.open("sliding 10/second", None), workload.open("sliding 2/minute", None));
+        workload.call(0, Verb::Check, &[(site, 0, 10)], None);
+        for user in [0; 8].into_iter().chain(1..=5) {
+            workload.call(100, Verb::ConsumeAll, &[(site, 0, 1), (users, user, 1)], Some(5 * MINUTE_MS));
+        }
+        let longest_ms = 1_000 + 15 * workload.round_trip_ms();
+        workload.run(|_, calls| assert_all_pass_within(&calls[9..], longest_ms));
     });
 }
 

@@ -244,7 +244,11 @@ impl Network {
     /// Returns when a request (direction 0) or its reply (1) gets through, if it leaves now.
     fn travel(&mut self, id: usize, direction: usize) -> u64 {
         let is_delayed = self.requests[id].fault == Some(Fault::Delay) && self.random.one_in(2);
-        let spread_ms = if is_delayed { 3_000 } else { self.scenario.latency_ms + 1 };
+        let spread_ms = if is_delayed {
+            3_000
+        } else {
+            1 + self.scenario.latency_ms * u64::from(!self.scenario.has_steady_latency)
+        };
         let at_ms = self.now_ms() + self.scenario.latency_ms + self.random.below(spread_ms);
         if self.scenario.store != StoreKind::Connections {
             return at_ms;

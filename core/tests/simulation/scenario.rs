@@ -175,8 +175,9 @@ pub(crate) struct Scenario {
     pub(crate) handles: Vec<Handle>,
     pub(crate) store_cap: u64,
     pub(crate) fallback_cap: u64,
-    /// The one-way latency is between this and twice as much.
+    /// The one-way latency is between this and twice as much, unless it is steady.
     pub(crate) latency_ms: u64,
+    pub(crate) has_steady_latency: bool,
     /// How far the store's clock is ahead.
     pub(crate) skew_ms: i64,
     pub(crate) faults: Vec<Fault>,
@@ -204,6 +205,7 @@ impl Scenario {
             store_cap: if store != Function && random.one_in(12) { 2 } else { MANY_KEYS },
             fallback_cap: if random.one_in(12) { 1 } else { MANY_KEYS },
             latency_ms: random.pick(&[0, 1, 5, 20]),
+            has_steady_latency: false,
             skew_ms: if matches!(store, File | Function) { 0 } else { random.pick(&[0, 0, -90_000, 90_000]) },
             faults: if random.one_in(8) { Vec::new() } else { random.subset(&FAULTS) },
             rarity: random.pick(&[3, 10, 30]),
