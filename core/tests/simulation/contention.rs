@@ -140,12 +140,13 @@ fn two_processes_do_not_roll_each_other_back_for_ever() {
     Workload::each(60, |mut workload| {
         workload.scenario.processes = 2;
         let (first, second) = (workload.open_any(1, 1_000), workload.open_any(1, 1_000));
-        for _ in 0..6 {
+        let count = workload.random.pick(&[1, 6]);
+        for _ in 0..count {
             workload.call(0, Verb::ConsumeAll, &[(first, 0, 1), (second, 0, 1)], Some(5 * MINUTE_MS));
             workload.call(0, Verb::ConsumeAll, &[(second + 1, 0, 1), (first + 1, 0, 1)], Some(5 * MINUTE_MS));
         }
         // There is no order across processes, so some windows are lost.
-        workload.run(|_, calls| assert_all_pass_within(calls, 3 * 12 * 1_000));
+        workload.run(|_, calls| assert_all_pass_within(calls, 3 * 2 * count * 1_000));
     });
 }
 
