@@ -1,13 +1,13 @@
 //! The Lua script: encodes its argument and decodes its replies.
 
 use crate::key;
-use crate::source::{BINARY, Form, PLAIN, Source};
+use crate::source::{BINARY, Form, PLAIN, Source, parts_of};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Write;
 use ratelimit_core::driver::{Operation, Reply};
-use ratelimit_core::{Decision, KeyRef, Kind, Policy, PolicyData};
+use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
 /// Bytes of a number in binary form.
 const NUMBER_BYTES: usize = 7;
@@ -32,11 +32,19 @@ pub enum Plan<'a> {
 pub struct ScriptRequest {
     /// The operation.
     pub verb: Verb,
+    /// For usage, the index of the policy.
     cost: u32,
     /// The duration of a block, or the time of the decision being refunded or released.
     given_ms: u64,
     /// Overrides the server's clock.
     now_ms: Option<u64>,
+}
+
+impl ScriptRequest {
+    /// Returns the request for a key's usage of one policy. `now_ms` overrides the server's clock.
+    pub fn usage(policy: u8, now_ms: Option<u64>) -> ScriptRequest {
+        ScriptRequest { verb: Verb::Usage, cost: policy.into(), given_ms: 0, now_ms }
+    }
 }
 
 /// The operations of the script, with their letters.
@@ -52,6 +60,36 @@ pub enum Verb {
     Charge = b'c',
     Block = b'b',
     Reset = b'd',
+    Usage = b'u',
+}
+
+/// A policy as the script reads it.
+#[derive(Clone, Copy, Debug)]
+struct ScriptPolicy {
+    algorithm: u64,
+    limit: u64,
+    window_ms: u64,
+    /// A bucket's refill, a sliding window's step, or the number that `calendar.lua` describes. Otherwise 0.
+    detail: u64,
+}
+
+impl ScriptPolicy {
+    fn new(policy: &Policy) -> ScriptPolicy {
+        let (data, window) = (policy.data(), policy.window());
+        let detail = match window {
+            Window::Calendar { period, utc_offset_minutes, .. } => {
+                let skipped_days = match period {
+                    Period::Week { from } => from as u64,
+                    Period::Month { from_day } => u64::from(from_day) - 1,
+                    _ => 0,
+                };
+                (4096 * skipped_days + 1440).saturating_add_signed(utc_offset_minutes.into())
+            }
+            Window::Stepped { step, .. } => step.ms(),
+            _ => data.refill.unwrap_or(0),
+        };
+        ScriptPolicy { algorithm: data.number.into(), limit: data.limit, window_ms: window.span_ms(), detail }
+    }
 }
 
 /// The script for the policies of a limiter.
@@ -63,7 +101,9 @@ pub struct Script {
     pub hash: Arc<str>,
     /// The Lua code.
     pub text: Arc<str>,
-    pub(crate) policies: Vec<PolicyData>,
+    /// The optional parts that the code has.
+    pub(crate) parts: usize,
+    policies: Vec<ScriptPolicy>,
 }
 
 impl Script {
@@ -79,15 +119,15 @@ impl Script {
 
     fn new(form: &Form, name: &str, policies: &[Policy]) -> Script {
         let prefix = key::prefix(name, policies).into();
-        let policies: Vec<_> = policies.iter().map(Policy::data).collect();
-        let Source { hash, text, .. } = form.source(&policies);
-        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), policies }
+        let (parts, policies) = (parts_of(policies), policies.iter().map(ScriptPolicy::new).collect());
+        let Source { hash, text, .. } = form.source(parts);
+        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), parts, policies }
     }
 
     /// Returns the script of a view: the same keys and source, with other limits.
     #[must_use]
     pub fn with_policies(&self, policies: &[Policy]) -> Script {
-        Script { policies: policies.iter().map(Policy::data).collect(), ..self.clone() }
+        Script { policies: policies.iter().map(ScriptPolicy::new).collect(), ..self.clone() }
     }
 
     /// Returns whether the calls of two views can be coalesced into one command.
@@ -152,8 +192,7 @@ impl Script {
         times: u8,
     ) -> impl Iterator<Item = u64> {
         let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(0), cost.into(), given_ms];
-        let policy =
-            |policy: &PolicyData| [policy.number.into(), policy.limit, policy.window_ms, policy.refill.unwrap_or(0)];
+        let policy = |policy: &ScriptPolicy| [policy.algorithm, policy.limit, policy.window_ms, policy.detail];
         call.into_iter().chain(self.policies.iter().flat_map(policy)).map(|number| number.min(LARGEST))
     }
 
@@ -179,6 +218,9 @@ impl Script {
         let mut decision = self.decision(kind, next()?.try_into().ok()?, request.cost)?;
         (decision.blocked, decision.remaining) = (flags & 2 == 2, next()?.try_into().ok()?);
         (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms) = (next()?, Some(next()?), next()?);
+        if request.verb == Verb::Usage {
+            decision.cost = decision.retry_after_ms.replace(0)?.try_into().ok()?;
+        }
         let reply = Reply::Decision(decision);
         Some(if request.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })
     }

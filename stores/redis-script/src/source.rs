@@ -5,19 +5,25 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::sync::atomic::AtomicBool;
 use once_cell::race::OnceBox;
-use ratelimit_core::PolicyData;
 use ratelimit_core::driver::hex;
+use ratelimit_core::{Policy, Window};
 use sha1_smol::Sha1;
 
-/// The files of the algorithms, in the order of their numbers.
-const ALGORITHMS: [&str; 3] = [lua!("fixed_window"), lua!("token_bucket"), lua!("sliding_window")];
+/// The files that only some policies need: the algorithms in the order of their numbers, then the calendar.
+const PARTS: [&str; 4] = [lua!("fixed_window"), lua!("token_bucket"), lua!("sliding_window"), lua!("calendar")];
+
+/// Returns the parts that policies need, one bit each.
+pub(crate) fn parts_of(policies: &[Policy]) -> usize {
+    let calendar = |policy: &Policy| usize::from(matches!(policy.window(), Window::Calendar { .. })) << 3;
+    policies.iter().fold(0, |parts, policy| parts | 1 << (policy.data().number - 1) | calendar(policy))
+}
 
 /// What precedes the algorithms, for one kind of connection.
 pub(crate) struct Form {
     shebang: &'static str,
     encoding: &'static str,
-    /// Indexed by the set of algorithms, one bit each.
-    sources: [OnceBox<Source>; 1 << ALGORITHMS.len()],
+    /// Indexed by the set of parts.
+    sources: [OnceBox<Source>; 1 << PARTS.len()],
 }
 
 /// For a binary-safe connection.
@@ -37,14 +43,13 @@ pub(crate) struct Source {
 
 impl Form {
     const fn new(shebang: &'static str, encoding: &'static str) -> Form {
-        Form { shebang, encoding, sources: [const { OnceBox::new() }; 1 << ALGORITHMS.len()] }
+        Form { shebang, encoding, sources: [const { OnceBox::new() }; 1 << PARTS.len()] }
     }
 
-    /// Returns the script with only the algorithms that the policies use, because the server runs all of it at each call.
-    pub(crate) fn source(&self, policies: &[PolicyData]) -> &Source {
-        let set = policies.iter().fold(0_usize, |set, policy| set | 1 << (policy.number - 1));
-        self.sources[set].get_or_init(|| {
-            let used = ALGORITHMS.into_iter().enumerate().filter(|(bit, _)| set >> bit & 1 == 1).map(|(_, text)| text);
+    /// Returns the script with only these [parts](parts_of), because the server runs all of it at each call.
+    pub(crate) fn source(&self, parts: usize) -> &Source {
+        self.sources[parts].get_or_init(|| {
+            let used = PARTS.into_iter().enumerate().filter(|(bit, _)| parts >> bit & 1 == 1).map(|(_, text)| text);
             let head = [self.shebang, lua!("struct"), self.encoding, lua!("begin")];
             let text: String = head.into_iter().chain(used).chain([lua!("step")]).collect();
             let hash = hex(&Sha1::from(&text).digest().bytes()).into();

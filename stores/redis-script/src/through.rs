@@ -58,7 +58,7 @@ impl Through {
     fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
         // The alias of a key that is not UTF-8 makes the script use an undeclared key, which key locking forbids.
         let form = if self.client.allows_key_locking() && key.ends_with('}') { &KEY_LOCKING } else { &PLAIN };
-        let source = form.source(&self.script.policies);
+        let source = form.source(self.script.parts);
         // The first call carries the source, so that a burst behind it need not be retried.
         let with_text = !source.was_sent.swap(true, Relaxed) || self.forbids_hashes.load(Relaxed);
         let response = self.run(source, with_text, &key, request);
@@ -104,6 +104,11 @@ impl Backend for Through {
             Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
             Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
         }
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        let key = key::plain_name(&self.script.prefix, key);
+        Some(Sent::Later(self.clone().query(key, ScriptRequest::usage(policy, times.at_ms))))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -1,7 +1,5 @@
 //! The Redis backend of one limiter.
 
-use crate::attempts::lifetime_ms;
-use crate::call::RedisCall;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
@@ -12,7 +10,6 @@ use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Ti
 use std::future::ready;
 use std::sync::Arc;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
 
 #[derive(Clone)]
 pub(crate) struct RedisCounts {
@@ -57,18 +54,7 @@ impl RedisCounts {
     }
 
     fn query(&self, key: KeyRef<'_>, request: ScriptRequest, times: Times) -> Answer<Reply> {
-        let (reply, replied) = oneshot::channel();
-        self.link.send(RedisCall {
-            script: self.script.clone(),
-            key: key::name(&self.script.prefix, key).into(),
-            request,
-            deadline_ms: times.deadline_ms,
-            send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
-            retries: 0,
-            redirect: None,
-            reply,
-        });
-        replied.unwrap_or_else(|_| Err(StoreError::new("the runtime was shut down"))).boxed()
+        self.link.query(&self.script, key::name(&self.script.prefix, key).into(), request, times)
     }
 
     /// Keeps running if the caller cancels, because a partial clear is useless.
@@ -101,6 +87,17 @@ impl Backend for RedisCounts {
             }
             self.start(operation, times)
         })
+    }
+
+    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
+        let request = ScriptRequest::usage(policy, times.at_ms);
+        Some(self.context.send(|| {
+            if Handle::try_current().is_err() {
+                let (counts, key) = (self.clone(), OwnedKey::new(key));
+                return async move { counts.query(key.as_key(), request, times).await }.boxed();
+            }
+            self.query(key, request, times)
+        }))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

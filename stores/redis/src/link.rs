@@ -1,13 +1,17 @@
 //! The channel from a store's limiters to the router task.
 
 use crate::address::{Address, Node};
+use crate::attempts::lifetime_ms;
 use crate::call::RedisCall;
 use crate::router::{Router, Routes};
 use arc_swap::ArcSwap;
-use ratelimit_core::driver::Health;
-use ratelimit_shared::PerProcess;
+use futures_util::{FutureExt, TryFutureExt};
+use ratelimit_core::driver::{Health, Reply};
+use ratelimit_redis_script::{Script, ScriptRequest};
+use ratelimit_shared::{Answer, PerProcess, StoreError, Times, now_ms};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
 
 pub(crate) struct Link {
     pub(crate) address: Arc<Address>,
@@ -25,8 +29,30 @@ impl Link {
         Link { address: Arc::new(address), process: PerProcess::new() }
     }
 
+    /// Runs the script for a Redis key.
+    pub(crate) fn query(
+        &self,
+        script: &Arc<Script>,
+        key: Arc<[u8]>,
+        request: ScriptRequest,
+        times: Times,
+    ) -> Answer<Reply> {
+        let (reply, replied) = oneshot::channel();
+        self.send(RedisCall {
+            script: script.clone(),
+            key,
+            request,
+            deadline_ms: times.deadline_ms,
+            send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
+            retries: 0,
+            redirect: None,
+            reply,
+        });
+        replied.unwrap_or_else(|_| Err(StoreError::new("the runtime was shut down"))).boxed()
+    }
+
     /// Queues a call. The task starts with the first one, and again if its runtime was shut down.
-    pub(crate) fn send(&self, call: RedisCall) {
+    fn send(&self, call: RedisCall) {
         let process = self.process();
         let mut inbox = process.inbox.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.take_if(|inbox| inbox.is_closed());

@@ -3,10 +3,12 @@
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/internals/redis-keys.md describes its fields.
 -- ARGV  one string: the letter of the operation (`Verb` in script.rs), and numbers: how often it is done for each key,
---       whether a time replaces the server's clock, that time, the cost, and the length of a block or the time of the
---       decision being refunded. Then for each policy its algorithm, limit, window_ms and refill.
+--       whether a time replaces the server's clock, that time, the cost or the policy whose usage is read, and the length
+--       of a block or the time of the decision being refunded. Then for each policy its algorithm, limit, window_ms, and
+--       its refill, calendar or step, or 0.
 -- Returns the replies for all keys as one string of numbers. A decision has six: flags (1 allowed, 2 blocked), policy,
--- remaining, reset_after_ms, retry_after_ms and at_ms. The others have one: the permits, or 1 if the key was stored.
+-- remaining, reset_after_ms, retry_after_ms and at_ms. Usage has the permits used in place of retry_after_ms. The others
+-- have one: the permits, or 1 if the key was stored.
 --
 -- Every number is an integer below 2^53, which a Lua number holds exactly.
 --
@@ -27,3 +29,5 @@ local gives_back = operation == 'r' or operation == 'l'
 --   if it denies the call   nil, and when it would allow it
 --   if it refunds           the permits, and the new state
 local fixed_window, token_bucket, sliding_window
+-- Only defined if a policy has a calendar window.
+local calendar_bounds

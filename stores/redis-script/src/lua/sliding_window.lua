@@ -1,6 +1,6 @@
 -- Sliding window: at most `limit` permits in any span of a window. Its state is 0. It keeps a log of grants, oldest first.
 -- The newest ones are in the policy's field. When there are 32, they move to a field of their own, a chunk. So most calls
--- read and write at most two chunks of a long log.
+-- read and write at most two chunks of a long log. With a step, times are rounded down to it, and `window` includes one more.
 --
 --   a grant             11 bytes, I7I4: time and permits
 --   the policy's field  14 bytes, I5I4I4I1: the sum of the log, the numbers of its first and last chunk, and how many grants
@@ -58,7 +58,10 @@ if not gives_back then
     end
   end
 
-  function sliding_window(limit, window, _, state, clock, now, cost, may_deny, key, policy)
+  function sliding_window(limit, window, step, state, clock, now, cost, may_deny, key, policy)
+    if step > 0 then
+      clock, now = clock - clock % step, now - now % step
+    end
     local field = policy == 0 and '0' or string.char(48 + policy)
     local log, stored_sum, first, last, skip = read_log(key, field, state)
     local chunk, index, sum, oldest = pass(key, field, log, last, first, skip, stored_sum, now - window, 2 ^ 32)
@@ -69,7 +72,7 @@ if not gives_back then
       return nil, (oldest or now) + window
     end
 
-    -- Grants of one millisecond are one entry. None is later than the clock.
+    -- Grants of one millisecond or step are one entry. None is later than the clock.
     local same = 0
     if now == clock and #log > 14 then
       local time, permits = unpack_numbers('>I7I4', log, #log - 10)
@@ -147,8 +150,9 @@ if not gives_back then
     return left, more_at, 0, now + window, clock + window, field, log, write_chunks
   end
 else
-  function sliding_window(_, window, _, state, _, now, cost, _, key, policy)
-    if given_ms <= now - window then
+  function sliding_window(_, window, step, state, _, now, cost, _, key, policy)
+    local granted_at = step > 0 and given_ms - given_ms % step or given_ms
+    if granted_at <= now - window then
       return 0, 0
     end
     local field = string.char(48 + policy)
@@ -160,9 +164,9 @@ else
       local grants = value and string.sub(value, 6) or newest
       for at = #grants - 10, chunk == first and 11 * skip + 1 or 1, -11 do
         local time, permits = unpack_numbers('>I7I4', grants, at)
-        if time < given_ms then
+        if time < granted_at then
           return 0, 0
-        elseif time == given_ms then
+        elseif time == granted_at then
           local back = math.min(cost, permits)
           local rest = back < permits and pack('>I7I4', time, permits - back) or ''
           grants = string.sub(grants, 1, at - 1) .. rest .. string.sub(grants, at + 11)

@@ -34,6 +34,8 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
   end
   local now = blocks and math.min(now_ms + given_ms, 2 ^ 52 - 1) or now_ms
   now = clock > now and clock or now
+  -- The field `b` has the end of the key's last block.
+  local is_blocked = blocks or now_ms < clock and call('HGET', key, 'b') == string.sub(row, 1, 7)
 
   if operation == 'd' then
     answer = write_answer(COUNT, call('DEL', key))
@@ -50,9 +52,23 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
       call('HSET', key, 's', new_row)
     end
     answer = write_answer(COUNT, most)
+  elseif operation == 'u' then
+    local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, policies_at + 28 * asked)
+    local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
+    local state = row and unpack_numbers('>i7', row, 8 + 7 * asked)
+    local left, more_at, new_state, ends_at = algorithm(limit, window, refill, state, clock, now, 0, false, key, asked)
+    local used = limit - left
+    if number == 1 then
+      used, more_at = new_state, ends_at
+    elseif number == 2 then
+      used = math.min(math.ceil((limit * window - new_state) / window), 2 ^ 32 - 1)
+    elseif left == 0 then
+      -- No log reaches this limit, so what is left of it shows the whole sum.
+      used = 2 ^ 32 - algorithm(2 ^ 32, window, refill, state, clock, now, 0, false, key, asked)
+    end
+    local reset_after = (number == 1 or limit > 0) and math.max(more_at - now_ms, 0) or 0
+    answer = write_answer(DECISION, is_blocked and 3 or 1, asked, left, reset_after, used, now)
   else
-    -- The field `b` has the end of the key's last block.
-    local is_blocked = blocks or now_ms < clock and call('HGET', key, 'b') == string.sub(row, 1, 7)
     -- The policy that denies the call for the longest time, or else the first.
     local denier, retry_at = is_blocked and not charges and 0, now
     -- The policy with the fewest permits left. Of several it is the one that has so few for the longest time, or else

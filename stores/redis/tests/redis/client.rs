@@ -2,8 +2,8 @@
 
 use crate::policies;
 use crate::server::Server;
-use ratelimit_core::KeyRef;
 use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
 use redis::{Cmd, Connection};
 use std::future::ready;
@@ -75,7 +75,19 @@ pub(crate) async fn apply(
     operation: Operation<KeyRef<'_>>,
     at_ms: Option<u64>,
 ) -> Result<Reply, Failure> {
-    match backend.send(operation, Times { at_ms, deadline_ms: 1000, send_until_ms: u64::MAX }) {
+    reply(backend.send(operation, times(at_ms))).await
+}
+
+pub(crate) async fn usage(backend: &dyn Backend, key: KeyRef<'_>, policy: u8, at_ms: u64) -> Decision {
+    reply(backend.send_usage(key, policy, times(Some(at_ms))).unwrap()).await.unwrap().decision()
+}
+
+fn times(at_ms: Option<u64>) -> Times {
+    Times { at_ms, deadline_ms: 1000, send_until_ms: u64::MAX }
+}
+
+async fn reply(sent: Sent) -> Result<Reply, Failure> {
+    match sent {
         Sent::Done(answer) => answer,
         Sent::Later(answer) => answer.await,
         Sent::ToCount(..) => unreachable!("Redis counts"),

@@ -1,5 +1,6 @@
 //! Counts that version 1 of the format has in a server.
 
+use crate::client::{TextClient, usage};
 use crate::server::Server;
 use crate::{open, policies};
 use ratelimit_core::AsKey;
@@ -12,6 +13,9 @@ const START_MS: u64 = 1_767_225_600_000;
 const FIXTURE: &str = include_str!("version-1.txt");
 /// The same for a key that is blocked, and above each of its limits.
 const BLOCKED: &str = include_str!("version-1-blocked.txt");
+/// The same for a key with calendar windows and a stepped window, after a check of 2 in each of 40 minutes.
+const CALENDAR: &str = include_str!("version-1-calendar.txt");
+const CALENDAR_LIMIT: &str = "900/month from day 31 in UTC+05:30; 500/week; sliding 1000000/day by minute";
 
 async fn start_with(fixture: &str) -> Server {
     let server = Server::start("redis-server", &[]);
@@ -53,12 +57,23 @@ async fn counts_of_version_1_are_read() {
 }
 
 #[tokio::test]
+async fn calendar_and_stepped_windows_are_read() {
+    let server = start_with(CALENDAR).await;
+    let backend = TextClient::new([&server]).open("login", CALENDAR_LIMIT);
+    // An hour into Thursday, 1 January. The month ends on 30 January at 18:30, and the first step after 24:01 hours.
+    for (policy, minutes) in [(0, 29 * 1440 + 1050), (1, 4 * 1440 - 60), (2, 1441 - 60)] {
+        let found = usage(&*backend, "ada".as_key(), policy, START_MS + 3_600_000).await;
+        assert_eq!((found.cost, found.reset_after_ms), (80, minutes * 60_000));
+    }
+}
+
+#[tokio::test]
 #[ignore = "writes the file for the test above; only for a new version of the format"]
 async fn write_fixture() {
     let server = Server::start("redis-server", &[]);
-    let counts = open(&server.url(), "login", LIMIT);
-    for index in 0..50 {
-        counts.decide("ada".as_key(), Some(START_MS + index), 1, true).await.unwrap();
+    let counts = open(&server.url(), "login", CALENDAR_LIMIT);
+    for minute in 0..40 {
+        counts.decide("ada".as_key(), Some(START_MS + minute * 60_000 + 500), 2, true).await.unwrap();
     }
     let client = Client::open(server.url()).unwrap();
     let mut connection = client.get_multiplexed_async_connection().await.unwrap();
@@ -71,7 +86,7 @@ async fn write_fixture() {
             writeln!(text, "{name} {field} {digits}").unwrap();
         }
     }
-    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1.txt"), text).unwrap();
+    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1-calendar.txt"), text).unwrap();
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "helpers of tests may do it too")]
 
 mod addresses;
+mod calendar;
 mod certificates;
 mod client;
 mod cluster;

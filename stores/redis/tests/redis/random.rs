@@ -1,7 +1,7 @@
 //! Random calls on one key are answered as core answers them. Each takes one of three ways to the same counts: our own
 //! connection, a client of the user's, and such a client to a server without `struct`.
 
-use crate::client::{TextClient, apply};
+use crate::client::{TextClient, apply, usage};
 use crate::policies;
 use crate::server::{Server, valkey};
 use ratelimit_core::driver::{Backend, Operation, Reply};
@@ -26,7 +26,7 @@ impl Random {
         &all[usize::try_from(self.below(all.len() as u64)).unwrap()]
     }
 
-    fn operation(&mut self, greatest_cost: u64, taken: &[Decision]) -> Operation<KeyRef<'static>> {
+    fn operation(&mut self, greatest_cost: u64, tick_ms: u64, taken: &[Decision]) -> Operation<KeyRef<'static>> {
         let key = "ada".as_key();
         let cost = if self.below(6) == 0 { 1 + self.below(greatest_cost) } else { 1 };
         let depth = *self.one_of(&[1, 5, 200]);
@@ -35,7 +35,7 @@ impl Random {
             0..12 if !recent.is_empty() => Operation::Refund { key, decision: *self.one_of(recent) },
             12..24 if !recent.is_empty() => Operation::settle(key, self.one_of(recent), cost - 1, None).unwrap(),
             24..34 => Operation::charge(key, cost, None).unwrap(),
-            34..37 => Operation::Block { key, for_ms: *self.one_of(&[1, 1, 2, 3, 10, 200]) },
+            34..37 => Operation::Block { key, for_ms: tick_ms * self.one_of(&[1, 1, 2, 3, 10, 200]) },
             37..40 => Operation::Remaining(key),
             // Such debts would never end.
             40..44 if greatest_cost == MOST => Operation::Reset(key),
@@ -44,18 +44,19 @@ impl Random {
     }
 }
 
-/// `limits` are those of the limiter and its views.
-async fn compare(ways: [Arc<dyn Backend>; 3], limits: &[&str], greatest_cost: u64, steps: u64) {
+/// `limits` are those of the limiter and its views. Pauses and blocks are multiples of `tick_ms`.
+async fn compare(ways: [Arc<dyn Backend>; 3], limits: &[&str], greatest_cost: u64, steps: u64, tick_ms: u64) {
     let (mut random, records) = (Random(steps + greatest_cost), Records::new(&policies(limits[0])).unwrap());
     let mut time_ms = if greatest_cost == MOST { LAST_MS - 7 * steps } else { 1_700_000_000_000 };
     let (mut record, mut taken) = (Vec::new(), Vec::new());
     let [mut denied, mut blocked, mut given_back] = [0; 3];
     for step in 0..steps {
         // Sometimes several calls in one millisecond, a pause in which most of a log ends, or a time that goes back.
-        time_ms += random.one_of(&[0, 0, 1, 1, 2, 3, 10, 40]);
-        time_ms += if random.below(400) == 0 { random.below(1500) } else { 0 };
-        let now_ms = time_ms.min(LAST_MS) - random.one_of(&[0, 0, 0, 0, 0, 0, 2, 20]);
-        let (view, operation) = (policies(random.one_of::<&str>(limits)), random.operation(greatest_cost, &taken));
+        time_ms += tick_ms * random.one_of(&[0, 0, 1, 1, 2, 3, 10, 40]);
+        time_ms += if random.below(400) == 0 { tick_ms * random.below(1500) } else { 0 };
+        let now_ms = time_ms.min(LAST_MS) - tick_ms * random.one_of(&[0, 0, 0, 0, 0, 0, 2, 20]);
+        let (view, operation) =
+            (policies(random.one_of::<&str>(limits)), random.operation(greatest_cost, tick_ms, &taken));
         let expected = records.with_policies(&view).unwrap().apply(&mut record, operation, now_ms).unwrap();
         let mut way = random.one_of(&ways);
         match (expected, operation) {
@@ -69,6 +70,12 @@ async fn compare(ways: [Arc<dyn Backend>; 3], limits: &[&str], greatest_cost: u6
         }
         let reply = apply(&*way.with_policies(&view).unwrap(), operation, Some(now_ms)).await;
         assert_eq!(reply, Ok(expected), "{view:?}, step {step} at {now_ms}: {operation:?}");
+        if step % 4 == 0 {
+            let policy = u8::try_from(step / 4 % view.len() as u64).unwrap();
+            let expected = records.with_policies(&view).unwrap().usage_reply(&record, policy, now_ms, 0).unwrap();
+            let found = usage(&*way.with_policies(&view).unwrap(), "ada".as_key(), policy, now_ms).await;
+            assert_eq!(found, expected, "{view:?}, usage after step {step} at {now_ms}");
+        }
     }
     let seen = [taken.len() / 5, denied, blocked, given_back];
     assert!(seen.iter().all(|count| *count > 20), "{limits:?}: {seen:?}");
@@ -97,15 +104,28 @@ async fn compare_all(program: &str) {
         (&["bucket 142000 + 1/366d; bucket 4294967295 + 4294967295/1000s"], MOST, 800),
         (&["sliding 4294967295/s", "sliding 7/s"], MOST, 800),
     ];
-    let runs = runs.map(|(limits, greatest_cost, steps)| {
+    let quotas: [(&[&str], _, _); 4] = [
+        (
+            &["9/day in UTC-09:30; 20/week from sunday in UTC+14", "3/day in UTC-09:30; 0/week from sunday in UTC+14"],
+            9,
+            3_600_000,
+        ),
+        (&["70/month from day 30; 500/year in UTC+05:45; 9/hour"], 40, 3_600_000),
+        // Several chunks, and charges that merge grants.
+        (&["sliding 2/4m by second", "sliding 200/4m by second"], 2, 301),
+        (&["sliding 30/day by hour; 200/month; sliding 9/hour"], 12, 600_001),
+    ];
+    let runs = runs.into_iter().map(|(limits, greatest_cost, steps)| (limits, greatest_cost, steps, 1));
+    let runs = runs.chain(quotas.map(|(limits, greatest_cost, tick_ms)| (limits, greatest_cost, 1200, tick_ms)));
+    let runs = runs.map(|(limits, greatest_cost, steps, tick_ms)| {
         let ways = [
             Remote::open(&redis, "random", &policies(limits[0]), None).unwrap(),
             TextClient::new([&server]).open("random", limits[0]),
             TextClient::new([&server]).without_struct().open("random", limits[0]),
         ];
-        tokio::spawn(compare(ways, limits, greatest_cost, steps))
+        tokio::spawn(compare(ways, limits, greatest_cost, steps, tick_ms))
     });
-    for run in runs {
+    for run in Vec::from_iter(runs) {
         run.await.unwrap();
     }
 }
