@@ -15,6 +15,7 @@ mod store;
 #[path = "../../../../core/tests/subject/mod.rs"]
 mod subject;
 mod taking;
+mod usage;
 mod waiting;
 
 /// Runs a function of a [`store::Kind`] as one test for each store that is named.
