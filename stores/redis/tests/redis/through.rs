@@ -4,7 +4,7 @@ use crate::client::{TextClient, apply};
 use crate::cluster::start_cluster;
 use crate::server::{Server, valkey};
 use crate::{open, policies};
-use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Supervisor};
+use ratelimit_core::driver::{Backend, Failure, Member, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, KeyRef};
 use ratelimit_shared::default_settings;
 use std::sync::Arc;
@@ -120,7 +120,8 @@ async fn a_limiter_gets_ready_and_waits_also_without_struct() {
     let limiter = Arc::new(Supervisor::alone("login", &policies(limit), backend, default_settings()).unwrap());
     let timeout = Some(Duration::from_secs(30));
     assert_eq!(limiter.start_ready(timeout).finish(sleep).await, Ok(()));
-    let wait = async || limiter.wait("ada".as_key(), 1, timeout).finish(sleep).await.unwrap();
+    let wait =
+        async || Member::Stored(Arc::clone(&limiter)).wait("ada".as_key(), 1, timeout).finish(sleep).await.unwrap();
     let (first, second) = (wait().await, wait().await);
     assert!(second.is_allowed() && !second.degraded && second.at_ms >= first.at_ms + 100);
 }
