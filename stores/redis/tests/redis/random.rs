@@ -106,7 +106,7 @@ async fn compare_all(program: &str) {
     ];
     let quotas: [(&[&str], _, _); 4] = [
         (
-            &["9/day in UTC-09:30; 20/week from sunday in UTC+14", "3/day in UTC-09:30; 0/week from sunday in UTC+14"],
+            &["9/day in UTC-09:30; 20/week from sunday in UTC+14", "3/day in UTC-09:30; 4/week from sunday in UTC+14"],
             9,
             3_600_000,
         ),
