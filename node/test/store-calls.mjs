@@ -1,7 +1,9 @@
 // One series of calls with every operation. Each store has to answer it as `memory://` does. Runs in workers too.
 
 /** No window ends and no permit comes back during a test, so the answers do not depend on the time. */
-export const LIMITS = ["10/366d", "sliding 10/day", "bucket 10 + 1/day", "sliding 10/day; bucket 30 + 1/day"];
+export const LIMITS = [
+  "10/366d", "sliding 10/day", "bucket 10 + 1/day", "sliding 10/day; bucket 30 + 1/day", "sliding 10/day by hour; 30/year",
+];
 
 const KEYS = ["ünï \u{1f431}", "a b\r\n\0{c}", '"1"', "1", ["a", "bc"], ["ab", "c"], Uint8Array.of(255), Uint8Array.of(254)];
 
@@ -24,6 +26,7 @@ export async function answersOf(api, limit, options) {
   await note("settle higher", limiter.settle("ada", await limiter.consume("ada", { timeoutMs: 10_000 }), 3));
   await note("remaining", limiter.remaining("ada"));
   await note("charge", limiter.charge("ada", 7));
+  await note("usage", limiter.usage("ada"));
   await note("wait", limiter.consume("ada", { timeoutMs: 10_000 }));
   await note("view", limiter.withLimits(limit.replace("10/", "15/")).check("ada"));
   await note("all", api.checkAll([[logins, "ada", 4], [limiter, "ada"]]));
