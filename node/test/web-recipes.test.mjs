@@ -187,7 +187,9 @@ const FRAMEWORKS = {
 
 const PLANS = {
   "A limit for each customer": onApp(async (app) => {
-    for (const [limit, count] of [[3, 3], [2, 0], [5, 2]]) await limits(app, `/?id=ada&limits=sliding+${limit}/366d`, count);
+    for (const [limit, count] of [[3, 3], [2, 0], [5, 2]]) await limits(app, `/api?id=ada&limits=60/minute;${limit}/month`, count);
+    const { used, limit } = await (await fetch(`http://127.0.0.1:${app.port}/usage?id=ada&limits=60/minute;9/month`)).json();
+    assert.deepEqual([used, limit], [5, 9]);
   }),
   "Plans with separate counters": onApp(async (app) => {
     for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 1000 })) {

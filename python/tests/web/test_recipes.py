@@ -1,5 +1,6 @@
 """The web recipes of the manual deny the requests that they should. The code is read from the pages."""
 
+import asyncio
 import functools
 import json
 import re
@@ -191,8 +192,10 @@ def test_the_service_of_the_readme(redis: Redis, monkeypatch: pytest.MonkeyPatch
 
 def test_a_changed_plan_keeps_the_counts(load: Load) -> None:
     page = load(PLANS)
-    apps = [logged_in(page["by_customer"], user="ada", limits=f"sliding {limit}/day") for limit in (3, 2, 5)]
+    apps = [logged_in(page["by_customer"], user="ada", limits=f"60/minute; {limit}/month") for limit in (3, 2, 5)]
     assert [passed(app) for app in apps] == [3, 0, 2]
+    request = Request({"type": "http", "state": {"user": "ada", "limits": "60/minute; 9/month"}})
+    assert asyncio.run(page["usage"](request)).items() >= {"used": 5, "limit": 9}.items()
 
 
 def test_custom_responses(load: Load) -> None:
