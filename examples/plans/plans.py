@@ -47,7 +47,8 @@ def usage() -> dict[str, object]:
         policies = g.limiter.usage(g.customer)
     except ConnectionError:
         abort(503)
-    return {"plan": g.plan} | {
+    counts = {
         name: {"limit": item.limit, "used": item.used, "remaining": item.remaining, "reset_after": item.reset_after}
         for name, item in zip(NAMES, policies, strict=True)
     }
+    return {"plan": g.plan, **counts}
