@@ -1,24 +1,25 @@
 //! Computes upper bounds on what a policy allows, in integer arithmetic.
 
-use ratelimit_core::Policy;
-use std::time::Duration;
+use ratelimit_core::{Period, Policy, Window};
+
+const DAY_MS: u64 = 86_400_000;
 
 /// A policy's parameters, with durations in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PolicyParams {
-    Fixed { limit: u64, window_ms: u64 },
+    Fixed { limit: u64, window: Window },
     Bucket { capacity: u64, refill: u64, period_ms: u64 },
-    Sliding { limit: u64, window_ms: u64 },
+    Sliding { limit: u64, window: Window },
 }
 
 impl PolicyParams {
     pub(super) fn of(policy: &Policy) -> PolicyParams {
-        let ms = |length: Duration| u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
+        let window = policy.window();
         match *policy {
-            Policy::FixedWindow { limit, window } => PolicyParams::Fixed { limit, window_ms: ms(window) },
-            Policy::SlidingWindow { limit, window } => PolicyParams::Sliding { limit, window_ms: ms(window) },
-            Policy::TokenBucket { capacity, refill, refill_period } => {
-                PolicyParams::Bucket { capacity, refill, period_ms: ms(refill_period) }
+            Policy::FixedWindow { limit, .. } => PolicyParams::Fixed { limit, window },
+            Policy::SlidingWindow { limit, .. } => PolicyParams::Sliding { limit, window },
+            Policy::TokenBucket { capacity, refill, .. } => {
+                PolicyParams::Bucket { capacity, refill, period_ms: window.length_ms() }
             }
         }
     }
@@ -31,15 +32,32 @@ impl PolicyParams {
         }
     }
 
-    /// Returns the window or the refill period.
+    /// Returns the window or the refill period. For a month or a year it is the longest one.
     pub(super) fn span_ms(self) -> u64 {
         match self {
-            PolicyParams::Fixed { window_ms, .. } | PolicyParams::Sliding { window_ms, .. } => window_ms,
+            PolicyParams::Fixed { window, .. } | PolicyParams::Sliding { window, .. } => window.length_ms(),
             PolicyParams::Bucket { period_ms, .. } => period_ms,
         }
     }
 
-    /// Returns the permits that a key can take in each [`span_ms`](PolicyParams::span_ms) in the long run.
+    /// Returns the time in which a key gets its [`sustained`](PolicyParams::sustained) permits: the span, plus a step.
+    pub(super) fn cycle_ms(self) -> u64 {
+        if let PolicyParams::Sliding { window, .. } = self { window.span_ms() } else { self.span_ms() }
+    }
+
+    /// Returns the unit of a calendar window.
+    pub(super) fn period(self) -> Option<&'static str> {
+        let PolicyParams::Fixed { window: Window::Calendar { period, .. }, .. } = self else { return None };
+        Some(period.name())
+    }
+
+    /// Returns the step of a stepped window.
+    pub(super) fn step(self) -> Option<&'static str> {
+        let PolicyParams::Sliding { window: Window::Stepped { step, .. }, .. } = self else { return None };
+        Some(step.name())
+    }
+
+    /// Returns the permits that a key can take in each [`cycle_ms`](PolicyParams::cycle_ms) in the long run.
     pub(super) fn sustained(self) -> u64 {
         match self {
             PolicyParams::Fixed { limit, .. } | PolicyParams::Sliding { limit, .. } => limit,
@@ -52,10 +70,10 @@ impl PolicyParams {
     pub(super) fn most_in(self, span_ms: u64) -> u64 {
         match self {
             // A period up to the length of a window touches at most two windows, a slightly longer one three.
-            PolicyParams::Fixed { limit, window_ms } => {
-                limit.saturating_mul((span_ms.max(1) - 1).div_ceil(window_ms) + 1)
+            PolicyParams::Fixed { limit, window } => {
+                limit.saturating_mul((span_ms.max(1) - 1).div_ceil(shortest_ms(window)) + 1)
             }
-            PolicyParams::Sliding { limit, window_ms } => limit.saturating_mul(span_ms.div_ceil(window_ms)),
+            PolicyParams::Sliding { limit, window } => limit.saturating_mul(span_ms.div_ceil(window.length_ms())),
             PolicyParams::Bucket { capacity, refill, period_ms } => {
                 let gained = u128::from(span_ms.max(1) - 1) * u128::from(refill) / u128::from(period_ms);
                 // A bucket with a great refill is full again after each millisecond.
@@ -68,7 +86,7 @@ impl PolicyParams {
     /// Returns the longest time until a key that took all permits has all of them again.
     pub(super) fn empty_to_full_ms(self) -> u64 {
         match self {
-            PolicyParams::Fixed { window_ms, .. } | PolicyParams::Sliding { window_ms, .. } => window_ms,
+            PolicyParams::Fixed { .. } | PolicyParams::Sliding { .. } => self.cycle_ms(),
             PolicyParams::Bucket { capacity, refill, period_ms } => {
                 capacity.saturating_mul(period_ms).div_ceil(refill.max(1))
             }
@@ -78,13 +96,19 @@ impl PolicyParams {
     /// Returns whether `other` makes this policy redundant, because this one allows everything that `other` does.
     pub(super) fn is_redundant_with(self, other: PolicyParams) -> bool {
         match (self, other) {
-            (PolicyParams::Fixed { limit, window_ms }, PolicyParams::Fixed { limit: theirs, window_ms: inner_ms })
-                if window_ms.is_multiple_of(inner_ms) =>
+            (PolicyParams::Fixed { limit, window }, PolicyParams::Fixed { limit: theirs, window: inner })
+                if is_tiled_by(window, inner) =>
             {
-                theirs.saturating_mul(window_ms / inner_ms) <= limit
+                // Rounded up, because a year has 12 months that are not all the longest.
+                theirs.saturating_mul(window.length_ms().div_ceil(inner.length_ms())) <= limit
             }
-            (PolicyParams::Fixed { limit, window_ms } | PolicyParams::Sliding { limit, window_ms }, _) => {
-                other.most_in(window_ms) <= limit
+            (PolicyParams::Sliding { limit, window }, PolicyParams::Sliding { limit: theirs, window: same })
+                if window == same =>
+            {
+                theirs <= limit
+            }
+            (PolicyParams::Fixed { limit, .. } | PolicyParams::Sliding { limit, .. }, _) => {
+                other.most_in(self.cycle_ms()) <= limit
             }
             (
                 PolicyParams::Bucket { capacity, refill, period_ms },
@@ -98,11 +122,31 @@ impl PolicyParams {
     }
 }
 
+fn shortest_ms(window: Window) -> u64 {
+    match window {
+        Window::Calendar { period: Period::Month { .. }, .. } => 28 * DAY_MS,
+        Window::Calendar { period: Period::Year, .. } => 365 * DAY_MS,
+        _ => window.length_ms(),
+    }
+}
+
+/// Returns whether each boundary of a fixed window is also one of `inner`.
+fn is_tiled_by(window: Window, inner: Window) -> bool {
+    // Months and years differ by whole days.
+    let grain_ms = if shortest_ms(window) < window.length_ms() { DAY_MS } else { window.length_ms() };
+    let boundary_ms = window.bounds_ms(0).end;
+    let is_year = matches!(window, Window::Calendar { period: Period::Year, .. });
+    let is_month = matches!(inner, Window::Calendar { period: Period::Month { .. }, .. });
+    let fits = shortest_ms(inner) == inner.length_ms() && grain_ms.is_multiple_of(inner.length_ms());
+    window == inner || ((fits || (is_year && is_month)) && inner.bounds_ms(boundary_ms).start == boundary_ms)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
     use ratelimit_core::{Config, Limiter, Policy};
+    use std::time::Duration;
 
     fn small() -> impl Strategy<Value = Policy> {
         let ms = Duration::from_millis;

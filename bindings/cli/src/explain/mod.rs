@@ -30,6 +30,10 @@ struct PolicyExplanation {
     #[serde(skip)]
     numbers: PolicyParams,
     algorithm: &'static str,
+    /// The unit of a calendar window. `span_ms` is then its longest length.
+    period: Option<&'static str>,
+    /// The step of a stepped window.
+    step: Option<&'static str>,
     burst: u64,
     /// The permits in each span in the long run.
     sustained: u64,
@@ -54,6 +58,8 @@ impl Explanation {
             policy: policy.to_string(),
             numbers: numbers[index],
             algorithm: numbers[index].algorithm(),
+            period: numbers[index].period(),
+            step: numbers[index].step(),
             burst: numbers[index].burst(),
             sustained: numbers[index].sustained(),
             span_ms: numbers[index].span_ms(),
@@ -95,7 +101,7 @@ fn slowest(policies: &[PolicyParams], without: Option<usize>) -> Option<usize> {
     let slower = |&one: &usize, &other: &usize| {
         let (one, other) = (policies[one], policies[other]);
         let product =
-            |permits: PolicyParams, span: PolicyParams| u128::from(permits.sustained()) * u128::from(span.span_ms());
+            |permits: PolicyParams, span: PolicyParams| u128::from(permits.sustained()) * u128::from(span.cycle_ms());
         product(one, other).cmp(&product(other, one))
     };
     (0..policies.len()).filter(|&index| Some(index) != without).min_by(slower)
@@ -103,13 +109,12 @@ fn slowest(policies: &[PolicyParams], without: Option<usize>) -> Option<usize> {
 
 /// Returns the time after which a window is used up, if a key takes all that the other policies allow.
 fn used_up_after_ms(policies: &[PolicyParams], index: usize) -> Option<u64> {
-    let (PolicyParams::Fixed { limit, window_ms } | PolicyParams::Sliding { limit, window_ms }) = policies[index]
-    else {
+    let (PolicyParams::Fixed { limit, window } | PolicyParams::Sliding { limit, window }) = policies[index] else {
         return None;
     };
     let pace = policies[slowest(policies, Some(index))?];
-    let ms = u128::from(limit) * u128::from(pace.span_ms()) / u128::from(pace.sustained().max(1));
+    let ms = u128::from(limit) * u128::from(pace.cycle_ms()) / u128::from(pace.sustained().max(1));
     u64::try_from(ms)
         .ok()
-        .filter(|&ms| ms < window_ms && pace.sustained() > 0 && idle_beside(policies, index).is_none())
+        .filter(|&ms| ms < window.length_ms() && pace.sustained() > 0 && idle_beside(policies, index).is_none())
 }

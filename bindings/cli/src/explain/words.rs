@@ -3,6 +3,7 @@
 use super::bound::PolicyParams;
 use super::{Explanation, PolicyExplanation};
 use crate::text::{bytes, counted, grouped, span};
+use ratelimit_core::{Period, Window};
 use std::fmt::{self, Display, Formatter};
 
 impl PolicyParams {
@@ -42,7 +43,7 @@ impl Explanation {
             &format!("{} at once, the least of all policies, also the largest cost", counted(self.burst, "permit")),
         )?;
         if let Some(slowest) = self.slowest.and_then(|slowest| self.policies.get(slowest)) {
-            let rate = format!("{} every {}", counted(slowest.sustained, "permit"), unit(slowest.span_ms));
+            let rate = format!("{} every {}", counted(slowest.sustained, "permit"), slowest.cycle());
             line(f, "sustained", &format!("{rate}, by \"{}\"", slowest.policy))?;
         }
         for policy in &self.policies {
@@ -70,13 +71,17 @@ impl Explanation {
 
 impl PolicyExplanation {
     fn write(&self, f: &mut Formatter<'_>, whole: &Explanation) -> fmt::Result {
-        let length = unit(self.span_ms);
+        let length = self.period.map_or_else(|| unit(self.span_ms), str::to_owned);
         writeln!(f, "  {}", self.in_words(&length))?;
         if self.burst == 0 {
             return writeln!(f, "  It refuses every request.");
         }
         line(f, "burst", &format!("{} at once, also the largest cost", counted(self.burst, "permit")))?;
-        line(f, "sustained", &format!("{} every {length}{}", counted(self.sustained, "permit"), self.per_second()))?;
+        line(
+            f,
+            "sustained",
+            &format!("{} every {}{}", counted(self.sustained, "permit"), self.cycle(), self.per_second()),
+        )?;
         line(f, "worst case", &self.worst_case(&length))?;
         line(f, "empty to full", &self.empty_to_full())?;
         if let Some(other) = self.idle_beside.and_then(|other| whole.policies.get(other)) {
@@ -85,9 +90,21 @@ impl PolicyExplanation {
         Ok(())
     }
 
+    /// Returns the time in which a key gets its sustained permits.
+    fn cycle(&self) -> String {
+        self.period.map_or_else(|| unit(self.numbers.cycle_ms()), str::to_owned)
+    }
+
     fn in_words(&self, length: &str) -> String {
         let count = grouped(self.burst);
         match self.numbers {
+            PolicyParams::Fixed { window: Window::Calendar { period, utc_offset_minutes, .. }, .. } => {
+                format!("Calendar window: up to {count} in each {length}. {}", start(period, utc_offset_minutes))
+            }
+            PolicyParams::Sliding { window: Window::Stepped { step, .. }, .. } => format!(
+                "Sliding window: up to {count} in any {length}, wherever it begins. A permit returns at most one {} late.",
+                step.name()
+            ),
             PolicyParams::Fixed { .. } => {
                 format!("Fixed window: up to {count} in each {length}. Windows are counted from 1970 in UTC.")
             }
@@ -106,8 +123,8 @@ impl PolicyExplanation {
         match self.numbers {
             PolicyParams::Fixed { .. } if self.span_ms == 1 => format!("{most} in any {length}"),
             PolicyParams::Fixed { limit, .. } => {
-                let limit = grouped(limit);
-                format!("{most} within 2 ms: {limit} at the end of a window, {limit} at the start of the next")
+                let (both, limit) = (grouped(2 * limit), grouped(limit));
+                format!("{both} within 2 ms: {limit} at the end of a window, {limit} at the start of the next")
             }
             PolicyParams::Bucket { capacity, refill, .. } => {
                 format!(
@@ -126,16 +143,20 @@ impl PolicyExplanation {
         match self.numbers {
             PolicyParams::Fixed { .. } => format!("at the start of the next window, at most {time}"),
             PolicyParams::Bucket { .. } => time,
+            PolicyParams::Sliding { .. } if self.step.is_some() => {
+                format!("at most {time} after the last allowed request")
+            }
             PolicyParams::Sliding { .. } => format!("{time} after the last allowed request"),
         }
     }
 
     /// Returns the rate per second, if the policy has another period.
     fn per_second(&self) -> String {
-        if self.span_ms == 1000 {
+        let cycle_ms = self.numbers.cycle_ms();
+        if cycle_ms == 1000 {
             return String::new();
         }
-        let thousandths = u128::from(self.sustained) * 1_000_000 / u128::from(self.span_ms.max(1));
+        let thousandths = u128::from(self.sustained) * 1_000_000 / u128::from(cycle_ms.max(1));
         if thousandths == 0 {
             return String::new();
         }
@@ -144,6 +165,20 @@ impl PolicyExplanation {
         let whole = u64::try_from(thousandths / 1000).unwrap_or(u64::MAX);
         format!(", about {}{decimals} a second", grouped(whole))
     }
+}
+
+/// Says when a calendar period starts.
+fn start(period: Period, utc_offset_minutes: i16) -> String {
+    let (sign, minutes) = (if utc_offset_minutes < 0 { '-' } else { '+' }, utc_offset_minutes.unsigned_abs());
+    let offset = if minutes == 0 { String::new() } else { format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60) };
+    let day = match period {
+        Period::Week { from } => format!(" on {}{}", from.name()[..1].to_uppercase(), &from.name()[1..]),
+        Period::Month { from_day: day @ 29.. } => format!(" on day {day}, or on the last day of a shorter month"),
+        Period::Month { from_day } => format!(" on day {from_day}"),
+        Period::Year => " on 1 January".to_owned(),
+        _ => String::new(),
+    };
+    format!("It starts at 00:00 UTC{offset}{day}.")
 }
 
 /// Returns a duration as the name of a unit, if it is one.
