@@ -90,13 +90,16 @@ fn field(text: &str) -> Result<Field, String> {
     }
 }
 
-/// Splits the bytes of a key into its parts.
+/// Splits the bytes of a key into its parts. A malformed rest, which only a store can hold, is the last part.
 pub(crate) fn parts(joined: &[u8]) -> Vec<&[u8]> {
+    fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
+        let colon = memchr::memchr(b':', rest)?;
+        rest[colon + 1..].split_at_checked(str::from_utf8(&rest[..colon]).ok()?.parse().ok()?)
+    }
     let mut parts = Vec::new();
     let mut rest = joined;
-    while let Some(colon) = memchr::memchr(b':', rest) {
-        let length = rest[..colon].iter().fold(0, |length, digit| length * 10 + usize::from(digit - b'0'));
-        let (part, after) = rest[colon + 1..].split_at(length);
+    while !rest.is_empty() {
+        let (part, after) = split(rest).unwrap_or((rest, &[]));
         parts.push(part);
         rest = after;
     }
@@ -153,6 +156,12 @@ mod tests {
             let error = text.parse::<KeySpec>().unwrap_err();
             assert!(error.starts_with(reason), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn a_malformed_rest_is_the_last_part() {
+        assert_eq!(parts(b"1:a9:b"), [&b"a"[..], b"9:b"]);
+        assert_eq!(parts(b"!:"), [b"!:"]);
     }
 
     proptest! {

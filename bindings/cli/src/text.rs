@@ -64,15 +64,18 @@ pub(crate) fn list(names: &[String]) -> String {
 pub(crate) fn printable(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for letter in String::from_utf8_lossy(bytes).chars() {
-        if letter.is_control()
-            || matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-        {
+        if controls_terminal(letter) {
             text.extend(letter.escape_default());
         } else {
             text.push(letter);
         }
     }
     text
+}
+
+/// Returns whether a character can move the cursor or reorder a line.
+pub(crate) fn controls_terminal(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

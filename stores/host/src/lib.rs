@@ -64,3 +64,5 @@ pub use backend::open_backend;
 pub use limiter::HostLimiter;
 pub use options::OpenOptions;
 pub use ratelimit_shared::{OnStoreError, OpenError};
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+pub use store::list::list_keys;

@@ -1,5 +1,6 @@
 //! Decisions over the records of a file.
 
+pub(crate) mod list;
 #[cfg(test)]
 mod tests;
 

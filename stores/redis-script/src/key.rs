@@ -8,6 +8,8 @@ use ratelimit_core::{KeyRef, Policy};
 
 /// The polynomial of the CRC-16 that gives a key its slot.
 const POLYNOMIAL: u16 = 0x1021;
+/// What precedes an identity of each [kind](StoredKey::kind).
+const KINDS: [&str; 4] = ["{", "parts{", "sha256{", "parts-sha256{"];
 
 /// Returns the prefix of all keys of a limiter: the format version, the plain letters of the limiter's name, and a part
 /// of the SHA-256 of its name and policies.
@@ -20,8 +22,13 @@ pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
     let key = StoredKey::new(key);
     let digest = if key.kind() < 2 { String::new() } else { hex(key.bytes()) };
     let bytes = if key.kind() < 2 { key.bytes() } else { digest.as_bytes() };
-    let kind = ["{", "parts{", "sha256{", "parts-sha256{"][usize::from(key.kind())];
-    [prefix.as_bytes(), kind.as_bytes(), bytes, b"}"].concat()
+    [prefix.as_bytes(), KINDS[usize::from(key.kind())].as_bytes(), bytes, b"}"].concat()
+}
+
+/// Returns the [kind](StoredKey::kind) of the identity in a Redis key, and its bytes or its digest in hexadecimal.
+pub fn parse<'a>(prefix: &str, name: &'a [u8]) -> Option<(u8, &'a [u8])> {
+    let rest = name.strip_prefix(prefix.as_bytes())?.strip_suffix(b"}")?;
+    (0..).zip(KINDS).find_map(|(kind, start)| Some((kind, rest.strip_prefix(start.as_bytes())?)))
 }
 
 /// Returns the Redis key as a string. A key that is not UTF-8 becomes an alias in the same slot, which the script

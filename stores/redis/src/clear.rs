@@ -1,9 +1,9 @@
-//! Deletes all keys of a limiter. It has connections of its own, because some proxies close one that sends `SCAN`.
+//! Deletes all keys of a limiter.
 
 use crate::address::{Address, Node};
 use crate::attempts::{reconnect_after_ms, within};
-use crate::connection::Connection;
 use crate::lookup::look_up;
+use crate::scan::Scan;
 use futures_util::future::join_all;
 use redis::cmd;
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use std::io;
 use std::sync::Arc;
 
 /// The `COUNT` of each `SCAN`. The server handles other calls between the steps.
-const STEP: usize = 1000;
+const STEP: u64 = 1000;
 
 /// Deletes all keys whose names match the pattern. The deadline is for each step.
 pub(crate) async fn clear(
@@ -27,17 +27,10 @@ pub(crate) async fn clear(
 }
 
 async fn clear_server(address: &Address, node: &Node, pattern: &str, step_ms: u64) -> io::Result<()> {
-    let mut connection = within(step_ms, Connection::to_server(address, node)).await?;
-    let mut cursor = "0".to_owned();
-    loop {
-        let scan = cmd("SCAN").arg(&cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(STEP).take();
-        let found = within(step_ms, connection.query(scan)).await;
-        let (next, keys): (String, Vec<Vec<u8>>) = found.map_err(|error| io::Error::other(format!("SCAN: {error}")))?;
+    let mut scan = Scan::start(address, node, step_ms).await?;
+    while let Some(keys) = scan.next_page(pattern, STEP).await? {
         let unlinks: Vec<_> = keys.into_iter().map(|key| cmd("UNLINK").arg(key).take()).collect();
-        within(step_ms, connection.query_all(&unlinks)).await?;
-        if next == "0" {
-            return Ok(());
-        }
-        cursor = next;
+        within(step_ms, scan.connection.query_all(&unlinks)).await?;
     }
+    Ok(())
 }

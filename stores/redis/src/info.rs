@@ -17,6 +17,12 @@ impl Info {
         self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
     }
 
+    /// Returns how many keys a database has, from the section `keyspace`.
+    pub(crate) fn keys(&self, database: u16) -> u64 {
+        let keys = self.get(&format!("db{database}")).and_then(|line| line.strip_prefix("keys=")?.split(',').next());
+        keys.and_then(|keys| keys.parse().ok()).unwrap_or(0)
+    }
+
     /// Returns the eviction policy in the section `memory`, if the server evicts counters when it is full.
     pub(crate) fn evicting_policy(&self) -> Option<&str> {
         let is_bounded = self.get("maxmemory").is_some_and(|bytes| bytes != "0");

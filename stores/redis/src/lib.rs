@@ -16,10 +16,13 @@ mod info;
 #[doc(hidden)]
 pub mod inspect;
 mod link;
+#[doc(hidden)]
+pub mod list;
 mod login;
 mod lookup;
 mod pipeline;
 mod router;
+mod scan;
 mod server;
 mod tls;
 

@@ -1,7 +1,11 @@
-//! `ratelimit key`: inspects or changes one key of a running service, in Redis or the file store.
+//! `ratelimit key`: inspects or changes the keys of a running service, in Redis or the file store.
 
 #![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
 
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod list;
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod listed_key;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod operate;
 
@@ -10,12 +14,21 @@ pub(crate) use operate::run;
 
 use crate::limit::Limit;
 use clap::{Args, Subcommand};
-use ratelimit_core::Policy;
+use ratelimit_core::{Policy, Window};
 
-/// Show, reset or block a key of a running service, in Redis or a folder
+/// List, show, reset or block the keys of a running service, in Redis or a folder
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyCommand {
-    /// Show what a key has left, and whether it is blocked; takes nothing
+    /// List the blocked keys, then those that have used the largest share of a limit
+    List {
+        #[command(flatten)]
+        limiter: LimiterArgs,
+
+        /// How many keys to list
+        #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+        top: u32,
+    },
+    /// Show what a key has used of each policy, and whether it is blocked; takes nothing
     Show(KeyArgs),
     /// Forget the counts of a key, and end its block
     Reset(KeyArgs),
@@ -36,6 +49,12 @@ pub(crate) struct KeyArgs {
     #[arg(value_name = "KEY", required = true)]
     parts: Vec<String>,
 
+    #[command(flatten)]
+    limiter: LimiterArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct LimiterArgs {
     /// The store of the service, such as `redis://cache:6379` or `file:///run/app/limits`
     #[arg(long, value_name = "ADDRESS", env = "RATELIMIT_STORE", hide_env_values = true)]
     store: String,
@@ -48,7 +67,7 @@ pub(crate) struct KeyArgs {
     #[arg(short, long)]
     limit: Limit,
 
-    /// The limits that the service gives this key by with_limits
+    /// The limits that the service gives a key by with_limits
     #[arg(long, value_name = "LIMIT")]
     with_limits: Option<Limit>,
 
@@ -59,8 +78,10 @@ pub(crate) struct KeyArgs {
 
 /// Parses a duration with the syntax of a policy's window.
 fn milliseconds(text: &str) -> Result<u64, &'static str> {
-    let window = format!("1/{text}").parse::<Policy>().map(|policy| policy.data().window_ms);
-    window.map_err(|_| "must be from 1ms to 366d, such as 30s, 15m, 2h or 7d")
+    match format!("1/{text}").parse::<Policy>().map(|policy| policy.window()) {
+        Ok(Window::Plain { length_ms, .. }) => Ok(length_ms),
+        _ => Err("must be from 1ms to 366d, such as 30s, 15m, 2h or 7d"),
+    }
 }
 
 #[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]

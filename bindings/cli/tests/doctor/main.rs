@@ -1,10 +1,11 @@
-//! Runs `ratelimit doctor` against real servers and directories.
+//! Runs `ratelimit doctor` and `ratelimit key` against real servers and directories.
 
 #![cfg(all(unix, feature = "stores"))]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests may do it too")]
 
 #[cfg(target_os = "linux")]
 mod directory;
+mod key;
 mod redis;
 #[allow(dead_code, reason = "the tests of the Redis store use the rest")]
 #[path = "../../../../stores/redis/tests/redis/server.rs"]
