@@ -14,11 +14,9 @@ function load(part: WebAssembly.Module | string | undefined): Engine {
   return engine;
 }
 
-// Each returns the engine with that part and all earlier ones loaded.
+// Each returns the engine with that part loaded, and those that it needs.
 export const withAll = (): Engine => load(all);
-export const withHttp = (): Engine => (withAll(), load(http));
-export const withStores = (): Engine => (withHttp(), load(stores));
-export const withRedis = (): Engine => (withStores(), load(redis));
-
-// This part needs none of the others.
+export const withHttp = (): Engine => load(http);
 export const withPause = (): Engine => load(pause);
+export const withStores = (): Engine => (withAll(), withHttp(), load(stores));
+export const withRedis = (): Engine => (withStores(), load(redis));

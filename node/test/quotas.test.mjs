@@ -56,7 +56,7 @@ for (const [name, api] of builds) {
   test(`${name}: the first checkAll of a limiter does not disturb the calls that wait for it`, async () => {
     const clock = new ManualClock(0);
     const limiter = new Limiter("sliding 2/minute", { clock });
-    limiter.check("ada", { cost: 2 });
+    limiter.check("ada", 2);
     const passed = [];
     for (const call of [1, 2]) limiter.consume("ada", { timeoutMs: Infinity }).then(() => passed.push(call));
     assert.ok(checkAll([[limiter, "bob"]]).allowed);

@@ -156,21 +156,30 @@ struct Consume {
 impl Member {
     /// Starts waiting until `cost` permits are taken. The call has its place in the queue when this returns.
     pub fn wait(self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<WaitResult> {
-        Call::or_error(|| {
-            let cost = validate_cost(cost)?;
-            if let Member::Stored(supervisor) = &self {
-                supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
-            }
-            let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
-            let mut consume = Consume { member: self, wait, first: None };
-            let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
-            consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
-            Ok(Call::running(consume))
-        })
+        Call::or_error(|| Consume::start(self, key, cost, timeout))
     }
 }
 
 impl Consume {
+    // Not inlined, so that the WebAssembly file that every worker loads does not have it.
+    #[inline(never)]
+    fn start(
+        member: Member,
+        key: KeyRef<'_>,
+        cost: u64,
+        timeout: Option<Duration>,
+    ) -> Result<Call<WaitResult>, CallError> {
+        let cost = validate_cost(cost)?;
+        if let Member::Stored(supervisor) = &member {
+            supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
+        }
+        let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
+        let mut consume = Consume { member, wait, first: None };
+        let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
+        consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
+        Ok(Call::running(consume))
+    }
+
     fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
         match self.wait.advance(&self.member, None, waker)? {
             WaitEnd::Done(result) => Ok(result),

@@ -9,7 +9,7 @@ use walrus::{ExportItem, Module};
 use wasmparser::{KnownCustom, Linking, Parser, Payload, RelocationType, SymbolInfo};
 
 /// The files, each with the methods of `Engine` that need it. The first has all other exports. Each needs those before it,
-/// except that [`STANDALONE`] needs only the first.
+/// except that those in [`STANDALONE`] need only the first.
 pub const PARTS: [(&str, &str); 6] = [
     ("ratelimit", ""),
     ("all", "check_all"),
@@ -20,11 +20,11 @@ pub const PARTS: [(&str, &str); 6] = [
     ("pause", "pause_ms"),
 ];
 const STORES: usize = 3;
-/// The last part. What it shares with any other part moves to the first.
-const STANDALONE: usize = 5;
+/// What these share with an earlier part moves to the first.
+const STANDALONE: [usize; 2] = [2, 5];
 
 /// Functions with these words in their mangled names run only after a store was opened, whoever calls them.
-const NEED_A_STORE: [&str; 4] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange"];
+const NEED_A_STORE: [&str; 5] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange", "7Consume5start"];
 /// The compiler may have merged a shorter function with an identical one of another name.
 const DISTINCT_BYTES: usize = 80;
 
@@ -60,15 +60,12 @@ pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
     }
     let read_only = file.segments.first().ok_or("the module has no data")?;
     let mut owners = Owners { functions: HashMap::new(), constants: vec![None; read_only.len()] };
-    let (mut seen, mut seen_in_first) = (HashSet::new(), HashSet::new());
+    let (mut seen_earlier, mut seen_in_first) = (HashSet::new(), HashSet::new());
     for part in 0..PARTS.len() {
-        match part {
-            1 => seen_in_first = seen.clone(),
-            STANDALONE => seen = seen_in_first.clone(),
-            _ => {}
-        }
+        let is_standalone = STANDALONE.contains(&part);
+        let mut seen = if is_standalone { &seen_in_first } else { &seen_earlier }.clone();
         let owner = |earlier: Option<usize>| match earlier {
-            Some(earlier) if part == STANDALONE && earlier != part => 0,
+            Some(earlier) if is_standalone && earlier != part => 0,
             _ => earlier.unwrap_or(part),
         };
         while let Some(item) = pending[part].pop() {
@@ -98,6 +95,10 @@ pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
             pending[part].extend(file.references.range(place).filter_map(|(_, symbol)| file.symbols[*symbol].clone()));
             seen.insert(item);
         }
+        if part == 0 {
+            seen_in_first.clone_from(&seen);
+        }
+        seen_earlier.extend(seen);
     }
     Ok(owners)
 }
