@@ -39,7 +39,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     }
 }
 
-fn lockout_ms(history: &History<'_>, call: &CallRecord, slot: Slot) -> Option<u64> {
+pub(super) fn lockout_ms(history: &History<'_>, call: &CallRecord, slot: Slot) -> Option<u64> {
     let part = call.action.parts.iter().find(|part| history.slot(**part) == slot && call.can_lock_out())?;
     history.scenario.handles[part.handle].options.lockout_ms
 }

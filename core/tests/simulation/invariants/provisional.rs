@@ -1,6 +1,7 @@
 //! Invariant 11: permits that another call of the process holds provisionally start no lockout, and end no wait early.
 
 use super::Violations;
+use super::blocks::lockout_ms;
 use crate::history::{CallRecord, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::Verb;
 use ratelimit_core::driver::Operation;
@@ -17,8 +18,10 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         }
         let call = &history.calls[denial.call];
         let later = || history.requests_of(call).filter(|it| it.slot() == denial.slot() && it.sent > denial.sent);
+        // A block of another length is a resend, which any reply can start.
+        let for_ms = lockout_ms(history, call, denial.slot().unwrap());
+        let locks_out = for_ms.is_some() && later().any(|it| it.block_ms() == for_ms && !it.is_background);
         // A batch can check one key several times.
-        let locks_out = later().any(|it| it.block_ms().is_some() && !it.is_background);
         violations.require(!locks_out || call.is(&[Verb::CheckMany]), call, "11 fairness: no lockout is provisional");
 
         let is_last = !later().any(Request::is_check);
@@ -65,7 +68,9 @@ fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
             && !rollback.is_background;
         // The process knows of a rollback only until its deadline.
         let is_known = rollback.applied != NEVER && !rollback.is_late && rollback.is_confirmed();
-        let is_its_grant = |it: &Request| it.call == rollback.call && it.decision() == Some(decision);
-        is_of_other && is_known && of_key().any(|grant| is_its_grant(grant) && is_held(grant, rollback.applied))
+        // A call that starts over within one millisecond can get equal grants.
+        let is_equal = |it: &&Request| it.call == rollback.call && it.is_check() && it.decision() == Some(decision);
+        let grant = || of_key().filter(is_equal).filter(|it| it.sent < rollback.sent).max_by_key(|it| it.sent);
+        is_of_other && is_known && grant().is_some_and(|grant| is_held(grant, rollback.applied))
     })
 }
