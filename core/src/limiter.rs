@@ -347,8 +347,8 @@ impl Limiter {
 }
 
 impl Limiter {
-    pub(crate) fn locks_out(&self) -> bool {
-        with_table!(self, table => table.lockout_ms.is_some())
+    pub(crate) fn lockout_ms(&self) -> Option<u64> {
+        with_table!(self, table => table.lockout_ms)
     }
 }
 

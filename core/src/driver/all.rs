@@ -148,7 +148,11 @@ impl<L: Deref<Target = Limiter>> All<L> {
             }
             self.call = self.next_call();
             if self.call.is_none() && self.wait.is_none() {
-                self.parts.iter_mut().for_each(|part| part.hold = None);
+                for Part { member, key, hold, .. } in &mut self.parts {
+                    if let Some(for_ms) = hold.take().and_then(Hold::keep) {
+                        member.lock_out(key.as_key(), for_ms, self.at_ms);
+                    }
+                }
                 let decisions = self.parts.iter_mut().filter_map(|part| part.grant.take()).collect();
                 let (index, refusal) = self.refusal.unzip();
                 return Ok(Ok(Decisions { decisions, refusal, index }));
@@ -243,7 +247,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
     }
 
     fn give_up_grants(&mut self) {
-        self.is_rolling_back = true;
+        self.is_rolling_back = self.parts.iter().any(|part| part.grant.is_some());
         self.parts.iter_mut().filter_map(|part| part.hold.as_mut()).for_each(Hold::will_return);
     }
 

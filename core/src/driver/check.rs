@@ -53,7 +53,7 @@ impl Supervisor {
         let outcome = self.request_directly(operation, at_ms, mode);
         if let Operation::Decide { key, take: true, .. } = operation {
             // A store on this machine cannot wait to see whether provisional permits are kept.
-            let locks_out = |_: &u64| outcome.starts_lockout() && !self.limit.queue.is_in_doubt(key, None);
+            let locks_out = |for_ms: &u64| outcome.starts_lockout() && !self.limit.queue.defer_lockout(key, *for_ms);
             if let Some(for_ms) = self.lockout_ms(mode).filter(locks_out) {
                 return Call::done(convert(self.lock_out_directly(key, for_ms, at_ms, outcome)));
             }

@@ -73,15 +73,32 @@ impl<L: Deref<Target = Limiter>> Member<L> {
         match self {
             Member::Stored(supervisor) if mode == Mode::Immediate => supervisor.start(operation, at_ms),
             Member::Stored(supervisor) => supervisor.call(operation, at_ms, mode, Ok),
-            Member::Memory(limiter)
-                if take
-                    && (mode != Mode::Immediate || (limiter.locks_out() && self.queue().is_in_doubt(key, None))) =>
-            {
+            Member::Memory(limiter) => {
+                let lockout_ms = limiter.lockout_ms().filter(|_| mode == Mode::Immediate);
+                let deferred_ms = lockout_ms.filter(|_| take && self.queue().is_in_doubt(key, None));
+                if !take || (mode == Mode::Immediate && deferred_ms.is_none()) {
+                    return Call::done(apply_in_memory(limiter, operation, at_ms).map_err(CallError::from));
+                }
                 let decision = limiter.attempt(key, at_ms.unwrap_or_else(|| self.time_ms()), cost, true);
                 limiter.count(&decision);
+                // Another thread may have kept its permits meanwhile.
+                if let Some(for_ms) = deferred_ms
+                    && decision.locks_out()
+                    && !self.queue().defer_lockout(key, for_ms)
+                {
+                    self.lock_out(key, for_ms, at_ms);
+                }
                 Call::done(Ok(Reply::Decision(decision)))
             }
-            Member::Memory(limiter) => Call::done(apply_in_memory(limiter, operation, at_ms).map_err(CallError::from)),
+        }
+    }
+
+    /// Starts a deferred lockout. Only stores that reply at once defer any.
+    pub(super) fn lock_out(&self, key: KeyRef<'_>, for_ms: u64, at_ms: Option<u64>) {
+        let block = Operation::Block { key, for_ms };
+        match self {
+            Member::Memory(limiter) => drop(apply_in_memory(limiter, block, at_ms)),
+            Member::Stored(supervisor) => drop(supervisor.request(block, at_ms, Mode::Immediate)),
         }
     }
 

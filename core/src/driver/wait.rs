@@ -52,10 +52,12 @@ impl Wait {
         joint: Option<(&Joint, usize)>,
         waker: &Waker,
     ) -> Result<WaitEnd, Step<T>> {
+        // A decision in memory counts from the time of its try. A later reading would delay the next try.
+        let mut tried_ms = None;
         loop {
             let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
             self.call = None;
-            let (now_ms, watch) = (member.time_ms(), self.watch.take());
+            let (now_ms, watch) = (tried_ms.take().unwrap_or_else(|| member.time_ms()), self.watch.take());
             let line = Line { watch: watch.as_ref(), ..member.line(self.caller.cost, joint.map(|(joint, _)| joint)) };
             let decided = outcome.map(|outcome| {
                 self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
@@ -90,7 +92,10 @@ impl Wait {
             }
             let (cost, take) = (self.caller.cost, self.is_trying);
             self.call = Some(match member {
-                Member::Memory(limiter) => Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into()),
+                Member::Memory(limiter) => {
+                    tried_ms = Some(now_ms);
+                    Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into())
+                }
                 Member::Stored(supervisor) if line.is_remote && !take => {
                     Call::done(supervisor.peek_cached(key, cost, now_ms))
                 }

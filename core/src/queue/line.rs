@@ -23,7 +23,7 @@ pub struct Queue {
     /// How many callers wait for room in a full table. It is read without the lock.
     saturated: AtomicU64,
     state: Lock<State>,
-    /// The process whose callers wait.
+    /// The process whose callers wait, or 0 before it is known.
     process: AtomicU64,
 }
 
@@ -155,14 +155,14 @@ impl Queue {
     /// Forgets the callers of another process. After a fork the child has a copy of the queue, but nobody in it tries.
     ///
     /// Call it with the number of the current process before a caller joins. A caller that goes on in the child joins
-    /// again by itself.
+    /// again by itself. The first call forgets nobody.
     pub fn enter_process(&self, process: u32) {
         let process = u64::from(process);
         if self.process.load(Ordering::Relaxed) == process {
             return;
         }
         self.update(|state| {
-            if self.process.swap(process, Ordering::Relaxed) != process {
+            if ![0, process].contains(&self.process.swap(process, Ordering::Relaxed)) {
                 // Their wakers belong to threads that do not exist here, so no code of theirs runs.
                 mem::forget(mem::take(&mut state.waiters));
                 state.saturated.clear();

@@ -1,7 +1,8 @@
 //! Permits that a call of this process has taken, and may still roll back.
 //!
 //! A denial that such permits may have caused proves nothing about its key. So it starts no lockout, and ends no wait
-//! early. The taker has a [`Hold`], and whoever may be denied has a [`Watch`].
+//! early. The taker has a [`Hold`], and whoever may be denied has a [`Watch`]. A check in memory or in a file cannot wait
+//! for the outcome, so it leaves its lockout to the taker.
 
 use super::line::{Queue, QueueKey};
 use crate::key::KeyRef;
@@ -32,6 +33,8 @@ struct Entry {
     returned: u64,
     /// Each waker is called when no hold up to its number is open, or a rollback starts.
     wakers: Vec<(u64, Waker)>,
+    /// A lockout that starts when all holds up to this number are kept, and its length in milliseconds.
+    deferred: Option<(u64, u64)>,
 }
 
 impl Entry {
@@ -114,6 +117,18 @@ impl Queue {
             entry.is_some_and(|entry| entry.has_returned_since(since) || !entry.open.is_empty())
         })
     }
+
+    /// Leaves the lockout of a denied check to [`Hold::keep`]. Returns false if the key has no provisional permits.
+    pub(crate) fn defer_lockout(&self, key: KeyRef<'_>, for_ms: u64) -> bool {
+        let key = self.hash(key);
+        self.update(|state| {
+            let Some(entry) = state.provisional.as_mut().and_then(|it| it.entry(key)) else { return false };
+            if let (Some(newest), 0) = (entry.open.last(), entry.returning) {
+                entry.deferred.get_or_insert((*newest, for_ms));
+            }
+            entry.returning > 0 || !entry.open.is_empty()
+        })
+    }
 }
 
 /// Provisional permits of one call. Dropping it means that they were kept or never granted, unless it
@@ -128,8 +143,19 @@ impl Hold {
     /// Declares that the permits will be rolled back. Drop the hold once that is done.
     pub(crate) fn will_return(&mut self) {
         if !core::mem::replace(&mut self.is_returning, true) {
-            self.update(|entry, _| entry.returning += 1);
+            self.update(|entry, _| (entry.returning, entry.deferred) = (entry.returning + 1, None));
         }
+    }
+
+    /// Declares that the permits stay taken. Returns the length of a deferred lockout that the caller must start now.
+    pub(crate) fn keep(self) -> Option<u64> {
+        let mut due = None;
+        self.update(|entry, _| {
+            if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until)) {
+                due = entry.deferred.take();
+            }
+        });
+        due.map(|(_, for_ms)| for_ms)
     }
 
     /// Closes the hold if it is open, and wakes the watches that `change` gives their result.

@@ -9,5 +9,6 @@ mod breaker;
 mod checks;
 mod deny_cache;
 mod several;
+mod threads;
 mod waiting;
 mod world;

@@ -1,8 +1,11 @@
 //! Calls over a limiter in memory and one behind a network. The simulation has only one kind of store in a run.
 
 use crate::world::{World, done, sleeps};
-use ratelimit_core::driver::{All, Call, CallError, Member, OnFailure, Step};
-use ratelimit_core::{AsKey, Config, Decisions, Limiter, Policy};
+use ratelimit_core::driver::{
+    All, Backend, Call, CallError, Capabilities, Member, OnFailure, Operation, Sent, Settings, Step, Supervisor, Times,
+    apply_in_memory,
+};
+use ratelimit_core::{AsKey, Config, Decisions, KeyRef, Limiter, Policy};
 use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
@@ -24,20 +27,72 @@ fn check_both(memory: &Arc<Limiter>, world: &World) -> AllCall {
     All::start_check(members.into_iter().map(|member| (member, "ada".as_key(), 1)), None)
 }
 
+fn check_both_and_answer(memory: &Arc<Limiter>, world: &World) -> AllCall {
+    let mut call = check_both(memory, world);
+    drop(call.poll(Waker::noop()));
+    world.answer(world.open() - 1, None);
+    call
+}
+
+struct Direct(Limiter);
+
+impl Backend for Direct {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Direct { max_identities: 10 }
+    }
+
+    fn describe(&self) -> String {
+        "direct://".into()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        Sent::Done(Ok(apply_in_memory(&self.0, operation, times.at_ms).unwrap()))
+    }
+}
+
 fn result(call: &mut AllCall) -> Decisions {
     call.poll(Waker::noop()).answer::<()>().unwrap().unwrap()
 }
 
 #[test]
-fn provisional_permits_in_memory_start_no_lockout_until_they_are_kept() {
-    let world = World::new("5/minute", OnFailure::Allow);
-    let (memory, mut holder) = holding(&world);
-    drop(check_both(&memory, &world).poll(Waker::noop()));
-    world.answer(0, None);
-    assert!(result(&mut holder).is_allowed());
-    assert!(!memory.peek("ada").blocked);
-    drop(check_both(&memory, &world).poll(Waker::noop()));
-    assert!(memory.peek("ada").blocked);
+fn a_burst_in_memory_is_locked_out_once_its_permits_are_kept() {
+    for is_kept in [true, false] {
+        let world = World::new("1/minute", OnFailure::Allow);
+        if !is_kept {
+            world.server.counts.check("ada");
+        }
+        let (memory, mut holder) = holding(&world);
+        assert!(!result(&mut check_both_and_answer(&memory, &world)).is_allowed());
+        assert!(!memory.peek("ada").blocked);
+        world.answer_all();
+        assert_eq!(result(&mut holder).is_allowed(), is_kept);
+        assert_eq!(memory.peek("ada").blocked, is_kept);
+    }
+}
+
+#[test]
+fn a_check_in_a_direct_store_is_locked_out_once_provisional_permits_are_kept() {
+    for is_kept in [true, false] {
+        let world = World::new("1/minute", OnFailure::Allow);
+        if !is_kept {
+            world.server.counts.check("ada");
+        }
+        let counts: Limiter = "sliding 1/hour".parse().unwrap();
+        let (policies, settings) = (counts.policies().to_vec(), Settings::new(|_| {}));
+        let settings = Settings { lockout_ms: Some(60_000), ..settings };
+        let direct = Arc::new(Supervisor::alone("login", &policies, Arc::new(Direct(counts)), settings).unwrap());
+        let decide = |take| {
+            let operation = Operation::Decide { key: "ada".as_key(), cost: 1, take };
+            direct.start(operation, None).wait().unwrap().decision()
+        };
+        let members = [&direct, &world.handle].map(|it| (Member::Stored(Arc::clone(it)), "ada".as_key(), 1));
+        let mut holder = All::start_check(members.into_iter(), None);
+        drop(holder.poll(Waker::noop()));
+        assert!(!decide(true).is_allowed() && !decide(false).blocked);
+        world.answer_all();
+        assert_eq!(result(&mut holder).is_allowed(), is_kept);
+        assert_eq!(decide(false).blocked, is_kept);
+    }
 }
 
 #[test]

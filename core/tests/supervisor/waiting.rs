@@ -3,7 +3,12 @@
 use crate::world::{World, done, sleeps};
 use ratelimit_core::DecidedBy::Store;
 use ratelimit_core::driver::OnFailure::Allow;
-use ratelimit_core::driver::{Failure, Transport};
+use ratelimit_core::driver::{Failure, Member, Transport};
+use ratelimit_core::{AsKey, Clock, Config, Limiter, Policy};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Waker;
+use std::time::Duration;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -79,4 +84,19 @@ fn after_a_refusal_joining_sends_nothing_and_a_grant_shows_how_many_follow() {
     done(&mut first);
     others.iter_mut().for_each(|call| _ = sleeps(call));
     assert_eq!(world.open(), 4);
+}
+
+#[test]
+fn a_clock_that_moves_during_a_try_in_memory_does_not_delay_the_next_one() {
+    // The clock jumps after each of its readings in turn. A permit is free from then on.
+    for jumps_after in 1..6 {
+        let reads = AtomicU64::new(0);
+        let clock = Clock::from_fn(move || if reads.fetch_add(1, Ordering::Relaxed) < jumps_after { 0 } else { 1_000 });
+        let policies = Policy::parse_stack("bucket 1 + 1/second").unwrap();
+        let limiter = Limiter::from_config(Config::with_clock(&*policies, clock)).unwrap();
+        assert!(limiter.check_at("ada", 0, 1).unwrap().is_allowed());
+        let mut call = Member::Memory(Arc::new(limiter)).wait("ada".as_key(), 1, Some(Duration::from_secs(1)));
+        let decision = (0..10).find_map(|_| call.poll(Waker::noop()).answer::<()>().ok());
+        assert!(decision.is_some_and(|decision| decision.unwrap().is_allowed()), "after {jumps_after} readings");
+    }
 }

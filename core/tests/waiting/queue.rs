@@ -55,3 +55,11 @@ fn a_forked_process_forgets_the_callers_of_its_parent() {
     drop((first, second));
     assert!(queue.is_idle());
 }
+
+#[test]
+fn the_first_process_keeps_the_callers_that_already_wait() {
+    let queue = Queue::new(2);
+    let _place = queue.join("ada", NEVER).expect("there is room");
+    queue.enter_process(1);
+    assert_eq!(queue.waiters(), 1);
+}

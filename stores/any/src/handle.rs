@@ -175,10 +175,8 @@ impl Handle {
 
 impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
-        // Callers that wait on the limiter directly must not look like those of a parent process later.
-        if limiter.queue().is_idle() {
-            limiter.queue().enter_process(process_id());
-        }
+        // So a forked child also forgets the callers that wait on the limiter directly.
+        limiter.queue().enter_process(process_id());
         Handle(Kind::Memory(limiter))
     }
 }
