@@ -34,18 +34,26 @@ const bundle = (entry, file, format, ...plugins) =>
     loader: { ".wasm": "base64" },
     external: ["#addon"],
     define,
-    plugins,
+    plugins: [...plugins, containedOnce],
   });
+
+const containedOnce = {
+  name: "contained once",
+  setup(build) {
+    build.onResolve({ filter: /\.wasm\?stores$/ }, ({ path }) => ({ path: join(dist, basename(path, "?stores")) }));
+  },
+};
 
 /** Workers import WebAssembly. Each part gets a file for that, because bundlers drop unused files but no single imports. */
 const imported = (runtime, query) => ({
   name: "imported",
   setup(build) {
-    build.onResolve({ filter: /\.wasm$/ }, ({ path }) => {
-      const [name, file] = [basename(path), `${runtime}-${basename(path, ".wasm")}.mjs`];
+    build.onResolve({ filter: /\.wasm(\?stores)?$/ }, ({ path }) => {
+      const name = basename(path, "?stores");
+      const file = `${runtime}-${basename(name, ".wasm")}.mjs`;
       writeFileSync(join(dist, file), `import part from "./${name}${query}";\nexport default part;\n`);
       // Under the condition `ratelimit-memory` a worker has no code of stores, whatever it imports.
-      return { path: `${/stores|redis/.test(name) ? "#stores" : "."}/${file}`, external: true };
+      return { path: `${/stores|redis/.test(path) ? "#stores" : "."}/${file}`, external: true };
     });
   },
 });

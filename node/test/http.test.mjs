@@ -129,4 +129,4 @@ for (const [name, make] of Object.entries(engines)) {
   });
 }
 
-test("wasm has needed no code of stores for this", () => assertParts(3));
+test("wasm has needed no code of stores for this", () => assertParts(2));
