@@ -3,6 +3,7 @@
 use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
 use super::health::Health;
+use super::late_grants::LateGrants;
 use super::operation::{Failure, Operation, Reply};
 use super::resend::Backoff;
 use super::warnings::Warnings;
@@ -30,6 +31,7 @@ pub struct Limit {
     pub(super) clock: Clock,
     pub(super) queue: Arc<Queue>,
     pub(super) deny_cache: DenyCache,
+    pub(super) late_grants: LateGrants,
     /// The state of the store as a whole, unless it reports its own.
     pub(super) health: Arc<Health>,
     /// The state of each shard, if there are several.
@@ -59,6 +61,7 @@ impl Limit {
             clock,
             queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
             deny_cache: DenyCache::default(),
+            late_grants: LateGrants::default(),
             health: Arc::default(),
             last_try: Lock::default(),
             backoff: Lock::default(),

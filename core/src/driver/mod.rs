@@ -18,6 +18,7 @@ mod direct;
 mod error;
 mod fallback;
 mod health;
+mod late_grants;
 mod limit;
 mod many;
 mod member;

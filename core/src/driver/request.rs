@@ -64,8 +64,10 @@ struct InFlight {
     breaker: Breaker,
     /// Whether a reply or a failure has been handled. A reply can still follow a timeout.
     is_settled: bool,
-    /// Whether the caller was allowed without the store. Then a late grant stays, because the work was done.
-    was_allowed: bool,
+    /// The decision that allowed the caller without the store. Then a late grant stays, because the work is done.
+    stand_in: Option<Decision>,
+    /// Whether the limit's late grants have an entry for this request that still waits for its reply.
+    is_expected: bool,
     /// For a rollback: it shows other calls that permits are on their way back.
     hold: Option<Hold>,
 }
@@ -93,6 +95,14 @@ impl Supervisor {
     ) -> Call<Outcome> {
         let has_own_time = at_ms.is_some();
         let (at_ms, now_ms) = (at_ms.or_else(|| self.given_time_ms()), self.limit.clock.now_ms());
+        self.limit.late_grants.sweep(now_ms);
+        if let Operation::Refund { key, decision } | Operation::Release { key, decision } = operation
+            && decision.decided_by != DecidedBy::Store
+            && decision.is_allowed()
+            && let Some(grant) = self.limit.late_grants.release(key, &decision)
+        {
+            self.discard(key, grant, at_ms);
+        }
         if let Some(reply) = self.answer_in_process(operation, at_ms) {
             return Call::done(reply.into());
         }
@@ -111,7 +121,8 @@ impl Supervisor {
             breaker: self.breaker(operation.key().copied(), ticket.key_hash()),
             ticket,
             is_settled: false,
-            was_allowed: false,
+            stand_in: None,
+            is_expected: false,
             hold: None,
         };
 
@@ -268,10 +279,14 @@ impl Work<Outcome> for Request {
 
 impl Drop for Request {
     fn drop(&mut self) {
-        let Some(in_flight) = self.in_flight.take() else { return };
+        let Some(mut in_flight) = self.in_flight.take() else { return };
         match self.sent.take() {
             Some(Sent::Later(reply)) => {
-                let Supervisor { backend, settings, .. } = &*Arc::clone(&in_flight.supervisor);
+                let Supervisor { backend, settings, limit, .. } = &*Arc::clone(&in_flight.supervisor);
+                if let (Some(stand_in), Some(key)) = (in_flight.stand_in, in_flight.operation.key()) {
+                    limit.late_grants.expect(in_flight.ticket.number(), key, stand_in, limit.clock.now_ms());
+                    in_flight.is_expected = true;
+                }
                 let task = Box::pin(async move { in_flight.finish_late(reply.await) });
                 backend.spawn(task, LATE_MS.max(settings.deadline_ms));
             }
@@ -304,7 +319,9 @@ impl InFlight {
             }
         };
         (self.is_settled, self.hold) = (true, None);
-        self.was_allowed = matches!(outcome.reply, Reply::Decision(decision) if decision.is_allowed());
+        if let (Operation::Decide { take: true, .. }, Reply::Decision(decision)) = (operation, outcome.reply) {
+            self.stand_in = Some(decision).filter(|decision| decision.is_allowed() && decision.degraded);
+        }
         outcome
     }
 
@@ -320,10 +337,12 @@ impl InFlight {
         self.is_settled = true;
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
-        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation)
-            && !self.was_allowed
-        {
-            supervisor.discard(key, reply.decision(), self.at_ms);
+        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
+            let unused = match mem::take(&mut self.is_expected) {
+                true => supervisor.limit.late_grants.arrive(self.ticket.number(), Some(reply.decision())),
+                false => Some(reply.decision()),
+            };
+            unused.inspect(|grant| supervisor.discard(key, *grant, self.at_ms));
         }
         if let Mode::Resend { followers } = self.mode {
             supervisor.resent(true, followers, self.at_ms);
@@ -349,6 +368,9 @@ impl Drop for InFlight {
         // Checked here too, so that a settled request allocates no message.
         if !self.is_settled {
             self.abandon(&Failure::Silence(TIMED_OUT.into()));
+        }
+        if self.is_expected {
+            self.supervisor.limit.late_grants.arrive(self.ticket.number(), None);
         }
         self.supervisor.limit.deny_cache.release(&self.ticket);
     }

@@ -131,3 +131,23 @@ fn a_kept_grant_reaches_its_caller_when_an_older_call_moves_in_front() {
     second.answer(0, None);
     assert!(younger.iter_mut().all(|call| done(call).is_allowed()));
 }
+
+#[test]
+fn a_late_grant_follows_the_rollback_of_the_decision_that_stood_in_for_it() {
+    for (on_failure, arrives_first) in [OnFailure::Allow, OnFailure::Local].map(|it| [(it, true), (it, false)]).concat()
+    {
+        let world = World::new("sliding 9/hour", on_failure);
+        let mut calls = [world.check("ada", 4), world.check("ada", 3)];
+        world.advance(1_000);
+        let [undone, _kept] = calls.each_mut().map(done);
+        assert!(undone.degraded && undone.is_allowed());
+        if arrives_first {
+            world.answer_all();
+        }
+        for _ in 0..2 {
+            drop(world.handle.roll_back("ada".as_key(), undone, None, i64::MAX));
+        }
+        world.answer_all();
+        assert_eq!(world.server.counts.remaining("ada"), 6);
+    }
+}

@@ -49,6 +49,10 @@ impl Supervisor {
 }
 
 impl Ticket {
+    pub(in crate::driver) fn number(&self) -> u64 {
+        self.number
+    }
+
     pub(in crate::driver) fn key_hash(&self) -> Option<u64> {
         self.id.map(|id| id.hash)
     }

@@ -72,8 +72,13 @@ fn may_stay(history: &History<'_>, request: &Request) -> bool {
     }
     // A late grant stays if its request was allowed without the store.
     let part = call.action.parts.iter().find(|part| Some(history.slot(**part)) == request.slot()).unwrap();
+    let overlaps =
+        |other: &&CallRecord| other.takes() && other.started.ms <= call.ended.ms && call.started.ms <= other.ended.ms;
+    let is_alone = history.calls_for(history.slot(*part)).filter(overlaps).count() == 1;
     let was_allowed = match call.action.verb {
         Verb::Check => history.deliveries_of(call).any(|made| made.decision.is_allowed()),
+        // Degraded decisions of one key and millisecond look alike, so only a lone call is sure to return its own grant.
+        Verb::CheckAll | Verb::ConsumeAll if call.result.is_some() && !call.has_passed() && is_alone => false,
         _ => history.scenario.handles[part.handle].options.on_failure != OnFailure::Deny,
     };
     let has_timed_out =
