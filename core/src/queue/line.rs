@@ -155,14 +155,14 @@ impl Queue {
     /// Forgets the callers of another process. After a fork the child has a copy of the queue, but nobody in it tries.
     ///
     /// Call it with the number of the current process before a caller joins. A caller that goes on in the child joins
-    /// again by itself. The first call forgets nobody.
+    /// again by itself.
     pub fn enter_process(&self, process: u32) {
         let process = u64::from(process);
         if self.process.load(Ordering::Relaxed) == process {
             return;
         }
         self.update(|state| {
-            if ![0, process].contains(&self.process.swap(process, Ordering::Relaxed)) {
+            if self.process.swap(process, Ordering::Relaxed) != process {
                 // Their wakers belong to threads that do not exist here, so no code of theirs runs.
                 mem::forget(mem::take(&mut state.waiters));
                 state.saturated.clear();
@@ -170,6 +170,12 @@ impl Queue {
                 (state.passing, state.grants) = (0, 0);
             }
         });
+    }
+
+    /// Records the process of the callers that wait now, unless one is known.
+    #[doc(hidden)]
+    pub fn adopt_process(&self, process: u32) {
+        let _ = self.process.compare_exchange(0, process.into(), Ordering::Relaxed, Ordering::Relaxed);
     }
 
     pub(super) fn key(self: &Arc<Queue>, key: KeyRef<'_>) -> QueueKey {

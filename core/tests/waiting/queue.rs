@@ -60,6 +60,15 @@ fn a_forked_process_forgets_the_callers_of_its_parent() {
 fn the_first_process_keeps_the_callers_that_already_wait() {
     let queue = Queue::new(2);
     let _place = queue.join("ada", NEVER).expect("there is room");
+    queue.adopt_process(1);
     queue.enter_process(1);
     assert_eq!(queue.waiters(), 1);
+}
+
+#[test]
+fn a_child_forgets_the_callers_of_a_parent_that_never_named_its_process() {
+    let queue = Queue::new(2);
+    let _place = queue.join("ada", NEVER).expect("there is room");
+    queue.enter_process(2);
+    assert_eq!(queue.waiters(), 0);
 }

@@ -175,8 +175,8 @@ impl Handle {
 
 impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
-        // So a forked child also forgets the callers that wait on the limiter directly.
-        limiter.queue().enter_process(process_id());
+        // Callers that wait on the limiter directly must not look like those of a parent process later.
+        limiter.queue().adopt_process(process_id());
         Handle(Kind::Memory(limiter))
     }
 }
