@@ -52,10 +52,12 @@ impl Wait {
         joint: Option<(&Joint, usize)>,
         waker: &Waker,
     ) -> Result<WaitEnd, Step<T>> {
+        // A decision in memory counts from the time of its try. A later reading would delay the next try.
+        let mut tried_ms = None;
         loop {
             let outcome = self.call.as_mut().map(|call| call.poll(waker).answer()).transpose()?;
             self.call = None;
-            let (now_ms, watch) = (member.time_ms(), self.watch.take());
+            let (now_ms, watch) = (tried_ms.take().unwrap_or_else(|| member.time_ms()), self.watch.take());
             let line = Line { watch: watch.as_ref(), ..member.line(self.caller.cost, joint.map(|(joint, _)| joint)) };
             let decided = outcome.map(|outcome| {
                 self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
@@ -90,7 +92,10 @@ impl Wait {
             }
             let (cost, take) = (self.caller.cost, self.is_trying);
             self.call = Some(match member {
-                Member::Memory(limiter) => Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into()),
+                Member::Memory(limiter) => {
+                    tried_ms = Some(now_ms);
+                    Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into())
+                }
                 Member::Stored(supervisor) if line.is_remote && !take => {
                     Call::done(supervisor.peek_cached(key, cost, now_ms))
                 }
@@ -156,21 +161,30 @@ struct Consume {
 impl Member {
     /// Starts waiting until `cost` permits are taken. The call has its place in the queue when this returns.
     pub fn wait(self, key: KeyRef<'_>, cost: u64, timeout: Option<Duration>) -> Call<WaitResult> {
-        Call::or_error(|| {
-            let cost = validate_cost(cost)?;
-            if let Member::Stored(supervisor) = &self {
-                supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
-            }
-            let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
-            let mut consume = Consume { member: self, wait, first: None };
-            let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
-            consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
-            Ok(Call::running(consume))
-        })
+        Call::or_error(|| Consume::start(self, key, cost, timeout))
     }
 }
 
 impl Consume {
+    // Not inlined, so that the WebAssembly file that every worker loads does not have it.
+    #[inline(never)]
+    fn start(
+        member: Member,
+        key: KeyRef<'_>,
+        cost: u64,
+        timeout: Option<Duration>,
+    ) -> Result<Call<WaitResult>, CallError> {
+        let cost = validate_cost(cost)?;
+        if let Member::Stored(supervisor) = &member {
+            supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
+        }
+        let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
+        let mut consume = Consume { member, wait, first: None };
+        let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
+        consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
+        Ok(Call::running(consume))
+    }
+
     fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
         match self.wait.advance(&self.member, None, waker)? {
             WaitEnd::Done(result) => Ok(result),

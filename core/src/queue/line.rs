@@ -23,7 +23,7 @@ pub struct Queue {
     /// How many callers wait for room in a full table. It is read without the lock.
     saturated: AtomicU64,
     state: Lock<State>,
-    /// The process whose callers wait.
+    /// The process whose callers wait, or 0 before it is known.
     process: AtomicU64,
 }
 
@@ -170,6 +170,12 @@ impl Queue {
                 (state.passing, state.grants) = (0, 0);
             }
         });
+    }
+
+    /// Records the process of the callers that wait now, unless one is known.
+    #[doc(hidden)]
+    pub fn adopt_process(&self, process: u32) {
+        let _ = self.process.compare_exchange(0, process.into(), Ordering::Relaxed, Ordering::Relaxed);
     }
 
     pub(super) fn key(self: &Arc<Queue>, key: KeyRef<'_>) -> QueueKey {

@@ -186,9 +186,7 @@ impl Handle {
 impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
         // Callers that wait on the limiter directly must not look like those of a parent process later.
-        if limiter.queue().is_idle() {
-            limiter.queue().enter_process(process_id());
-        }
+        limiter.queue().adopt_process(process_id());
         Handle(Kind::Memory(limiter))
     }
 }

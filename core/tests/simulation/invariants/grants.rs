@@ -30,7 +30,12 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                         matches!(request.operation, Operation::Release { .. }) == history.scenario.has_quotas();
                     violations.require(is_whole, call, "5 conservation: a rollback releases the whole cost");
                 }
-                if call.takes() {
+                // Part of a late grant follows a settlement, or the rollback of a smaller decision that looks alike.
+                let is_part_of = |grant: Decision| grant.at_ms == decision.at_ms && grant.cost > decision.cost;
+                let is_partial =
+                    history.requests_for(slot).any(|it| it.is_late && it.decision().is_some_and(is_part_of));
+                let is_whole_grant = |it: &Request| it.is_check() && it.decision() == Some(decision);
+                if call.takes() && (!is_partial || history.requests_for(slot).any(is_whole_grant)) {
                     accounts.entry(id(slot, decision)).or_default().spent.push(call);
                 }
             }
@@ -72,8 +77,13 @@ fn may_stay(history: &History<'_>, request: &Request) -> bool {
     }
     // A late grant stays if its request was allowed without the store.
     let part = call.action.parts.iter().find(|part| Some(history.slot(**part)) == request.slot()).unwrap();
+    let overlaps =
+        |other: &&CallRecord| other.takes() && other.started.ms <= call.ended.ms && call.started.ms <= other.ended.ms;
+    let is_alone = history.calls_for(history.slot(*part)).filter(overlaps).count() == 1;
     let was_allowed = match call.action.verb {
         Verb::Check => history.deliveries_of(call).any(|made| made.decision.is_allowed()),
+        // Degraded decisions of one key and millisecond look alike, so only a lone call is sure to return its own grant.
+        Verb::CheckAll | Verb::ConsumeAll if call.result.is_some() && !call.has_passed() && is_alone => false,
         _ => history.scenario.handles[part.handle].options.on_failure != OnFailure::Deny,
     };
     let has_timed_out =
