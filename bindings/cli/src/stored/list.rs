@@ -107,7 +107,8 @@ fn scan(
 ) -> io::Result<()> {
     let (url, name) = (args.store.trim(), &args.name);
     match StoreUrl::parse(url).map_err(io::Error::other)? {
-        StoreUrl::Folder(_) => Err(io::ErrorKind::Unsupported.into()),
+        #[cfg(all(target_os = "linux", target_endian = "little"))]
+        StoreUrl::Folder(path) => ratelimit_host::list_keys(&path, name, policies, DEADLINE_MS, on_key, on_progress),
         _ => {
             let redis = Redis::new(url).map_err(io::Error::other)?;
             let listed = ratelimit_redis::list::list_keys(&redis, name, policies, DEADLINE_MS, on_key, on_progress);

@@ -99,6 +99,16 @@ async fn a_redis_cluster_is_listed() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_directory_is_listed() {
+    let directory = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", directory.path().display());
+    assert_eq!(key(&url, &["list"]).0, 2);
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+    lists_and_shows(&url);
+}
+
+#[test]
 fn a_failed_store_is_an_error_and_never_an_empty_list() {
     let server = Server::start("redis-server", &[]);
     Handle::open(LIMIT, "api", &server.url()).unwrap().check("ada").wait();
