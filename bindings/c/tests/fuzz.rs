@@ -57,3 +57,8 @@ fn any_bytes_are_read_as_core_reads_them() {
         texts::run(&bytes);
     }
 }
+
+#[test]
+fn calendar_and_stepped_windows_are_read_as_core_reads_them() {
+    texts::run(b"5/month from day 31 in UTC-8; 5/31d; sliding 5/day by hour; bucket 5/week");
+}

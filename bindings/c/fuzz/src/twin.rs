@@ -60,13 +60,18 @@ impl Rule {
 
 /// Returns core's policy; none for an algorithm that there is not.
 pub(crate) fn core(policy: &ratelimit_policy) -> Option<Policy> {
-    let window = Duration::from_millis(policy.window_ms);
-    match policy.algorithm {
-        1 => Some(Policy::fixed_window(policy.limit, window)),
-        2 => Some(Policy::token_bucket(policy.limit, policy.refill, window)),
-        3 => Some(Policy::sliding_window(policy.limit, window)),
+    let with_window = |window_ms| match (policy.algorithm, Duration::from_millis(window_ms)) {
+        (1, window) => Some(Policy::fixed_window(policy.limit, window)),
+        (2, window) => Some(Policy::token_bucket(policy.limit, policy.refill, window)),
+        (3, window) => Some(Policy::sliding_window(policy.limit, window)),
         _ => None,
+    };
+    // C keeps a window's code in `refill`, beside its length. In `window_ms`, a code is a length that is out of range.
+    let (in_refill, in_length) = (with_window(policy.refill)?.window(), with_window(policy.window_ms)?.window());
+    if in_refill.is_coded() && in_refill.length_ms() == policy.window_ms {
+        return with_window(policy.refill);
     }
+    with_window(if in_length.is_coded() { u64::MAX } else { policy.window_ms })
 }
 
 /// A limiter of C, and core's as long as that of C lives.
