@@ -208,21 +208,23 @@ export function numbersOf(given: Policies): Float64Array {
 
 /** Returns the engine's code for a calendar or stepped window, and 0 for any other policy. */
 function codeOf(policy: Policy): number {
-  const { algorithm, windowMs, period, step } = policy as (FixedWindow | SlidingWindow) & Details;
-  if (period === undefined && step === undefined) return 0;
-  const detail = period === undefined ? "step" : "period";
-  if (detail !== DETAILS[algorithm] || (period !== undefined && step !== undefined)) {
+  // A policy from a database row has null for what it lacks.
+  const { algorithm, windowMs, period = null, step = null } = policy as (FixedWindow | SlidingWindow) & Details;
+  if (period === null && step === null) return 0;
+  const detail = period === null ? "step" : "period";
+  if (detail !== DETAILS[algorithm] || (period !== null && step !== null)) {
     misuse(detail, "only a fixed window can have a period, and only a sliding window a step");
   }
   let numbers: ArrayLike<number> = [];
   try {
-    numbers = engine.parse(period === undefined ? `sliding 0/${windowMs}ms by ${step}` : `0/${period}`);
-  } catch {
-    // The error would refer to a string that the user did not write.
+    numbers = engine.parse(period === null ? `sliding 0/${windowMs}ms by ${step}` : `0/${period}`);
+  } catch (error) {
+    // The error would refer to a string that the user did not write. The engine reports a wrong length again.
+    if (period === null && (error as { code?: unknown }).code === "out_of_range") return 0;
   }
   if (numbers.length !== POLICY_LENGTH) {
     const steps = '"second", "minute", "hour" or "day", and windowMs two or more whole steps';
-    wrongType(detail, period ?? step, period === undefined ? steps : 'a period such as "month" or "week from sunday"');
+    wrongType(detail, period ?? step, period === null ? steps : 'a period such as "month" or "week from sunday"');
   }
   if (numbers[2] !== windowMs) wrongType("windowMs", windowMs, `${numbers[2]} for the period "${period}"`);
   return numbers[3] as number;

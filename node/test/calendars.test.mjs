@@ -47,9 +47,16 @@ for (const [name, { Limiter, ManualClock, fixedWindow, redisThrough, shared, sli
       [{ ...fixed, period: "quarter" }, /^period is "quarter", must be a period such as "month"/],
       [{ ...fixed, period: "day; 5/s" }, /^period is "day; 5\/s", must/],
       [{ ...sliding, step: "day" }, /^step is "day", must .* two or more whole steps/],
+      [{ ...sliding, step: "hour", windowMs: 400 * DAY_MS }, /^windowMs is 34560000000, must be from 1 to/],
       [{ ...sliding, period: "day" }, /^only a fixed window can have a period/],
       [{ ...fixed, step: "hour" }, /only a sliding window a step/],
     ]) assert.throws(() => new Limiter(policy), { message });
+  });
+
+  test(`${name}: a period or step of null is absent, as in a database row`, () => {
+    const row = { algorithm: "fixed_window", limit: 5, windowMs: 31 * DAY_MS, period: null, step: null };
+    const rows = [row, { ...row, period: "month" }, { ...row, algorithm: "sliding_window", step: "day" }];
+    assert.equal(String(new Limiter(rows)), "fixed 5/31d; fixed 5/month; sliding 5/31d by day");
   });
 
   test(`${name}: usage follows the limiter's clock, and a shared limiter has it too`, async () => {
