@@ -183,8 +183,8 @@ typedef enum {
   /** The file in config.path is in use by processes that cannot share a lock with this one. */
   RATELIMIT_FILE_IN_USE = 111,
   /**
-   * The store did not become ready within the timeout of ratelimit_ready, or no thread could be started for an
-   * asynchronous call. The message has the cause.
+   * The store did not become ready within the timeout of ratelimit_ready, or did not answer ratelimit_usage, or no
+   * thread could be started for an asynchronous call. The message has the cause.
    */
   RATELIMIT_NOT_READY = 112,
 } ratelimit_status;

@@ -11,7 +11,7 @@ import { report } from "./warning.js";
  * It supports a single fixed window and a cost of 1. Denied calls are counted too.
  *
  * @param key - The storage key, in printable ASCII without spaces.
- * @param window - The sequence number of the window.
+ * @param window - The sequence number of the window or, for a calendar window, its start in whole hours since 1970.
  * @param expiresAtMs - The Unix time in milliseconds from which the counter can be deleted.
  * @returns The count after the increment.
  */
