@@ -131,7 +131,7 @@ impl Options {
     }
 
     /// Never creates the directory or file of a file store. If an operator's account owned them, the service could not
-    /// open them.
+    /// open them. The file keeps its `max_identities`.
     #[doc(hidden)]
     pub fn existing_only(mut self) -> Options {
         self.settings.creates = false;

@@ -63,6 +63,10 @@ fn prepare_content(
     }
     // After a machine crash, only some pages of the file may have reached the disk.
     let is_current = found.is_none_or(|found| (found.version, found.boot_id) == (this.version, this.boot_id));
+    // An operator's command does not know the service's `max_identities`, and a service that starts meanwhile adopts it.
+    let keeps_cap = !request.creates && found.is_some() && table.state.max_identities > 0;
+    let max_identities = if keeps_cap { table.state.max_identities } else { request.max_identities };
+    let request = &OpenRequest { max_identities, ..*request };
     if is_current && is_consistent(&table, now_ms) && table.state.keys <= request.max_identities {
         table.state.max_identities = request.max_identities;
     } else {
