@@ -2,7 +2,8 @@
 
 use crate::common::{file, open, policies};
 use crate::worker;
-use ratelimit_core::{DecidedBy, Kind};
+use ratelimit_core::driver::CallError;
+use ratelimit_core::{AsKey, DecidedBy, Kind};
 use ratelimit_host::{HostLimiter, OnStoreError, OpenOptions};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use std::fs::File;
@@ -109,6 +110,19 @@ fn on_store_error_decides_until_the_stopped_process_is_killed() {
     assert_eq!(local.refund_at("bob", &counted, counted.at_ms), Ok(60));
     drop(stopped);
     assert!(!deny.check("bob").degraded, "the lock of a killed process stayed taken");
+}
+
+#[test]
+fn usage_is_an_error_while_a_stopped_process_has_the_lock() {
+    let stopped = Stopped::new();
+    let (limiter, _) =
+        stopped.open(OpenOptions::new().on_store_error(OnStoreError::Local).deadline(Duration::from_millis(20)));
+    let usage = || limiter.supervisor.start_usage("bob".as_key(), None).wait();
+    assert_eq!(limiter.check("bob").decided_by, DecidedBy::Local);
+    let failed = usage();
+    assert!(matches!(&failed, Err(CallError::NotReady(text)) if text.contains("\"test\"")), "{failed:?}");
+    drop(stopped);
+    assert_eq!(usage().unwrap()[0].used, 0);
 }
 
 #[test]
