@@ -107,7 +107,9 @@ impl Breaker {
     pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
             _ if self.transport.reports_health() => {}
-            Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_)) => self.health.answered(now_ms, false),
+            Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
+                self.health.answered(now_ms, false)
+            }
             Err(Failure::Error(cause)) => self.health.note(cause),
             Err(Failure::Silence(_)) => {}
         }

@@ -68,7 +68,9 @@ impl Supervisor {
         };
         match &result {
             Ok(_) if !is_troubled => {}
-            Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_)) => health.answered(now_ms(), false),
+            Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
+                health.answered(now_ms(), false)
+            }
             Err(Failure::Error(cause)) => health.failed(now_ms(), cause),
             Err(Failure::Silence(_)) => health.missed(now_ms(), deadline_ms),
         }

@@ -190,6 +190,8 @@ pub enum Failure {
     /// Like `Busy`, but the condition can last, as when the store is out of memory, connections or quota. The local
     /// fallback therefore also paces waiting calls.
     Exhausted(String),
+    /// The store runs an older release, which does not know the policies. It is handled like `Exhausted`.
+    Outdated(String),
     /// The store returned an error, or is unreachable.
     Error(String),
     /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
@@ -200,13 +202,17 @@ impl Failure {
     /// Returns whether the store works.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        matches!(self, Failure::Busy(_) | Failure::Exhausted(_))
+        matches!(self, Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_))
     }
 
     /// Returns the cause, for a warning.
     #[must_use]
     pub fn cause(&self) -> &str {
-        let (Failure::Busy(cause) | Failure::Exhausted(cause) | Failure::Error(cause) | Failure::Silence(cause)) = self;
+        let (Failure::Busy(cause)
+        | Failure::Exhausted(cause)
+        | Failure::Outdated(cause)
+        | Failure::Error(cause)
+        | Failure::Silence(cause)) = self;
         cause
     }
 }

@@ -78,7 +78,11 @@ impl Supervisor {
         health: &Arc<Health>,
         was_write: bool,
     ) {
-        let state = if failure.is_busy() { "is busy" } else { "cannot be used" };
+        let state = match failure {
+            Failure::Outdated(_) => "is outdated",
+            _ if failure.is_busy() => "is busy",
+            _ => "cannot be used",
+        };
         let failed = Some(health).filter(|_| !failure.is_busy());
         self.queue_text(topic, failed, &|| format!("{state}, so {effect}: {}", failure.cause()));
         if was_write && failed.is_some() {

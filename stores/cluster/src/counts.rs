@@ -156,7 +156,7 @@ impl InFlightCall {
             Reply::Reset(was_stored) => Ok(driver::Reply::Count(was_stored.into())),
             Reply::Cleared => Ok(driver::Reply::Done),
             Reply::Refused(reason) => Err(StoreError::new(reason)),
-            Reply::UnknownPolicies => Err(StoreError::exhausted(UNKNOWN_POLICIES)),
+            Reply::UnknownPolicies => Err(StoreError::outdated(UNKNOWN_POLICIES)),
             Reply::NotSent => Err(StoreError::not_sent()),
         }
     }

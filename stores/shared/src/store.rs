@@ -140,6 +140,12 @@ impl StoreError {
         StoreError(Failure::Exhausted(reason.to_string()))
     }
 
+    /// Reports that the store runs an older release, which does not know the policies. The local fallback decides.
+    #[doc(hidden)]
+    pub fn outdated(reason: impl fmt::Display) -> StoreError {
+        StoreError(Failure::Outdated(reason.to_string()))
+    }
+
     /// Reports that the deadline passed before the call was sent. The limiter determines whether the store is busy or
     /// has timed out.
     #[doc(hidden)]

@@ -54,7 +54,8 @@ async fn new_policies_use_the_local_fallback_and_others_stay_shared() {
             decisions.map(|decision| (decision.is_allowed(), decision.decided_by)),
             [true, true, false].map(|is_allowed| (is_allowed, DecidedBy::Local))
         );
-        assert!(warnings.try_recv().unwrap().contains("older release, which has no calendar or stepped windows"));
+        let warning = warnings.try_recv().unwrap();
+        assert!(warning.contains("is outdated, so") && warning.contains("no calendar or stepped windows"), "{warning}");
 
         let strict = open(options().on_store_error(OnStoreError::Deny), limits, &follower);
         assert!(!strict.check("bob").await.is_allowed());
