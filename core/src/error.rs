@@ -312,7 +312,9 @@ impl Error {
                 let template = "limit is * in a sliding window of window_ms *, the smaller of the two must be at most \
                     100000; a token bucket or a fixed window has no such bound";
                 fill_numbers(f, template, [*limit, *window_ms])?;
-                fill(f, ", and a step such as \"by *\" shortens the log", &[advised_step(*window_ms)])?;
+                if let Some(step) = advised_step(*window_ms) {
+                    fill(f, ", and a step such as \"by *\" shortens the log", &[step])?;
+                }
             }
             Error::PolicyCount { count, .. } => {
                 // This count is valid for a limiter, so the error came from parsing a single policy.
@@ -343,13 +345,11 @@ impl fmt::Display for Error {
     }
 }
 
-/// Returns a step that keeps the log of this window within its bound.
-fn advised_step(window_ms: u64) -> &'static str {
-    match window_ms / 60_000 {
-        100_000.. => "hour",
-        60.. => "minute",
-        _ => "second",
-    }
+/// Returns a step that divides this window into at least 60 parts, and keeps its log within the bound.
+fn advised_step(window_ms: u64) -> Option<&'static str> {
+    let fits = |step_ms| window_ms.is_multiple_of(step_ms) && (60..100_000).contains(&(window_ms / step_ms));
+    let steps = [(60_000, "minute"), (1_000, "second"), (3_600_000, "hour")];
+    steps.into_iter().find_map(|(step_ms, name)| fits(step_ms).then_some(name))
 }
 
 /// Writes a template with each `*` replaced by the next word. This is smaller than `write!`.

@@ -92,7 +92,9 @@ impl PolicyExplanation {
 
     /// Returns the time in which a key gets its sustained permits.
     fn cycle(&self) -> String {
-        self.period.map_or_else(|| unit(self.numbers.cycle_ms()), str::to_owned)
+        let length = self.period.map_or_else(|| unit(self.span_ms), str::to_owned);
+        // `span` would round the step away.
+        self.step.map_or_else(|| length.clone(), |step| format!("{length} plus one {step}"))
     }
 
     fn in_words(&self, length: &str) -> String {
@@ -143,8 +145,8 @@ impl PolicyExplanation {
         match self.numbers {
             PolicyParams::Fixed { .. } => format!("at the start of the next window, at most {time}"),
             PolicyParams::Bucket { .. } => time,
-            PolicyParams::Sliding { .. } if self.step.is_some() => {
-                format!("at most {time} after the last allowed request")
+            PolicyParams::Sliding { window: Window::Stepped { length_ms, step, .. }, .. } => {
+                format!("at most {} plus one {} after the last allowed request", span(length_ms), step.name())
             }
             PolicyParams::Sliding { .. } => format!("{time} after the last allowed request"),
         }

@@ -19,8 +19,8 @@ fn windows_are_explained_with_their_real_lengths() {
         ("5/week from sunday", "It starts at 00:00 UTC on Sunday."),
         ("5/s; 9/year", "9 permits every year, by \"fixed 9/year\""),
         ("sliding 1000000/day by minute", "A permit returns at most one minute late."),
-        ("sliding 1000000/day by minute", "1,000,000 permits every 1 d"),
-        ("sliding 100/day by hour", "100 permits every 1 d 1 h"),
+        ("sliding 1000000/day by minute", "1,000,000 permits every day plus one minute"),
+        ("sliding 1000000/day by minute", "at most 1 d plus one minute after the last allowed request"),
         ("sliding 100/day by hour", "worst case      100 in any day"),
     ] {
         let text = ratelimit(&["explain", limit]).ok();
@@ -52,6 +52,27 @@ fn a_policy_is_idle_only_if_no_period_can_exceed_it() {
         ("sliding 11/day by hour; sliding 10/day by hour", true),
     ] {
         assert_eq!(explain(limit)["policies"][0]["idle_beside"] == 1, is_idle, "{limit}");
+    }
+}
+
+#[test]
+fn the_step_advised_for_a_long_log_is_valid() {
+    for (window, step) in [
+        ("10m", "second"),
+        ("5430s", "second"),
+        ("day", "minute"),
+        ("99999m", "minute"),
+        ("366d", "hour"),
+        ("100001ms", ""),
+        ("100001m", ""),
+    ] {
+        let limit = format!("sliding 200000/{window}");
+        let message = limit.parse::<ratelimit_core::Policy>().unwrap_err().to_string();
+        let advised = message.split_once("\"by ").and_then(|(_, rest)| rest.split_once('"'));
+        assert_eq!(advised.map_or("", |(step, _)| step), step, "{message}");
+        if !step.is_empty() {
+            explain(&format!("{limit} by {step}"));
+        }
     }
 }
 
