@@ -3,71 +3,95 @@
 //! Such a grant stays, because the caller does its work. But the caller only knows its degraded decision. If it rolls that
 //! back or refunds it, the permits must also return to the store, whether the late grant has arrived by then or not.
 
-use super::operation::OwnedKey;
-use crate::decision::Decision;
+use super::operation::{Operation, OwnedKey};
+use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::vec::Vec;
 
-/// Late grants are remembered until there has been no new one for this long, and only so many. Others stay counted.
+/// A late grant is remembered at least this long, unless there are more than so many. After that it stays counted.
 const KEPT_MS: u64 = 60_000;
 const MAX_GRANTS: usize = 10_000;
 
 #[derive(Default)]
 pub(super) struct LateGrants {
     entries: Lock<Vec<Entry>>,
-    /// When the newest entry expires, or 0. It is read without the lock.
-    expires_ms: AtomicU64,
+    /// When expired entries are removed next, or 0 if there are no entries. It is read without the lock.
+    sweep_at_ms: AtomicU64,
 }
 
 struct Entry {
     /// The number of the request's ticket.
     request: u64,
     key: OwnedKey,
+    expires_ms: u64,
     /// The degraded decision. Its cost is what the caller has not returned yet.
     stand_in: Decision,
+    /// Whether the caller has used `refund`, which returns less to a bucket than a rollback.
+    is_refunded: bool,
     grant: Option<Decision>,
+}
+
+/// Permits of a late grant that have to return to the store.
+pub(super) struct Unused {
+    pub(super) grant: Decision,
+    pub(super) is_refund: bool,
 }
 
 impl LateGrants {
     /// Records a request that is still in flight, and whose caller has received `stand_in`.
     pub(super) fn expect(&self, request: u64, key: &OwnedKey, stand_in: Decision, now_ms: u64) {
-        let mut entries = self.entries.lock();
+        let (mut entries, expires_ms) = (self.entries.lock(), now_ms + KEPT_MS);
+        if entries.is_empty() {
+            self.sweep_at_ms.store(expires_ms, Ordering::Relaxed);
+        }
         if entries.len() < MAX_GRANTS {
-            entries.push(Entry { request, key: key.clone(), stand_in, grant: None });
-            self.expires_ms.store(now_ms + KEPT_MS, Ordering::Relaxed);
+            entries.push(Entry { request, key: key.clone(), expires_ms, stand_in, is_refunded: false, grant: None });
         }
     }
 
     /// Records the store's decision, or that there is none. Returns the part of a grant that was returned already.
-    pub(super) fn arrive(&self, request: u64, decision: Option<Decision>) -> Option<Decision> {
+    pub(super) fn arrive(&self, request: u64, decision: Option<Decision>) -> Option<Unused> {
         let mut entries = self.entries.lock();
-        let index = entries.iter().position(|entry| entry.request == request && entry.grant.is_none())?;
+        let index = entries.iter().position(|entry| entry.request == request)?;
         let (entry, grant) = (&mut entries[index], decision.filter(Decision::is_allowed));
-        let kept = entry.stand_in.cost;
+        let (kept, is_refund) = (entry.stand_in.cost, entry.is_refunded);
         entry.grant = grant;
         if grant.is_none() || kept == 0 {
             entries.swap_remove(index);
         }
-        grant.filter(|grant| grant.cost > kept).map(|grant| Decision { cost: grant.cost - kept, ..grant })
+        let grant = grant.filter(|grant| grant.cost > kept)?;
+        Some(Unused { grant: Decision { cost: grant.cost - kept, ..grant }, is_refund })
     }
 
-    /// Records that a caller returns the permits of a degraded decision. Returns the same part of a grant that has arrived.
-    pub(super) fn release(&self, key: KeyRef<'_>, returned: &Decision) -> Option<Decision> {
+    /// Records an operation that returns the permits of a degraded decision. Returns the same part of its late grant, if
+    /// that has arrived.
+    pub(super) fn observe(&self, operation: Operation<KeyRef<'_>>) -> Option<Unused> {
+        let (Operation::Refund { key, decision } | Operation::Release { key, decision }) = operation else {
+            return None;
+        };
+        if decision.decided_by == DecidedBy::Store || !decision.is_allowed() {
+            return None;
+        }
         let mut entries = self.entries.lock();
-        let entry = entries.iter_mut().find(|Entry { key: own, stand_in, .. }| {
-            let is_same = (stand_in.at_ms, stand_in.decided_by) == (returned.at_ms, returned.decided_by);
-            is_same && (1..=stand_in.cost).contains(&returned.cost) && own.as_key() == key
-        })?;
-        entry.stand_in.cost -= returned.cost;
-        entry.grant.map(|grant| Decision { cost: returned.cost, ..grant })
+        let alike = entries.iter_mut().filter(|Entry { key: own, stand_in, .. }| {
+            let is_same = (stand_in.at_ms, stand_in.decided_by) == (decision.at_ms, decision.decided_by);
+            is_same && (1..=stand_in.cost).contains(&decision.cost) && own.as_key() == key
+        });
+        // The closest cost leaves larger entries for larger decisions.
+        let entry = alike.min_by_key(|entry| entry.stand_in.cost)?;
+        entry.stand_in.cost -= decision.cost;
+        entry.is_refunded |= matches!(operation, Operation::Refund { .. });
+        Some(Unused { grant: Decision { cost: decision.cost, ..entry.grant? }, is_refund: entry.is_refunded })
     }
 
     #[inline]
     pub(super) fn sweep(&self, now_ms: u64) {
-        if (1..=now_ms).contains(&self.expires_ms.load(Ordering::Relaxed)) {
-            self.expires_ms.store(0, Ordering::Relaxed);
-            *self.entries.lock() = Vec::new();
+        if (1..=now_ms).contains(&self.sweep_at_ms.load(Ordering::Relaxed)) {
+            let mut entries = self.entries.lock();
+            entries.retain(|entry| entry.expires_ms > now_ms);
+            entries.shrink_to_fit();
+            self.sweep_at_ms.store(if entries.is_empty() { 0 } else { now_ms + KEPT_MS }, Ordering::Relaxed);
         }
     }
 }

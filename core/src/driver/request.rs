@@ -12,6 +12,7 @@ use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::CallError;
+use super::late_grants::Unused;
 use super::mode::Mode;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::supervisor::Supervisor;
@@ -96,12 +97,8 @@ impl Supervisor {
         let has_own_time = at_ms.is_some();
         let (at_ms, now_ms) = (at_ms.or_else(|| self.given_time_ms()), self.limit.clock.now_ms());
         self.limit.late_grants.sweep(now_ms);
-        if let Operation::Refund { key, decision } | Operation::Release { key, decision } = operation
-            && decision.decided_by != DecidedBy::Store
-            && decision.is_allowed()
-            && let Some(grant) = self.limit.late_grants.release(key, &decision)
-        {
-            self.discard(key, grant, at_ms);
+        if let (Some(unused), Some(key)) = (self.limit.late_grants.observe(operation), operation.key()) {
+            self.return_unused(*key, unused, at_ms);
         }
         if let Some(reply) = self.answer_in_process(operation, at_ms) {
             return Call::done(reply.into());
@@ -198,6 +195,14 @@ impl Supervisor {
         match self.validate(&operation, at_ms) {
             Err(error) if !is_local => Call::done(Err(error)),
             _ => self.request(operation, at_ms, Mode::Rollback { left_ms }).map(|outcome| Ok(outcome.reply)),
+        }
+    }
+
+    fn return_unused(self: &Arc<Self>, key: KeyRef<'_>, Unused { grant, is_refund }: Unused, at_ms: Option<u64>) {
+        if is_refund {
+            drop(self.request(Operation::Refund { key, decision: grant }, at_ms, Mode::Rollback { left_ms: i64::MAX }));
+        } else {
+            self.discard(key, grant, at_ms);
         }
     }
 
@@ -338,11 +343,13 @@ impl InFlight {
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
         if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
-            let unused = match mem::take(&mut self.is_expected) {
-                true => supervisor.limit.late_grants.arrive(self.ticket.number(), Some(reply.decision())),
-                false => Some(reply.decision()),
-            };
-            unused.inspect(|grant| supervisor.discard(key, *grant, self.at_ms));
+            if !mem::take(&mut self.is_expected) {
+                supervisor.discard(key, reply.decision(), self.at_ms);
+            } else if let Some(unused) =
+                supervisor.limit.late_grants.arrive(self.ticket.number(), Some(reply.decision()))
+            {
+                supervisor.return_unused(key, unused, self.at_ms);
+            }
         }
         if let Mode::Resend { followers } = self.mode {
             supervisor.resent(true, followers, self.at_ms);
