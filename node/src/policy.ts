@@ -208,8 +208,10 @@ export function numbersOf(given: Policies): Float64Array {
 
 /** Returns the engine's code for a calendar or stepped window, and 0 for any other policy. */
 function codeOf(policy: Policy): number {
-  // A policy from a database row has null for what it lacks.
-  const { algorithm, windowMs, period = null, step = null } = policy as (FixedWindow | SlidingWindow) & Details;
+  // A policy from a database row can have null or a number of its own in these fields.
+  const given = policy as (FixedWindow | SlidingWindow) & Details;
+  const { algorithm, windowMs } = given;
+  const [period, step] = [given.period, given.step].map((value) => (typeof value === "string" ? value : null));
   if (period === null && step === null) return 0;
   const detail = period === null ? "step" : "period";
   if (detail !== DETAILS[algorithm] || (period !== null && step !== null)) {
