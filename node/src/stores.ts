@@ -154,7 +154,7 @@ export function recordStore(description: string, send: (request: RecordRequest) 
     } catch (error) {
       const { overloaded, message: cause } = Object(error);
       if (EXHAUSTED.test(cause)) return `exhausted: ${cause}`;
-      if (UNKNOWN_POLICY.test(cause)) return "exhausted: it does not know this policy. Update ratelimit-rs there";
+      if (UNKNOWN_POLICY.test(cause)) return "outdated: it does not know this policy. Update ratelimit-rs there";
       if (overloaded === true) return `busy: ${cause}`;
       throw error;
     }

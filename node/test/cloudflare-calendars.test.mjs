@@ -53,7 +53,7 @@ test("an older object does not turn the limit off: the local fallback decides, a
   const limiter = { limit: "sliding 1/day; 5/month", store: "Older" };
   const decisions = [await call(limiter, "consume", "ada", { timeoutMs: 10_000 }), await call(limiter, "check", "ada")];
   assert.deepEqual(decisions.map(({ allowed, decidedBy }) => [allowed, decidedBy]), [[true, "local"], [false, "local"]]);
-  assert.match(String(await worker.json("/")), /does not know this policy/);
+  assert.match(String(await worker.json("/")), /is outdated, so .*does not know this policy/);
   const denied = await call({ ...limiter, name: "closed", onStoreError: "deny" }, "check", "ada");
   assert.deepEqual([denied.allowed, denied.decidedBy], [false, "nobody"]);
   const { code, message } = await call({ limit: "5/day", store: "Older" }, "usage", "ada");

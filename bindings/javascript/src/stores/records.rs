@@ -55,6 +55,9 @@ impl RemoteRecords {
             if let Some(cause) = response.strip_prefix("exhausted: ") {
                 return Err(driver::Failure::Exhausted(cause.into()));
             }
+            if let Some(cause) = response.strip_prefix("outdated: ") {
+                return Err(driver::Failure::Outdated(cause.into()));
+            }
             let reply = match name {
                 "check" | "peek" | "charge" | "block" | "usage" => read_decision(&response).map(Reply::Decision),
                 "clear" => Some(Reply::Done),
