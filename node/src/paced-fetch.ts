@@ -40,6 +40,7 @@ export interface PacedFetchOptions {
 
 /** The error of a paced request that got no permits, and so was not sent. */
 export class RateLimited extends Error implements Details {
+  /** Always `RateLimited`. */
   override readonly name = "RateLimited";
   /** Always `rate_limited`. */
   readonly code = "rate_limited";

@@ -17,7 +17,7 @@ for (const [what, modules] of [
   ["a worker with one limit in memory, gzipped", [code, ...usedParts]],
   ["the same with `ratelimit-rs/fetch`", await bundle(MIDDLEWARE)],
   ["the same with `ratelimit-rs/fetch` and the condition `ratelimit-memory`", await bundle(MIDDLEWARE, "ratelimit-memory")],
-  ["one limit with all five wasm files, which Wrangler uploads", [code, ...wasmModules.filter(({ path }) => path !== "command.wasm")]],
+  ["one limit with all wasm files, which Wrangler uploads", [code, ...wasmModules.filter(({ path }) => path !== "command.wasm")]],
 ]) {
   report(what, "", "B", modules.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0));
 }

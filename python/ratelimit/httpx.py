@@ -107,7 +107,11 @@ class PacedTransport(_SyncBase):
         self._inner = _InnerTransports(transport, "HTTPTransport", "handle_request")
 
     def handle_request(self, request: Any) -> Any:
-        """Waits for permits, sends the request, and returns the response with its body unread."""
+        """Waits for permits, sends the request, and returns the response with its body unread.
+
+        Args:
+            request: The client's request.
+        """
         inner = self._inner.select(request)
         key = self._pacer.acquire(request, str(request.url))
         response = inner.handle_request(request)
@@ -173,7 +177,11 @@ class AsyncPacedTransport(_AsyncBase):
         self._inner = _InnerTransports(transport, "AsyncHTTPTransport", "handle_async_request")
 
     async def handle_async_request(self, request: Any) -> Any:
-        """Waits for permits, sends the request, and returns the response with its body unread."""
+        """Waits for permits, sends the request, and returns the response with its body unread.
+
+        Args:
+            request: The client's request.
+        """
         inner = self._inner.select(request)
         key = await self._pacer.aacquire(request, str(request.url))
         response = await inner.handle_async_request(request)

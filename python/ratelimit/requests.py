@@ -65,7 +65,13 @@ class PacedAdapter(BaseAdapter):
         self._inner = HTTPAdapter() if adapter is None else adapter
 
     def send(self, request: PreparedRequest, *args: Any, **options: Any) -> Response:
-        """Waits for permits, and sends the request with the session's options, such as `verify` and `proxies`."""
+        """Waits for permits, and sends the request with the session's options, such as `verify` and `proxies`.
+
+        Args:
+            request: The session's request.
+            *args: Passed on to the inner adapter.
+            **options: Passed on to the inner adapter.
+        """
         key = self._pacer.acquire(request, request.url or "")
         response = self._inner.send(request, *args, **options)
         # Digest authentication sends its second request through this attribute.
