@@ -77,6 +77,11 @@ impl Work<UsageResult> for UsageQuery {
             };
             self.sent.remove(0);
             match result {
+                Ok(reply) if reply.decision().degraded => {
+                    return Ok(Err(
+                        supervisor.unknown_usage("it has lost a process, so its counters may be incomplete")
+                    ));
+                }
                 Ok(reply) => self.usage.push(Usage::from_reply(&reply.decision())),
                 Err(failure) => return Ok(Err(supervisor.unknown_usage(failure.cause()))),
             }

@@ -10,5 +10,6 @@ mod checks;
 mod deny_cache;
 mod several;
 mod threads;
+mod usage;
 mod waiting;
 mod world;

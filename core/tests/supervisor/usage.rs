@@ -1,0 +1,36 @@
+//! `usage` of a store that doubts its own counters.
+
+use ratelimit_core::driver::{Backend, CallError, Capabilities, Operation, Reply, Sent, Settings, Supervisor, Times};
+use ratelimit_core::{AsKey, Decision, KeyRef, Policy};
+use std::sync::Arc;
+
+/// Replies as a cluster does that has lost a process.
+struct Degraded;
+
+impl Backend for Degraded {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn describe(&self) -> String {
+        "test://".into()
+    }
+
+    fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {
+        Sent::Done(Ok(Reply::Done))
+    }
+
+    fn send_usage(&self, _: KeyRef<'_>, _: u8, _: Times) -> Option<Sent> {
+        let mut reply = Decision::default();
+        reply.degraded = true;
+        Some(Sent::Done(Ok(Reply::Decision(reply))))
+    }
+}
+
+#[test]
+fn a_degraded_reply_is_an_error() {
+    let policies = Policy::parse_stack("5/month").unwrap();
+    let handle = Arc::new(Supervisor::alone("api", &policies, Arc::new(Degraded), Settings::new(|_| {})).unwrap());
+    let result = handle.start_usage("ada".as_key(), None).wait();
+    assert!(matches!(&result, Err(CallError::NotReady(text)) if text.contains("has lost a process")), "{result:?}");
+}
