@@ -53,7 +53,7 @@ for (const [name, { Limiter, ManualClock, fixedWindow, redisThrough, shared, sli
     ]) assert.throws(() => new Limiter(policy), { message });
   });
 
-  test(`${name}: a period or step of null is absent, as in a database row`, () => {
+  test(`${name}: a period or step that is not a string is absent, as in a database row`, () => {
     const row = { algorithm: "fixed_window", limit: 5, windowMs: 31 * DAY_MS, period: 60, step: null };
     const rows = [row, { ...row, period: "month" }, { ...row, algorithm: "sliding_window", step: "day" }];
     assert.equal(String(new Limiter(rows)), "fixed 5/31d; fixed 5/month; sliding 5/31d by day");

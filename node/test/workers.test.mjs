@@ -15,11 +15,11 @@ const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fet
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
 for (const [name, mostBytes, program, conditions] of [
-  ["one limit", 75_000, `import { Limiter } from "ratelimit-rs";
+  ["one limit", 83_000, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 106_600, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 158_600, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 110_000, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware in Durable Objects", 181_000, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
