@@ -63,7 +63,8 @@ def steps() -> Iterator[PolicyString]:
     why = "The bound of 100,000 applies to the smaller of the limit and the number of steps plus one."
     for name, text in (("most-steps", "100001/99999s"), ("highest-limit", "100000/366d")):
         yield from each(name, why, f"sliding {text} by second", f"sliding {text} by second")
-    yield PolicyString("too-many-steps", why, "sliding 100001/100000s by second", "4 limit 8", "by minute")
+    yield PolicyString("too-many-steps", why, "sliding 100001/100000s by second", "4 limit 8")
+    yield PolicyString("larger-step", why, "sliding 100001/100020s by second", "4 limit 8", "by minute")
     yield PolicyString("no-step", "The error advises a step.", "sliding 115200/day", "4 limit 8", "by minute")
 
 
