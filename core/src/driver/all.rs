@@ -55,7 +55,7 @@ struct Part<L> {
     cost: u32,
     /// What it has taken, and the caller has not received.
     grant: Option<Decision>,
-    /// Lasts from sending a take that may have to be rolled back until it is denied, kept or rolled back.
+    /// Marks its permits as provisional, from the request until they are denied, kept or rolled back.
     hold: Option<Hold>,
 }
 
@@ -222,11 +222,10 @@ impl<L: Deref<Target = Limiter>> All<L> {
             }
             self.is_rolling_back = false;
         }
-        let index = self
-            .refusal
-            .and(self.parts.get(self.unseen))
-            .filter(|part| !part.member.only_counts())
-            .map(|_| self.unseen)?;
+        let index = self.unseen;
+        if self.refusal.is_none() || self.parts.get(index)?.member.only_counts() {
+            return None;
+        }
         self.unseen += 1;
         Some((index, Stage::Peek, self.decide(index, false)))
     }

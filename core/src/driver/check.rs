@@ -33,7 +33,7 @@ struct Lockout {
     /// Lets the deny cache tell which lockouts and resets have raced with the check.
     ticket: Ticket,
     watch: Watch,
-    /// The end of the check's deadline, which also bounds a doubt.
+    /// The end of the check's deadline, which also bounds the wait for provisional permits.
     ends_ms: u64,
 }
 

@@ -9,7 +9,7 @@ use crate::key::{AsKey, KeyRef};
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::vec::Vec;
 
-/// A late grant is remembered at least this long, unless there are more than so many. After that it stays counted.
+/// Up to `MAX_GRANTS` late grants are tracked, each for at least `KEPT_MS`. An untracked one stays counted.
 const KEPT_MS: u64 = 60_000;
 const MAX_GRANTS: usize = 10_000;
 

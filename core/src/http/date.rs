@@ -1,5 +1,7 @@
 //! HTTP dates, in the three forms of RFC 9110, section 5.6.7.
 
+use crate::policy::leap_days;
+
 const MONTHS: [&[u8; 3]; 12] =
     [b"Jan", b"Feb", b"Mar", b"Apr", b"May", b"Jun", b"Jul", b"Aug", b"Sep", b"Oct", b"Nov", b"Dec"];
 /// Days from the start of year 1 to 1970.
@@ -22,8 +24,7 @@ pub(super) fn unix_ms(line: &[u8]) -> Option<u64> {
         (4, year @ 1..) => year,
         _ => return None,
     };
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let lengths = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let lengths = [31, 28 + u64::from(leap_days(year.try_into().ok()?)), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     let month = MONTHS.iter().position(|name| *name == month)?;
     let (day, hour, minute, second) = (digits(day, 2)?, digits(hour, 2)?, digits(minute, 2)?, digits(second, 2)?);
     // Second 60 is a leap second.

@@ -156,7 +156,7 @@ fn split(day: u32) -> (u32, u32) {
 
 /// Returns 1 if February has 29 days in this year of the civil calendar, else 0.
 #[inline(always)]
-fn leap_days(year: u32) -> u32 {
+pub(crate) fn leap_days(year: u32) -> u32 {
     (year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))).into()
 }
 

@@ -5,7 +5,7 @@ mod data;
 mod text;
 mod window;
 
-pub(crate) use calendar::Calendar;
+pub(crate) use calendar::{Calendar, leap_days};
 pub use calendar::{Period, Weekday};
 pub use data::PolicyData;
 pub use window::{Window, WindowStep};

@@ -8,7 +8,7 @@
 
 use super::line::{Place, Queue, QueueKey, wake};
 use super::remote::Remote;
-use super::state::{At, NEVER, State, Wakers, next_number};
+use super::state::{At, NEVER, State, Waiter, Wakers, next_number};
 use crate::key::KeyRef;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -35,7 +35,7 @@ impl Joint {
         (0..self.keys.len()).find(|index| missing(*index) && is_claimed(&self.keys[*index]))
     }
 
-    /// Returns the place of a call that yields to a part, if it is to stay there.
+    /// Parks a call that yields to `part`, and returns its place. Returns `None` if it has left the queue instead.
     pub(crate) fn park(&self, place: Place, part: usize) -> Option<Place> {
         wake(place.queue.update(|state| state.park(place.at, self.needs[part]))?);
         Some(place)
@@ -43,7 +43,7 @@ impl Joint {
 }
 
 impl Place {
-    /// Claims the key for a call that it denied before it joined. If the call is the first, it tries at `try_at_ms`.
+    /// Claims the key for a call that was denied before it joined. If it is the first waiter, it retries at `try_at_ms`.
     pub(super) fn claim(&self, try_at_ms: u64) {
         self.queue.update(|state| {
             state.end_try(self.at);
@@ -68,10 +68,11 @@ impl State {
 
     /// Parks the first waiter of a key, if there are others and all of them need the key `claimed`.
     fn park(&mut self, at: At, claimed: u64) -> Option<Wakers> {
-        let mut others = self.of_key(at.0).skip(1).peekable();
-        others.peek().filter(|_| self.first(at.0) == Some(at))?;
-        others.all(|(_, other)| other.needs.as_ref().is_some_and(|needs| needs.contains(&claimed))).then_some(())?;
-        drop(others);
+        let needs_claimed = |waiter: &Waiter| waiter.needs.as_ref().is_some_and(|needs| needs.contains(&claimed));
+        let others = || self.of_key(at.0).skip(1).map(|(_, other)| other);
+        if self.first(at.0) != Some(at) || others().next().is_none() || !others().all(needs_claimed) {
+            return None;
+        }
         let waiter = self.waiters.get_mut(&at)?;
         self.passing += usize::from(!waiter.remote.is_passing);
         waiter.remote = Remote::default();

@@ -17,7 +17,7 @@ pub(super) struct Provisional {
     entries: HashTable<Entry>,
     /// A logical clock, which numbers holds and watches.
     sequence: u64,
-    /// Those with a lower number belong to the parent process.
+    /// After a fork, holds and watches up to this number belong to the parent process.
     forgotten: u64,
 }
 
@@ -28,7 +28,7 @@ struct Entry {
     users: u32,
     /// The holds that may still be kept, oldest first.
     open: Vec<u64>,
-    /// How many holds are being rolled back, and the time at which the last rollback ended.
+    /// How many holds are being rolled back, and the sequence number at which the last rollback ended.
     returning: u32,
     returned: u64,
     /// Each waker is called when no hold up to its number is open, or a rollback starts.
@@ -40,6 +40,10 @@ struct Entry {
 impl Entry {
     fn has_returned_since(&self, since: u64) -> bool {
         self.returning > 0 || self.returned > since
+    }
+
+    fn is_in_doubt(&self, since: u64) -> bool {
+        self.has_returned_since(since) || !self.open.is_empty()
     }
 
     fn is_open_until(&self, until: u64) -> bool {
@@ -92,21 +96,13 @@ impl Queue {
     /// Starts a hold. Call it before the request that takes the permits is sent.
     pub(crate) fn hold(self: &Arc<Queue>, key: KeyRef<'_>) -> Hold {
         let key = self.key(key);
-        Hold {
-            number: self.update(|state| state.provisional.get_or_insert_default().enter(key.hash, true)),
-            key,
-            is_returning: false,
-        }
+        Hold { number: key.enter_provisional(true), key, is_returning: false }
     }
 
     /// Starts a watch. Call it before the request that may be denied is sent.
     pub(crate) fn watch(self: &Arc<Queue>, key: KeyRef<'_>) -> Watch {
         let key = self.key(key);
-        Watch {
-            since: self.update(|state| state.provisional.get_or_insert_default().enter(key.hash, false)),
-            key,
-            until: None,
-        }
+        Watch { since: key.enter_provisional(false), key, until: None }
     }
 
     /// Returns whether the key has provisional permits, or has had some rolled back since `watch` began.
@@ -114,7 +110,7 @@ impl Queue {
         let (key, since) = (self.hash(key), watch.map_or(u64::MAX, |watch| watch.since));
         self.update(|state| {
             let entry = state.provisional.as_mut().and_then(|provisional| provisional.entry(key));
-            entry.is_some_and(|entry| entry.has_returned_since(since) || !entry.open.is_empty())
+            entry.is_some_and(|entry| entry.is_in_doubt(since))
         })
     }
 
@@ -126,7 +122,7 @@ impl Queue {
             if let (Some(newest), 0) = (entry.open.last(), entry.returning) {
                 entry.deferred.get_or_insert((*newest, for_ms));
             }
-            entry.returning > 0 || !entry.open.is_empty()
+            entry.is_in_doubt(u64::MAX)
         })
     }
 }
@@ -158,7 +154,7 @@ impl Hold {
         due.map(|(_, for_ms)| for_ms)
     }
 
-    /// Closes the hold if it is open, and wakes the watches that `change` gives their result.
+    /// Closes the hold if it is open, applies `change`, and wakes the watches that no longer need to wait.
     fn update(&self, change: impl FnOnce(&mut Entry, u64)) {
         let due = self.key.queue.update(|state| {
             let provisional = state.provisional.as_mut()?.unless_forgotten(self.number)?;
@@ -224,6 +220,10 @@ impl Drop for Watch {
 }
 
 impl QueueKey {
+    fn enter_provisional(&self, is_hold: bool) -> u64 {
+        self.queue.update(|state| state.provisional.get_or_insert_default().enter(self.hash, is_hold))
+    }
+
     fn leave_provisional(&self, number: u64) {
         drop(self.queue.update(|state| state.provisional.as_mut()?.unless_forgotten(number)?.leave(self.hash)));
     }

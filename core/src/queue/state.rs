@@ -46,7 +46,7 @@ pub(super) struct State {
     pub(super) waiters: Waiters,
     /// The first waiters that found the table full, in the order of joining.
     pub(super) saturated: Saturated,
-    /// Is created at its first use.
+    /// Allocated on first use, to keep an idle limiter small.
     pub(super) provisional: Option<Box<Provisional>>,
     /// How many waiters of a remote limiter do not count for `max_waiters`, and how many have a grant.
     pub(super) passing: usize,

@@ -8,7 +8,7 @@ use crate::driver::call::Step;
 use crate::driver::error::CallError;
 use crate::driver::wait::{Wait, WaitEnd};
 use crate::hash::HashSeed;
-use crate::key::AsKey;
+use crate::key::{AsKey, KeyRef};
 use crate::limiter::Limiter;
 use crate::queue::{Caller, Joint, Place, timeout_ms};
 use core::ops::Deref;
@@ -80,20 +80,13 @@ impl<L: Deref<Target = Limiter>> All<L> {
         let (Some(waiter), Some((_, wait))) = (&mut self.waiter, &mut self.wait) else { return };
         let (part, mut jitter_ms) = (&self.parts[index], 0);
         waiter.denials += 1;
-        // Calls of two processes can deny each other and roll back, again and again. So the denial may not hold for long,
-        // and they must not retry together. They are denied by different keys, which gives them different jitter.
         if let Some(supervisor) = part.member.remote() {
+            // Another process may be about to roll back the permits that caused this denial, so the retry skips the cache.
             supervisor.limit.deny_cache.stop_repeating(part.key.as_key());
             if waiter.denials > 1 {
                 let took_ms = 1 + self.parts[0].member.time_ms().saturating_sub(waiter.granted_ms);
-                let (seed, bytes) = (HashSeed::new(denial.at_ms, waiter.denials), part.key.as_key().bytes());
-                let random = supervisor
-                    .name()
-                    .as_bytes()
-                    .iter()
-                    .chain(bytes)
-                    .fold(0, |hash, byte| seed.hash(&[hash, (*byte).into()]));
-                jitter_ms = random % took_ms.saturating_mul(JITTER_FACTOR).min(MAX_JITTER_MS);
+                let seed = HashSeed::new(denial.at_ms, waiter.denials);
+                jitter_ms = jitter(&seed, supervisor.name(), part.key.as_key(), took_ms);
             }
         }
         wait.caller.claim(&part.member.line(part.cost, Some(&waiter.joint)), part.member.time_ms() + jitter_ms);
@@ -126,4 +119,12 @@ impl<L: Deref<Target = Limiter>> All<L> {
         }
         Ok(Ok(()))
     }
+}
+
+/// Returns a delay that keeps two processes from denying each other in lockstep.
+///
+/// They are denied by different keys, so a hash of the key separates them, and the simulation stays deterministic.
+fn jitter(seed: &HashSeed, name: &str, key: KeyRef<'_>, took_ms: u64) -> u64 {
+    let hash = name.as_bytes().iter().chain(key.bytes()).fold(0, |hash, byte| seed.hash(&[hash, (*byte).into()]));
+    hash % took_ms.saturating_mul(JITTER_FACTOR).min(MAX_JITTER_MS)
 }
