@@ -161,6 +161,8 @@ impl Supervisor {
         let if_above_limit = |cost| (cost > rules.max_cost).then(|| rules.for_new_key(operation, now_ms()))?;
         match operation {
             Operation::Decide { cost, .. } => if_above_limit(cost),
+            // It may start a sweep in a table, whatever the limit.
+            Operation::Remaining(_) if !self.is_remote() => None,
             Operation::Remaining(_) | Operation::Charge { .. } | Operation::Block { .. } => if_above_limit(1),
             Operation::Release { decision, .. } if decision.cost == 0 => Some(Reply::Count(0)),
             // Permits return to whoever counted them.

@@ -34,6 +34,13 @@ def rows() -> Iterator[World]:
     a.check(1000, 1, "A 4", key="b")
     yield w
 
+    why = "`remaining` starts a due sweep even under a limit of 0, where the answer does not depend on the table."
+    w, a = start("remaining-of-nothing-sweeps", why, "5/minute")
+    a.check(0, 1, "A 4")
+    a.view("0/minute").remaining(600_000, 0, key="b")
+    a.len(0)
+    yield w
+
     why = "A row stays until its debt is paid and its block is over. Charges and blocks start due sweeps."
     w, a = start("sweeps", why, "bucket 10 + 1/s")
     a.charge(0, 25, "A 0")
