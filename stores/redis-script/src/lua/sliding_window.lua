@@ -6,6 +6,7 @@
 --   the policy's field  14 bytes, I5I4I4I1: the sum of the log, the numbers of its first and last chunk, and how many grants
 --                       of the first are over. Then the grants of the last chunk
 --   an earlier chunk    5 bytes, I5: the sum of its grants. Then the grants
+--   an empty chunk      5 bytes, I5: how many chunks before it are known to be empty too
 --
 -- These sizes have no names, because the server would allocate each name that a function uses at every call.
 
@@ -150,6 +151,38 @@ if not gives_back then
     return left, more_at, 0, now + window, clock + window, field, log, write_chunks
   end
 else
+  -- Returns the number and value of the last chunk from `low` to `chunk` that has grants, if any. Each empty chunk on the
+  -- way is made to skip the next one too (path splitting), so that a run of them is not read again and again.
+  local function skip_empty(key, field, low, chunk)
+    local from
+    while chunk >= low do
+      local value = call('HGET', key, string.format('%s:%d', field, chunk)) or ''
+      if #value >= 16 then
+        return chunk, value
+      end
+      local earlier = chunk - 1 - (#value == 5 and unpack_numbers('>I5', value) or 0)
+      if from then
+        call('HSET', key, string.format('%s:%d', field, from), pack('>I5', from - 1 - earlier))
+      end
+      from, chunk = #value == 5 and chunk, earlier
+    end
+  end
+
+  -- Returns the number and value of the last chunk from `low` to `high` that starts no later than `time`, by binary search.
+  local function find_chunk(key, field, low, high, time)
+    local found, found_value
+    while low <= high do
+      local middle = math.floor((low + high) / 2)
+      local chunk, value = skip_empty(key, field, low, middle)
+      if chunk and unpack_numbers('>I7', value, 6) > time then
+        high = chunk - 1
+      else
+        low, found, found_value = middle + 1, chunk or found, value or found_value
+      end
+    end
+    return found, found_value
+  end
+
   function sliding_window(_, window, step, state, _, now, cost, _, key, policy)
     local granted_at = step > 0 and given_ms - given_ms % step or given_ms
     if granted_at <= now - window then
@@ -157,33 +190,31 @@ else
     end
     local field = string.char(48 + policy)
     local log, sum, first, last, skip = read_log(key, field, state)
-    local newest = string.sub(log, 15)
-    for chunk = last, first, -1 do
-      local name = string.format('%s:%d', field, chunk)
-      local value = chunk < last and (call('HGET', key, name) or '')
-      local grants = value and string.sub(value, 6) or newest
-      for at = #grants - 10, chunk == first and 11 * skip + 1 or 1, -11 do
-        local time, permits = unpack_numbers('>I7I4', grants, at)
-        if time < granted_at then
-          return 0, 0
-        elseif time == granted_at then
-          local back = math.min(cost, permits)
-          local rest = back < permits and pack('>I7I4', time, permits - back) or ''
-          grants = string.sub(grants, 1, at - 1) .. rest .. string.sub(grants, at + 11)
-          if value then
-            call('HSET', key, name, pack('>I5', unpack_numbers('>I5', value) - back) .. grants)
-          else
-            newest = grants
-          end
-          -- The newest grant is always in the policy's field, so that the next one at the same time is added to it.
-          while newest == '' and first < last do
-            last, name = last - 1, string.format('%s:%d', field, last - 1)
-            newest = string.sub(call('HGET', key, name) or '', 6)
-            call('HDEL', key, name)
-          end
-          call('HSET', key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
-          return back, 0
+    local newest, chunk, value = string.sub(log, 15), last, nil
+    if newest == '' or unpack_numbers('>I7', newest) > granted_at then
+      chunk, value = find_chunk(key, field, first, last - 1, granted_at)
+    end
+    local grants = value and string.sub(value, 6) or chunk and newest or ''
+    for at = #grants - 10, chunk == first and 11 * skip + 1 or 1, -11 do
+      local time, permits = unpack_numbers('>I7I4', grants, at)
+      if time == granted_at then
+        local back = math.min(cost, permits)
+        local rest = back < permits and pack('>I7I4', time, permits - back) or ''
+        grants = string.sub(grants, 1, at - 1) .. rest .. string.sub(grants, at + 11)
+        if value then
+          call('HSET', key, string.format('%s:%d', field, chunk), pack('>I5', unpack_numbers('>I5', value) - back) .. grants)
+        else
+          newest = grants
         end
+        -- The newest grant is always in the policy's field, so that the next one at the same time is added to it.
+        while newest == '' and first < last do
+          last = last - 1
+          local name = string.format('%s:%d', field, last)
+          newest = string.sub(call('HGET', key, name) or '', 6)
+          call('HDEL', key, name)
+        end
+        call('HSET', key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
+        return back, 0
       end
     end
     return 0, 0

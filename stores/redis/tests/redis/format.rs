@@ -16,6 +16,8 @@ const BLOCKED: &str = include_str!("version-1-blocked.txt");
 /// The same for a key with calendar windows and a stepped window, after a check of 2 in each of 40 minutes.
 const CALENDAR: &str = include_str!("version-1-calendar.txt");
 const CALENDAR_LIMIT: &str = "900/month from day 31 in UTC+05:30; 500/week; sliding 1000000/day by minute";
+/// The same for a sliding window with a grant in each of 200 milliseconds, of which all from the 11th to the 170th are refunded.
+const REFUNDED: &str = include_str!("version-1-refunded.txt");
 
 async fn start_with(fixture: &str) -> Server {
     let server = Server::start("redis-server", &[]);
@@ -68,12 +70,29 @@ async fn calendar_and_stepped_windows_are_read() {
 }
 
 #[tokio::test]
+async fn a_log_with_empty_chunks_that_skip_others_is_read() {
+    let server = start_with(REFUNDED).await;
+    let (counts, key, now_ms) =
+        (open(&server.url(), "login", "sliding 300/hour"), "ada".as_key(), Some(START_MS + 200));
+    let mut grant = counts.decide(key, now_ms, 1, false).await.unwrap();
+    assert_eq!(grant.remaining, 259);
+    for index in 0..200 {
+        grant.at_ms = START_MS + index;
+        let refunded = counts.refund(key, &grant, now_ms).await;
+        assert_eq!(refunded, Ok(u32::from(!(10..170).contains(&index))), "grant {index}");
+    }
+}
+
+#[tokio::test]
 #[ignore = "writes the file for the test above; only for a new version of the format"]
 async fn write_fixture() {
     let server = Server::start("redis-server", &[]);
-    let counts = open(&server.url(), "login", CALENDAR_LIMIT);
-    for minute in 0..40 {
-        counts.decide("ada".as_key(), Some(START_MS + minute * 60_000 + 500), 2, true).await.unwrap();
+    let (counts, mut grants) = (open(&server.url(), "login", "sliding 300/hour"), Vec::new());
+    for index in 0..200 {
+        grants.push(counts.decide("ada".as_key(), Some(START_MS + index), 1, true).await.unwrap());
+    }
+    for grant in &grants[10..170] {
+        counts.refund("ada".as_key(), grant, Some(START_MS + 200)).await.unwrap();
     }
     let client = Client::open(server.url()).unwrap();
     let mut connection = client.get_multiplexed_async_connection().await.unwrap();
@@ -86,7 +105,7 @@ async fn write_fixture() {
             writeln!(text, "{name} {field} {digits}").unwrap();
         }
     }
-    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1-calendar.txt"), text).unwrap();
+    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1-refunded.txt"), text).unwrap();
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ mod format;
 mod network;
 mod quotas;
 mod random;
+mod refunds;
 mod sentinels;
 mod server;
 mod shared;
