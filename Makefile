@@ -76,9 +76,8 @@ install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) #
 	DESTDIR="$(DESTDIR)" bindings/c/install/install.sh "$(BUILT)" "$(VERSION)" "$(PREFIX)"
 
 npm: build-javascript ## Pack the npm package with this platform's addon, as one archive in target/npm
-	$(CARGO) build --locked --release --package ratelimit-node
 	rm -rf "$(TARGET)/npm"
-	RATELIMIT_BUILT="$(BUILT)" node node/test/pack.mjs "$(TARGET)/npm"
+	BUILD=no node node/build/main.mjs archive "$(TARGET)/npm"
 
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check

@@ -10,7 +10,7 @@ import sys
 from dataclasses import dataclass
 
 import tools
-from tools import ROOT, TARGET
+from tools import NPM_BUILD, ROOT, TARGET
 
 # With RELEASE=yes the same tests run on optimized packages, built as for a release.
 IS_RELEASE = os.environ.get("RELEASE") == "yes"
@@ -139,17 +139,13 @@ BUILDS = {
         venv("venv", "python/requirements.txt") + venv("older", "python/tests/older/requirements.txt"), needs="venv"
     ),
     "build-wheel": build(f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}', "build-native build-venv"),
-    "build-wasm": build(
-        'bindings/wasm/build.sh module "$CARGO_TARGET_DIR/wasm"', needs="cargo cc wasm", wants="wasm-opt"
-    ),
-    "build-wasi": build('bindings/wasm/build.sh command "$CARGO_TARGET_DIR/wasm"', needs="cargo cc wasi"),
+    "build-wasm": build(f"{NPM_BUILD} wasm", needs="cargo cc node wasm", wants="wasm-opt"),
+    "build-wasi": build(f"{NPM_BUILD} wasi", needs="cargo cc node wasi"),
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
-    "build-npm": build(
-        "node node/test/build.mjs; node node/test/pack.mjs", "build-native build-wasm build-node-modules"
-    ),
+    "build-npm": build(f"{NPM_BUILD} tests", "build-native build-wasm build-node-modules"),
     # The package for users needs nothing of the tests.
     "build-bundler": build(npm_ci("--omit=dev", "for-builds", "for-tests"), needs="node"),
-    "build-javascript": build("node node/test/build.mjs", "build-wasm build-bundler"),
+    "build-javascript": build(f"{NPM_BUILD} javascript", "build-wasm build-bundler"),
     "build-rustdoc": build(f'RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going', needs="cargo cc"),
     "build-site-tools": build(
         venv("site", "site/requirements.txt") + npm_ci("", "for-site", directory="site"), needs="python3.11 venv node"

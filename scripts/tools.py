@@ -12,6 +12,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 UNPACKED = TARGET / "tools"
+NPM_BUILD = "node node/build/main.mjs"
 
 
 @dataclass(frozen=True)
@@ -66,8 +67,8 @@ TOOLS = {
     "valgrind": Tool("valgrind"),
     "valkey-server": Tool("valkey-server", "valkey"),
     "venv": Tool("python3-venv", probe='"$PYTHON" -c "import ensurepip"'),
-    "wasi": Tool("", "", "bindings/wasm/build.sh command", "target add wasm32-wasip1"),
-    "wasm": Tool(DEBIAN_RUST, "", "bindings/wasm/build.sh module", "target add wasm32-unknown-unknown"),
+    "wasi": Tool("", "", f"{NPM_BUILD} wasi --probe", "target add wasm32-wasip1"),
+    "wasm": Tool(DEBIAN_RUST, "", f"{NPM_BUILD} wasm --probe", "target add wasm32-unknown-unknown"),
     "wasm-opt": Tool("binaryen", "binaryen"),
 }
 

@@ -1,6 +1,6 @@
 # Builds and tests the npm package and one addon package for each platform. Publishes them for a tag.
 #
-# The platforms are those of `node/test/stage.mjs`. CONTRIBUTING.md describes the first publication.
+# The platforms are those of `node/build/platforms.mjs`. CONTRIBUTING.md describes the first publication.
 name: npm
 
 on:
@@ -41,7 +41,7 @@ jobs:
         run: |
           $IN --env RUSTFLAGS="-C target-feature=-crt-static" ${{ matrix.image }} sh -c \
             "apk add --no-cache musl-dev && cargo build --locked --release --package ratelimit-node"
-      - run: node node/test/stage.mjs addon ${{ matrix.os }} ${{ matrix.cpu }} ${{ matrix.libc }} target/release/${{ matrix.file }}
+      - run: node node/build/main.mjs addon addon --addon target/release/${{ matrix.file }}
       - name: Load what was built
         shell: bash
         run: |
@@ -61,7 +61,7 @@ jobs:
         with: { node-version: "20" }
       - run: make tools FOR="$TESTS"
       - run: xargs python3 scripts/run.py <<<"$TESTS"
-      - run: node node/test/stage.mjs package && cp target/wasm/command.wasm package/dist
+      - run: node node/build/main.mjs package package && cp target/wasm/command.wasm package/dist
       - uses: actions/upload-artifact@v7
         with: { name: package, path: package }
 

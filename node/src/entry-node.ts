@@ -11,7 +11,7 @@ export { default } from "./index.js";
 
 declare const require: (name: string) => unknown;
 
-/** Exposes the addon's name only to tools that can handle it: see `addonFiles` in `test/build.mjs`. */
+/** Exposes the addon's name only to tools that can handle it: see `addonFiles` in `build/bundle.mjs`. */
 function named(): unknown {
   try {
     return require("#addon");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { archives, project } from "./project.mjs";
-import { target } from "./stage.mjs";
+import { target } from "../build/system.mjs";
 
 const run = promisify(execFile);
 const data = join(import.meta.dirname, "../../tests/data");

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { startServer } from "./programs.mjs";
 import { startFront } from "./redis-front.mjs";
 import { startRedis } from "./redis.mjs";
-import { target } from "./stage.mjs";
+import { target } from "../build/system.mjs";
 import { startWorker } from "./workerd.mjs";
 
 const WORKER = `

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { assertParts } from "./instances.mjs";
-import { here, platformName } from "./stage.mjs";
+import { here, platformName } from "../build/platforms.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 const bundled = join(modules, ".http.mjs");

@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import webpack from "webpack";
 import { archives, modules, project } from "./project.mjs";
 import { startRedis } from "./redis.mjs";
-import { packed } from "./stage.mjs";
+import { packed } from "./archives.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill());

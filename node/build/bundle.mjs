@@ -1,21 +1,18 @@
-// Builds `node/dist`: types with tsc, code with esbuild. Needs the WebAssembly module of `make build-wasm`.
+// Bundles the JavaScript into `node/dist`, with esbuild. Needs the module that wasm.mjs builds.
 import { build } from "esbuild";
-import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { PLATFORMS, empty, manifest, platformName, target } from "./stage.mjs";
+import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { PLATFORMS, platformName } from "./platforms.mjs";
+import { empty, manifest, node, target } from "./system.mjs";
+import { writeTypes } from "./types.mjs";
 
-const test = dirname(fileURLToPath(import.meta.url));
-const node = dirname(test);
-const root = dirname(node);
 const dist = join(node, "dist");
 
 const define = { VERSION: JSON.stringify(manifest.version) };
 
-const run = (command, args, cwd = root) => execFileSync(command, args, { cwd, stdio: "inherit" });
-
-const parts = readdirSync(join(target, "wasm/parts"));
+/** Imports the bundle that was just written, to list its exports. On Windows `import()` rejects a path. */
+const importBuilt = () => import(pathToFileURL(join(dist, "wasm.mjs")).href);
 
 /** Bundles one entry point. It contains the WebAssembly, unless a plugin imports that. */
 const bundle = (entry, file, format, ...plugins) =>
@@ -75,7 +72,7 @@ async function middlewares(format) {
     ...options, entryPoints: readdirSync(folder).filter((name) => name.endsWith(".ts")).map((name) => join(folder, name)),
     outdir: join(dist, "web"), outExtension: { ".js": extension }, external: ["@nestjs/*", "node:*"], plugins: [siblings],
   });
-  const { internal } = await import(`${join(dist, "wasm.mjs")}?${Date.now()}`);
+  const { internal } = await importBuilt();
   const names = Object.keys(internal).join(", ");
   await build({
     ...options, stdin: { contents: `import { internal } from "ratelimit-rs"; export const { ${names} } = internal;` },
@@ -140,7 +137,7 @@ async function code() {
   // Vercel's edge runtime compiles a module if its path ends so.
   await bundle("entry-worker.ts", "edge.mjs", "esm", imported("edge", "?module"));
   ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(slimForBundlers);
-  const names = Object.keys((await import(`${join(dist, "wasm.mjs")}?${Date.now()}`)));
+  const names = Object.keys(await importBuilt());
   const named = names.filter((name) => name !== "default").join(", ");
   // Both import and require use the same file, so that there is only one class Limiter.
   const exported = [`export const { ${named} } = ratelimit;`, "export default ratelimit.Limiter;"];
@@ -148,25 +145,14 @@ async function code() {
   writeFileSync(join(dist, "node.mjs"), [...lines, ""].join("\n"));
 }
 
-function types() {
-  // The compiler looks for the types of frameworks in the folders above the sources.
-  const modules = join(node, "node_modules");
-  if (!existsSync(modules)) symlinkSync(join(test, "node_modules"), modules, "junction");
-  for (const project of [node, join(node, "src/web"), join(node, "src/metrics")]) {
-    run(process.execPath, [join(test, "node_modules/typescript/bin/tsc"), "--pretty", "false", "--project", project]);
-  }
-  // Both module systems have the same declarations. The package.json beside them says which system it is.
-  cpSync(join(dist, "types/esm"), join(dist, "types/cjs"), { recursive: true });
-  for (const [folder, type] of [["esm", "module"], ["cjs", "commonjs"]]) {
-    writeFileSync(join(dist, "types", folder, "package.json"), `{ "type": "${type}" }\n`);
-  }
+/** @type {(isChecked: boolean) => Promise<void>} Writes all of `node/dist`. `isChecked` adds a type check. */
+export async function buildDist(isChecked) {
+  empty(dist);
+  for (const part of readdirSync(join(target, "wasm/parts"))) cpSync(join(target, "wasm", part), join(dist, part));
+  for (const file of ["bindings.js", "bindings.d.ts"]) cpSync(join(target, "wasm", file), join(node, "src/generated", file));
+  writeTypes(isChecked);
+  addonFiles();
+  await code();
+  for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format)]);
+  for (const name of ["command", "copy"]) await command(name);
 }
-
-empty(dist);
-for (const part of parts) cpSync(join(target, "wasm", part), join(dist, part));
-for (const file of ["bindings.js", "bindings.d.ts"]) cpSync(join(target, "wasm", file), join(node, "src/generated", file));
-types();
-addonFiles();
-await code();
-for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format)]);
-for (const name of ["command", "copy"]) await command(name);

@@ -1,0 +1,18 @@
+// Writes the type declarations in `node/dist/types`.
+import { cpSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { node, run } from "./system.mjs";
+
+/** @type {(isChecked: boolean) => void} A type check needs the types of every framework. The declarations alone do not. */
+export function writeTypes(isChecked) {
+  const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc");
+  const flags = ["--pretty", "false", ...(isChecked ? [] : ["--noCheck", "--types", ""])];
+  for (const project of [".", "src/web", "src/metrics"]) run(process.execPath, [tsc, ...flags, "--project", join(node, project)]);
+  // Both module systems have the same declarations. The package.json beside them says which system it is.
+  const types = join(node, "dist/types");
+  cpSync(join(types, "esm"), join(types, "cjs"), { recursive: true });
+  for (const [directory, type] of [["esm", "module"], ["cjs", "commonjs"]]) {
+    writeFileSync(join(types, directory, "package.json"), `{ "type": "${type}" }\n`);
+  }
+}
