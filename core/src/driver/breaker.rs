@@ -110,7 +110,7 @@ impl Breaker {
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
                 self.health.answered(now_ms, false)
             }
-            Err(Failure::Error(cause)) => self.health.note(cause),
+            Err(Failure::Error(cause) | Failure::Stuck(cause)) => self.health.note(cause),
             Err(Failure::Silence(_)) => {}
         }
     }

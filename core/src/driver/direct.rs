@@ -71,7 +71,7 @@ impl Supervisor {
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
                 health.answered(now_ms(), false)
             }
-            Err(Failure::Error(cause)) => health.failed(now_ms(), cause),
+            Err(Failure::Error(cause) | Failure::Stuck(cause)) => health.failed(now_ms(), cause),
             Err(Failure::Silence(_)) => health.missed(now_ms(), deadline_ms),
         }
         result

@@ -29,7 +29,9 @@ fn choose<K>(operation: &Operation<K>, mode: Mode, failure: &Failure, on_store_e
         (Operation::Charge { .. }, _) => OnFailure::Local,
         // The denial makes the call try again after a pause.
         _ if waits && matches!(failure, Failure::Busy(_)) => OnFailure::Deny,
-        (_, OnFailure::Allow) if !waits && !failure.is_busy() => OnFailure::Allow,
+        (_, OnFailure::Allow) if !waits && matches!(failure, Failure::Error(_) | Failure::Silence(_)) => {
+            OnFailure::Allow
+        }
         (_, OnFailure::Allow | OnFailure::Local) => OnFailure::Local,
     }
 }

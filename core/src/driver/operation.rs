@@ -194,6 +194,9 @@ pub enum Failure {
     Outdated(String),
     /// The store returned an error, or is unreachable.
     Error(String),
+    /// The store stays unusable until an operator acts. Failing open would lift the limit for good, so under `allow` the
+    /// local fallback decides.
+    Stuck(String),
     /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
     Silence(String),
 }
@@ -212,6 +215,7 @@ impl Failure {
         | Failure::Exhausted(cause)
         | Failure::Outdated(cause)
         | Failure::Error(cause)
+        | Failure::Stuck(cause)
         | Failure::Silence(cause)) = self;
         cause
     }
