@@ -31,4 +31,5 @@ never! {
     max_identities() -> u32;
     records() -> &Records;
     apply(&Records, Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
+    usage(&Records, KeyRef<'_>, u8, Option<u64>, Duration) -> Result<Reply, Failure>;
 }
