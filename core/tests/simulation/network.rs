@@ -217,6 +217,7 @@ impl Network {
         let outage = self.outage(id).map(|outage| outage.fault);
         let result = match outage {
             Some(Fault::DeadShard) => Err(Failure::Error("no such file".into())),
+            Some(Fault::StuckLock) => Err(Failure::Stuck("its owner has died".into())),
             Some(_) => Err(Failure::Silence("the lock is held".into())),
             None => self.execute(id, operation),
         };

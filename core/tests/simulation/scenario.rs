@@ -39,6 +39,8 @@ pub(crate) enum Fault {
     FrozenShard,
     /// The same, but the store knows why, as a cluster does while it elects a leader.
     Election,
+    /// The owner of the file store's lock has died, and the system does not release it.
+    StuckLock,
     PausedCaller,
     Cancellation,
 }
@@ -65,7 +67,7 @@ pub(crate) enum Verb {
     Close,
 }
 
-pub(crate) const FAULTS: [Fault; 11] = {
+pub(crate) const FAULTS: [Fault; 12] = {
     use Fault::*;
     [
         Delay,
@@ -77,6 +79,7 @@ pub(crate) const FAULTS: [Fault; 11] = {
         DeadShard,
         FrozenShard,
         Election,
+        StuckLock,
         PausedCaller,
         Cancellation,
     ]
@@ -320,6 +323,7 @@ impl Scenario {
         for &fault in &self.faults {
             let is_possible = match fault {
                 Fault::Election => self.store == StoreKind::Connections,
+                Fault::StuckLock => self.store == StoreKind::File,
                 Fault::ExhaustedShard => matches!(self.store, StoreKind::Connections | StoreKind::Client),
                 fault => matches!(fault, Fault::DeadShard | Fault::FrozenShard),
             };

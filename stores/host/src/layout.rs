@@ -2,6 +2,7 @@
 //!
 //! Every bit pattern is valid for every field, so a corrupt file causes no undefined behavior.
 
+use crate::boot::BootId;
 use std::sync::atomic::AtomicU32;
 
 pub(crate) const MAGIC: [u8; 8] = *b"RLHOST\r\n";
@@ -118,7 +119,7 @@ pub(crate) struct Start {
     pub(crate) version: u32,
     /// SHA-256 of the name and the policies.
     pub(crate) identity: [u8; 32],
-    pub(crate) boot_id: [u8; 16],
+    pub(crate) boot_id: BootId,
     pub(crate) pid_namespace: u64,
     /// The C library and the size of its lock.
     pub(crate) lock_kind: u32,
@@ -132,7 +133,7 @@ impl Start {
         bytes[..8].copy_from_slice(&MAGIC);
         bytes[8..12].copy_from_slice(&self.version.to_le_bytes());
         bytes[16..48].copy_from_slice(&self.identity);
-        bytes[48..64].copy_from_slice(&self.boot_id);
+        bytes[48..64].copy_from_slice(&self.boot_id.0);
         bytes[64..72].copy_from_slice(&self.pid_namespace.to_le_bytes());
         bytes[72..76].copy_from_slice(&self.lock_kind.to_le_bytes());
         bytes
@@ -144,7 +145,7 @@ impl Start {
         (bytes[..8] == MAGIC).then_some(Start {
             version: array(8)?,
             identity: *bytes[16..].first_chunk()?,
-            boot_id: *bytes[48..].first_chunk()?,
+            boot_id: BootId(*bytes[48..].first_chunk()?),
             pid_namespace: u64::from_le_bytes(*bytes[64..].first_chunk()?),
             lock_kind: array(72)?,
         })

@@ -27,6 +27,8 @@ mod options;
 mod waiting;
 
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod boot;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod clock;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod grants;
@@ -41,6 +43,8 @@ mod map;
 mod names;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod open;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+mod owner;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod prepare;
 #[cfg(all(target_os = "linux", target_endian = "little"))]

@@ -4,9 +4,9 @@
 //! not used, because it waits by the wall clock, which can be set back.
 
 use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
-use crate::lock_wait::LockWait;
-use crate::room;
+use crate::lock_wait::{LockWait, Owner};
 use crate::table::Table;
+use crate::{owner, room};
 use ratelimit_core::driver::Failure;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use std::fs::File;
@@ -38,6 +38,8 @@ pub(crate) struct Map {
     version: u32,
     /// The lock's owner when a wait last timed out.
     last_owner: AtomicU64,
+    /// The owner that died with the lock, or `u64::MAX`. It is kept because a new thread can get the same ID.
+    dead_owner: AtomicU64,
     /// Its shared `flock` shows other processes that the file is in use.
     file: File,
 }
@@ -57,6 +59,7 @@ impl Map {
             slots: AtomicUsize::new(0),
             version,
             last_owner: AtomicU64::new(0),
+            dead_owner: AtomicU64::new(u64::MAX),
             file,
         })
     }
@@ -96,7 +99,10 @@ impl Map {
             let mut attributes: libc::pthread_mutexattr_t = std::mem::zeroed();
             libc::pthread_mutexattr_init(&raw mut attributes);
             libc::pthread_mutexattr_setpshared(&raw mut attributes, libc::PTHREAD_PROCESS_SHARED);
-            libc::pthread_mutexattr_setrobust(&raw mut attributes, libc::PTHREAD_MUTEX_ROBUST);
+            if libc::pthread_mutexattr_setrobust(&raw mut attributes, libc::PTHREAD_MUTEX_ROBUST) != 0 {
+                // musl under qemu-user. Unlike its plain lock, this type records the owner, which `wait` needs.
+                libc::pthread_mutexattr_settype(&raw mut attributes, libc::PTHREAD_MUTEX_ERRORCHECK);
+            }
             ptr::write_bytes(self.mutex().cast::<u8>(), 0, LOCK_BYTES);
             libc::pthread_mutex_init(self.mutex(), &raw const attributes)
         };
@@ -106,7 +112,7 @@ impl Map {
     /// Takes the lock. If its owner died, the marks in the state show what was left unfinished.
     ///
     /// # Errors
-    /// If the wait times out, or the system reports an error.
+    /// If the wait times out, the lock is stuck, or the system reports an error.
     pub(crate) fn lock(&self, lock_wait: &mut LockWait) -> Result<Locked<'_>, Failure> {
         // Prevents starvation: a process that checks in a loop would retake the lock before any sleeper sees it free.
         let urgent = self.word::<URGENT_AT>();
@@ -126,18 +132,36 @@ impl Map {
                     lock_wait.note_new_owner();
                     return Ok(Locked(self));
                 }
-                libc::EBUSY => {
-                    let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
-                    let owner = u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed));
-                    if lock_wait.is_urgent() {
-                        urgent.store(1, Ordering::Relaxed);
-                    }
-                    lock_wait.set_previous_owner(self.last_owner.load(Ordering::Relaxed));
-                    lock_wait.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed))?;
-                }
+                libc::EBUSY => self.wait(lock_wait)?,
                 code => return Err(Failure::Error(io::Error::from_raw_os_error(code).to_string())),
             }
         }
+    }
+
+    /// Pauses after an attempt that found the lock taken.
+    fn wait(&self, lock_wait: &mut LockWait) -> Result<(), Failure> {
+        let (owner, was_urgent) = (self.owner(), lock_wait.is_urgent());
+        if owner == self.dead_owner.load(Ordering::Relaxed) {
+            return Err(owner::stuck());
+        }
+        if was_urgent {
+            self.word::<URGENT_AT>().store(1, Ordering::Relaxed);
+        }
+        lock_wait.set_previous_owner(self.last_owner.load(Ordering::Relaxed));
+        let paused = lock_wait.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed));
+        // The test takes system calls, so it runs only when a wait becomes long, and when it times out.
+        let is_due = paused.is_err() || lock_wait.is_urgent() != was_urgent;
+        // The owner is read again, because it may have unlocked before it exited, or the kernel did that for it.
+        if is_due && owner::has_exited((owner >> 32) as u32) && self.owner() == owner {
+            self.dead_owner.store(owner, Ordering::Relaxed);
+            return Err(owner::stuck());
+        }
+        paused
+    }
+
+    fn owner(&self) -> Owner {
+        let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
+        u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed))
     }
 
     /// Maps the file with this many slots, if fewer are mapped.

@@ -2,6 +2,10 @@
 //!
 //! Each process holds a shared `flock` while it uses the file. A process that gets the exclusive one is the only user.
 
+#[cfg(test)]
+mod tests;
+
+use crate::boot::{BootId, has_boot_time};
 use crate::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
 use crate::map::{LOCK_KIND, Map};
 use crate::names::{stem, warn_of_other_policies};
@@ -67,12 +71,10 @@ pub(crate) fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) 
 
 /// Returns the header that the file has while this process uses it.
 fn this_process(request: &OpenRequest<'_>) -> io::Result<Start> {
-    let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
-    let boot_id = u128::from_str_radix(&boot_id.trim().replace('-', ""), 16).map_err(io::Error::other)?;
     Ok(Start {
         version: VERSION,
         identity: identity(request.name, request.records.policies()),
-        boot_id: boot_id.to_be_bytes(),
+        boot_id: BootId::read(),
         pid_namespace: fs::metadata("/proc/self/ns/pid")?.ino(),
         lock_kind: LOCK_KIND,
     })
@@ -103,15 +105,17 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
                 return Ok(map);
             }
         } else {
-            match read_start(path, &file, &this)?.filter(|start| difference(start, &this).is_none()) {
-                Some(start) => return Map::new(file, start.version).map_err(io_error("map", path)),
-                // If nobody uses the file any more, this process is alone at its next attempt.
-                None if began.elapsed() > RELEASING => {
-                    let by = read_start(path, &file, &this)?.and_then(|start| difference(&start, &this));
-                    return Err(in_use(path, by.unwrap_or("a process that does not get it ready")));
+            // If nobody uses the file any more, this process is alone at its next attempt.
+            let stays_in_use = began.elapsed() > RELEASING;
+            // Without a boot ID, the header may be from before a reboot, and the other process may only be opening it too.
+            let is_live = |start: &Start| start.boot_id.is_same(this.boot_id).unwrap_or_else(|| has_boot_time(&file));
+            match shareable(read_start(path, &file, &this)?, &this) {
+                Ok(start) if stays_in_use || is_live(&start) => {
+                    return Map::new(file, start.version).map_err(io_error("map", path));
                 }
+                Err(by) if stays_in_use => return Err(in_use(path, by)),
                 // The file is closed before the pause, or it would be in use by this process.
-                None => drop(file),
+                _ => drop(file),
             }
         }
         std::thread::sleep(PAUSE);
@@ -122,16 +126,18 @@ fn in_use(path: &Path, by: &'static str) -> OpenError {
     OpenError::InUse { path: path.to_owned(), by }
 }
 
-/// Returns why a process cannot share the lock with those that use the file.
-fn difference(start: &Start, this: &Start) -> Option<&'static str> {
-    if start.boot_id != this.boot_id {
-        Some("another machine")
+/// Returns the header if this process can share the lock with the file's users, and otherwise who they are.
+fn shareable(start: Option<Start>, this: &Start) -> Result<Start, &'static str> {
+    let start = start.filter(|start| start.boot_id != BootId::UNFINISHED);
+    let start = start.ok_or("a process that does not get it ready")?;
+    if start.boot_id.is_same(this.boot_id) == Some(false) {
+        Err("another machine")
     } else if start.lock_kind != this.lock_kind {
-        Some("processes with another C library or word size")
+        Err("processes with another C library or word size")
     } else if start.pid_namespace != this.pid_namespace {
-        Some(OTHER_NAMESPACE)
+        Err(OTHER_NAMESPACE)
     } else {
-        None
+        Ok(start)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Initialization by the only process that has a file open: it recreates the lock and reads Unix time. If the table may
 //! be inconsistent or has version 1, it also validates and converts every key.
 
+use crate::boot::BootId;
 use crate::clock::{boot_ms, unix_ms};
 use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
 use crate::lock_wait::LockWait;
@@ -62,7 +63,8 @@ fn prepare_content(
         table.clear();
     }
     // After a machine crash, only some pages of the file may have reached the disk.
-    let is_current = found.is_none_or(|found| (found.version, found.boot_id) == (this.version, this.boot_id));
+    let is_current =
+        found.is_none_or(|found| found.version == this.version && found.boot_id.is_same(this.boot_id) == Some(true));
     // An operator's command does not know the service's `max_identities`, and a service that starts meanwhile adopts it.
     let keeps_cap = !request.creates && found.is_some() && table.state.max_identities > 0;
     let max_identities = if keeps_cap { table.state.max_identities } else { request.max_identities };
@@ -71,7 +73,7 @@ fn prepare_content(
         table.state.max_identities = request.max_identities;
     } else {
         // If this process dies from here on, the next one starts over, and none mistakes the file for version 1.
-        map.file().write_all_at(&Start { boot_id: [0; 16], ..this }.to_bytes(), 0)?;
+        map.file().write_all_at(&Start { boot_id: BootId::UNFINISHED, ..this }.to_bytes(), 0)?;
         check_keys(&mut locked, request, now_ms)?;
     }
     drop(locked);

@@ -23,6 +23,10 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             violations.require(!call.waits(), call, "2 fail open: never for a call that waits");
             violations.require(has_failed(history, made), call, "2 fail open: only while the key's server has failed");
             violations.require(had_fault(history, made), call, "2 fail open: a healthy shard is probed at once");
+            let is_stuck =
+                history.requests_of(call).all(|request| matches!(request.result, Some(Err(Failure::Stuck(_)))));
+            let is_file = history.scenario.store == StoreKind::File;
+            violations.require(!(is_file && is_stuck), call, "2 fail open: never while the file's lock is stuck");
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::worker;
 use ratelimit_core::driver::CallError;
 use ratelimit_core::{AsKey, DecidedBy, Kind};
 use ratelimit_host::{HostLimiter, OnStoreError, OpenOptions};
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process, waitid, waitpid};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::process::Child;
@@ -24,8 +24,12 @@ struct Stopped {
 
 impl Stopped {
     fn new() -> Stopped {
+        Stopped::with_task("hold .")
+    }
+
+    fn with_task(task: &str) -> Stopped {
         let folder = tempfile::tempdir().unwrap();
-        let mut stopped = Stopped { child: worker::start("hold .", folder.path()), folder };
+        let mut stopped = Stopped { child: worker::start(task, folder.path()), folder };
         worker::result(&mut stopped.child);
         let (probe, _) = stopped.open(OpenOptions::new().deadline(Duration::from_millis(1)));
         // The process has the lock most of the time, but not always.
@@ -110,6 +114,38 @@ fn on_store_error_decides_until_the_stopped_process_is_killed() {
     assert_eq!(local.refund_at("bob", &counted, counted.at_ms), Ok(60));
     drop(stopped);
     assert!(!deny.check("bob").degraded, "the lock of a killed process stayed taken");
+}
+
+#[test]
+fn a_lock_that_outlives_its_owner_is_left_to_the_fallback_until_a_restart() {
+    for is_reaped in [true, false] {
+        let mut stopped = Stopped::with_task("hold emulated");
+        let (early, _) = stopped.open(OpenOptions::new().deadline(Duration::from_millis(20)));
+        assert!((0..30).any(|_| early.check("eve").decided_by == DecidedBy::Nobody), "a paused owner is not dead");
+        stopped.signal(Signal::KILL);
+        waitid(WaitId::Pid(Pid::from_child(&stopped.child)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).unwrap();
+        if is_reaped {
+            stopped.child.wait().unwrap();
+        }
+
+        // A call that waited for this deadline would not end.
+        let (late, warnings) = stopped.open(OpenOptions::new().deadline(Duration::from_secs(86_400)));
+        for limiter in [&early, &late] {
+            let decisions = [0, 1].map(|_| limiter.check_at("bob", 5_000, 60).unwrap());
+            let decisions = decisions.map(|decision| (decision.kind, decision.decided_by));
+            assert_eq!(decisions, [(Kind::Allowed, DecidedBy::Local), (Kind::Denied, DecidedBy::Local)]);
+        }
+        assert_eq!((late.stats().busy, late.stats().failed), (0, 2));
+        let warning = warnings.try_recv().unwrap();
+        let parts = ["cannot be used, so this process counts alone", "qemu-user", "stop all processes"];
+        assert!(parts.iter().all(|part| warning.contains(part)), "{warning}");
+        let denied = stopped.open(OpenOptions::new().on_store_error(OnStoreError::Deny)).0.check("bob");
+        assert_eq!((denied.kind, denied.decided_by), (Kind::Denied, DecidedBy::Nobody));
+
+        // The child of another test can have the file open until it calls `exec`.
+        drop((early, late));
+        assert!((0..300).any(|_| !stopped.open(OpenOptions::new()).0.check("bob").degraded), "the lock stays stuck");
+    }
 }
 
 #[test]

@@ -42,6 +42,10 @@ fn run() {
         ("count", own) => count(&folder, own),
         ("room", case) => crate::room::run(&folder, case),
         ("contend", _) => contend(&folder),
+        ("hold", "emulated") => {
+            forget_robust_locks();
+            hold(&folder);
+        }
         ("hold", _) => hold(&folder),
         ("wait", from_ms) => println!("result {}", wait(&folder, from_ms.parse().unwrap())),
         _ => panic!("no such task: {task}"),
@@ -106,6 +110,13 @@ fn contend(folder: &Path) {
     let decisions = (0..).map_while(|_| (limiter.now_ms() < until_ms).then(|| limiter.check("ada")));
     println!("result {}", decisions.filter(|decision| decision.is_allowed() && !decision.degraded).count());
     assert_eq!(limiter.stats().failed, 0);
+}
+
+/// Keeps the kernel from releasing this thread's locks when it dies, as under qemu-user.
+#[allow(unsafe_code, reason = "no safe function makes this system call")]
+fn forget_robust_locks() {
+    // SAFETY: the kernel only stores the null pointer. The second argument is the size of a list's head.
+    assert_eq!(unsafe { libc::syscall(libc::SYS_set_robust_list, 0_usize, 3 * size_of::<usize>()) }, 0);
 }
 
 fn hold(folder: &Path) {
