@@ -75,9 +75,9 @@ library: ## Build the C library
 install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) ## Install the C library under PREFIX (/usr/local). DESTDIR is prepended
 	DESTDIR="$(DESTDIR)" bindings/c/install/install.sh "$(BUILT)" "$(VERSION)" "$(PREFIX)"
 
-npm: build-javascript ## Pack the npm package with this platform's addon, as one archive in target/npm
+npm: ## Pack the npm package with this platform's addon, as one archive in target/npm
 	rm -rf "$(TARGET)/npm"
-	BUILD=no node node/build/main.mjs archive "$(TARGET)/npm"
+	node node/build/main.mjs archive "$(TARGET)/npm"
 
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check

@@ -13,6 +13,19 @@ if [ -n "${NPM_TOKEN:-}" ]; then
   npm config set "${registry#*:}:_authToken" "$NPM_TOKEN"
 fi
 
+# An addon that failed to build is left out. The name of a package that does not exist could be taken by anyone.
+node - "$folder"/package "$folder"/addon-* <<'END'
+const { readFileSync, writeFileSync } = require("node:fs");
+const files = process.argv.slice(2).map((directory) => `${directory}/package.json`);
+const [main, ...addons] = files.map((file) => JSON.parse(readFileSync(file, "utf8")));
+for (const name of Object.keys(main.optionalDependencies)) {
+  if (addons.some((addon) => addon.name === name)) continue;
+  console.log(`::warning::${name} was not built, so this release uses WebAssembly on that platform`);
+  delete main.optionalDependencies[name];
+}
+writeFileSync(files[0], JSON.stringify(main, null, 2));
+END
+
 for package in "$folder"/addon-* "$folder"/package; do
   (
     cd "$package"

@@ -143,7 +143,13 @@ BUILDS = {
     "build-wasi": build(f"{NPM_BUILD} wasi", needs="cargo cc node wasi"),
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
     "build-npm": build(f"{NPM_BUILD} tests", "build-native build-wasm build-node-modules"),
-    # The package for users needs nothing of the tests.
+    # The addon as it is published. With glibc, Zig links it against an old version.
+    "build-addon": build(
+        venv("zig", "node/build/requirements.txt")
+        + f'PATH="$CARGO_TARGET_DIR/python/zig/bin:$PATH" {NPM_BUILD} addon "$CARGO_TARGET_DIR/npm-release/addon-here"',
+        needs="cargo cc node venv",
+    ),
+    # The playground and the manual need the types of the frameworks, but nothing else of the tests.
     "build-bundler": build(npm_ci("--omit=dev", "for-builds", "for-tests"), needs="node"),
     "build-javascript": build(f"{NPM_BUILD} javascript", "build-wasm build-bundler"),
     "build-rustdoc": build(f'RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going', needs="cargo cc"),
@@ -275,7 +281,17 @@ CHECK = {
 PACKAGES = {
     "check-crates": Step("scripts/check_crates.sh", needs="cargo cc"),
     "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc"),
-    "check-npm": Step('.github/publish-npm.sh "$CARGO_TARGET_DIR/npm-tests" --dry-run', "build-npm"),
+    "check-npm": Step(
+        f"""set -e; release="$CARGO_TARGET_DIR/npm-release"
+        {NPM_BUILD} package "$release/package"
+        node node/test/check-release.mjs "$release/package" "$release/addon-here"
+        .github/publish-npm.sh "$release" --dry-run""",
+        "build-npm build-wasi build-addon",
+        "redis-server",
+    ),
+    "check-npm-git": Step(
+        "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=12 * TEST_LIMIT_S
+    ),
 }
 
 FORMAT = build(

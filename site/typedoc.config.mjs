@@ -1,6 +1,6 @@
 // The TypeScript reference, as Markdown for MkDocs. A public parameter or property without a description fails the run.
 import { Application, Converter, ReflectionKind as Kind } from "typedoc";
-import manifest from "../node/package.json" with { type: "json" };
+import manifest from "../package.json" with { type: "json" };
 
 // "./wasm" has the same types as the main entry.
 const sources = Object.entries(manifest.exports)
@@ -25,7 +25,7 @@ function requireDescriptions(app) {
     for (const item of project.getReflectionsByKind(Kind.Parameter | Kind.Property)) {
       const symbol = project.getSymbolIdFromReflection(item) ?? project.getSymbolIdFromReflection(item.parent);
       if (symbol?.packageName === manifest.name && !isDescribed(item) && !isAbsent(item) && !isInCallback(item)) {
-        app.logger.warn(`node/${symbol.packagePath}: ${item.getFriendlyFullName()} has no description`);
+        app.logger.warn(`${symbol.packagePath}: ${item.getFriendlyFullName()} has no description`);
       }
     }
   });

@@ -1,4 +1,4 @@
-# Builds and tests the npm package and one addon package for each platform. Publishes them for a tag.
+# Builds the npm package and one addon package for each platform, installs and runs them there, and publishes them for a tag.
 #
 # The platforms are those of `node/build/platforms.mjs`. CONTRIBUTING.md describes the first publication.
 name: npm
@@ -12,44 +12,6 @@ permissions:
   contents: read
 
 jobs:
-  addon:
-    runs-on: ${{ matrix.runner }}
-    env:
-      # Runs a command in an image. Jobs cannot run in an Alpine container on arm64: checkout finds no Node.js there.
-      IN: docker run --rm --volume ${{ github.workspace }}:/src --workdir /src
-    strategy:
-      matrix:
-        include:
-          # An old Debian, so that the addon loads where glibc is old.
-          - { os: linux, cpu: x64, libc: glibc, runner: ubuntu-24.04, image: "rust:1.88-bullseye", file: libratelimit_node.so }
-          - { os: linux, cpu: arm64, libc: glibc, runner: ubuntu-24.04-arm, image: "rust:1.88-bullseye", file: libratelimit_node.so }
-          - { os: linux, cpu: x64, libc: musl, runner: ubuntu-24.04, image: "rust:1.88-alpine", file: libratelimit_node.so }
-          - { os: linux, cpu: arm64, libc: musl, runner: ubuntu-24.04-arm, image: "rust:1.88-alpine", file: libratelimit_node.so }
-          - { os: darwin, cpu: x64, libc: "-", runner: macos-15-intel, file: libratelimit_node.dylib }
-          - { os: darwin, cpu: arm64, libc: "-", runner: macos-15, file: libratelimit_node.dylib }
-          - { os: win32, cpu: x64, libc: "-", runner: windows-2025, file: ratelimit_node.dll }
-          - { os: win32, cpu: arm64, libc: "-", runner: windows-11-arm, file: ratelimit_node.dll }
-    steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-node@v7
-        with: { node-version: "20" }
-      - if: matrix.libc == '-'
-        run: cargo build --locked --release --package ratelimit-node
-      - if: matrix.libc == 'glibc'
-        run: $IN ${{ matrix.image }} cargo build --locked --release --package ratelimit-node
-      - if: matrix.libc == 'musl'
-        run: |
-          $IN --env RUSTFLAGS="-C target-feature=-crt-static" ${{ matrix.image }} sh -c \
-            "apk add --no-cache musl-dev && cargo build --locked --release --package ratelimit-node"
-      - run: node node/build/main.mjs addon addon --addon target/release/${{ matrix.file }}
-      - name: Load what was built
-        shell: bash
-        run: |
-          ${{ matrix.libc == 'musl' && '$IN node:20-alpine' || '' }} node --eval \
-            "new (require('./addon/ratelimit.node').Engine)().parse('1/s')"
-      - uses: actions/upload-artifact@v7
-        with: { name: "addon-${{ matrix.os }}-${{ matrix.cpu }}-${{ matrix.libc }}", path: addon }
-
   package:
     runs-on: ubuntu-24.04
     env:
@@ -61,13 +23,59 @@ jobs:
         with: { node-version: "20" }
       - run: make tools FOR="$TESTS"
       - run: xargs python3 scripts/run.py <<<"$TESTS"
-      - run: node node/build/main.mjs package package && cp target/wasm/command.wasm package/dist
+      - run: node node/build/main.mjs package target/package
       - uses: actions/upload-artifact@v7
-        with: { name: package, path: package }
+        with: { name: package, path: target/package }
+
+  addon:
+    needs: package
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly.
+    continue-on-error: ${{ matrix.optional }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: linux-x64-gnu, runner: ubuntu-24.04, optional: false }
+          - { name: linux-arm64-gnu, runner: ubuntu-24.04-arm, optional: false }
+          - { name: linux-x64-musl, runner: ubuntu-24.04, optional: false }
+          - { name: darwin-arm64, runner: macos-15, optional: false }
+          - { name: win32-x64, runner: windows-2025, optional: false }
+          - { name: linux-arm64-musl, runner: ubuntu-24.04-arm, optional: true }
+          - { name: darwin-x64, runner: macos-15-intel, optional: true }
+          - { name: win32-arm64, runner: windows-11-arm, optional: true }
+    env:
+      BUILD_AND_TEST: >-
+        node node/build/main.mjs addon target/addon &&
+        node node/test/check-release.mjs target/package target/addon
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: "20" }
+      - uses: actions/download-artifact@v8
+        with: { name: package, path: target/package }
+      - if: endsWith(matrix.name, 'gnu')
+        run: |
+          sudo apt-get update && sudo apt-get install --yes redis-server
+          python3 -m venv target/zig && target/zig/bin/pip install --requirement node/build/requirements.txt
+          echo "$PWD/target/zig/bin" >>"$GITHUB_PATH"
+      - if: runner.os == 'macOS'
+        run: brew install redis
+      - if: ${{ !endsWith(matrix.name, 'musl') }}
+        shell: bash
+        run: eval "$BUILD_AND_TEST"
+      # Jobs cannot run in an Alpine container on arm64: checkout finds no Node.js there.
+      - if: endsWith(matrix.name, 'musl')
+        run: |
+          docker run --rm --volume "$PWD:/src" --workdir /src rust:1.88-alpine \
+            sh -c "apk add --no-cache musl-dev nodejs npm redis && $BUILD_AND_TEST"
+      - uses: actions/upload-artifact@v7
+        with: { name: "addon-${{ matrix.name }}", path: target/addon }
 
   publish:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [addon, package]
+    needs: [package, addon]
     runs-on: ubuntu-24.04
     environment: npm
     permissions:

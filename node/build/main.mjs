@@ -1,89 +1,130 @@
-// Builds the npm package. It needs only Node.js and Rust.
-import { cpSync, existsSync, rmSync, symlinkSync } from "node:fs";
+// Builds the npm package, for an install from git, `make npm`, a release and the tests. It needs only Node.js and Rust.
+import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { buildAddon, libraryName } from "./addon.mjs";
+import { buildAddon, buildForOldGlibc, libraryName, requireOldGlibc } from "./addon.mjs";
 import { here, platformOf } from "./platforms.mjs";
-import { hasTarget, hostTarget } from "./rust.mjs";
-import { stageAddon, stagePackage, stageWhole } from "./stage.mjs";
-import { BuildError, empty, manifest, node, npm, target } from "./system.mjs";
+import { isPrepared, markPrepared } from "./prepared.mjs";
+import { addTarget, hasTarget, hostTarget, missingTarget } from "./rust.mjs";
+import { stageAddon, stageCode, stagePackage } from "./stage.mjs";
+import { BuildError, empty, manifest, node, npm, root, target } from "./system.mjs";
+import { installTools, linkTestModules } from "./tools.mjs";
 import { CLI_TARGET, buildCli, buildModule, moduleToolchain } from "./wasm.mjs";
 
 const USAGE = `usage: node node/build/main.mjs COMMAND
 
-  archive DIRECTORY    build everything, and pack it as one archive
-  addon DIRECTORY      build the addon, and write its package for a release
-  package DIRECTORY    write the main package for a release, from what is built
+From source:
+  archive DIRECTORY    build everything, and pack it as one archive. BUILD=no reuses the WebAssembly and JavaScript
+  prepare              build everything in the repository's root, where npm expects a git dependency
 
-    --target TRIPLE    the addon's Rust target, if it is not for this machine
-    --addon FILE       use this library as the addon
-    BUILD=no           use the WebAssembly and JavaScript that are built
+For a release:
+  addon DIRECTORY      build the addon, and write its package
+  package DIRECTORY    write the main package from what the steps below have built
 
-Steps of the tests:
+Options of archive and addon:
+  --target TRIPLE      the addon's Rust target, if it is not for this machine
+  --addon FILE         use this library instead of building it
+
+Steps of scripts/steps.py:
   wasm, wasi           build the WebAssembly module, or the CLI for WASI. --probe only looks for a compiler
-  javascript           build node/dist from the module
-  tests                the same with a type check. Then pack it with the addon in RATELIMIT_BUILT, and install it in node/test`;
+  javascript           check the types, and build node/dist from the module
+  tests                the same, then pack it with the addon in RATELIMIT_BUILT, and install it in node/test`;
 
-const OPTIONS = { target: { type: "string" }, addon: { type: "string" }, probe: { type: "boolean" } };
-const { values: options, positionals: [command, directory] } = parseArgs({ options: OPTIONS, allowPositionals: true });
+const CLI = join(target, "wasm/command.wasm");
 
-function addon() {
-  const platform = options.target === undefined ? here : platformOf(options.target);
-  if (platform === undefined) throw new BuildError(`--target is "${options.target}", must be x86_64 or aarch64 on Linux, macOS or Windows`);
-  return { platform, library: options.addon ?? buildAddon(platform, options.target) };
+/** @typedef {{ target?: string, addon?: string, probe?: boolean }} Options */
+
+/** @type {(options: Options) => import("./platforms.mjs").Platform} */
+function platformFor({ target: triple }) {
+  const platform = triple === undefined ? here : platformOf(triple);
+  if (platform !== undefined) return platform;
+  throw new BuildError(`--target is "${triple}", must be a Rust target for x86_64 or aarch64 on Linux, macOS or Windows`);
 }
 
 /** @type {(isChecked: boolean) => Promise<void>} */
 async function buildJavaScript(isChecked) {
-  const modules = join(node, "node_modules");
-  // The tests' modules include esbuild, TypeScript and the types of the frameworks.
-  if (isChecked && !existsSync(modules)) symlinkSync(join(node, "test/node_modules"), modules, "junction");
+  if (isChecked) linkTestModules();
+  // esbuild can be imported only now.
   const { buildDist } = await import("./bundle.mjs");
   await buildDist(isChecked);
 }
 
-/** @type {(directory: string, addon: import("./stage.mjs").Addon) => string} Returns the directory that it packed. */
-function packWhole(directory, addon) {
-  stageWhole(join(directory, "staged"), addon);
-  npm(directory, "pack", "--loglevel=error", "./staged");
-  return join(directory, "staged");
+/** Builds all that is the same on every platform. */
+async function buildPortable() {
+  // What can be missing fails before minutes of compiling.
+  hostTarget();
+  installTools();
+  buildModule();
+  rmSync(CLI, { force: true });
+  // No Linux distribution packages this target, and the addon has the CLI too.
+  if (addTarget(CLI_TARGET)) buildCli("wasm");
+  else console.error(`${manifest.name}: the CLI will run only where the addon loads, because ${missingTarget(CLI_TARGET).message}`);
+  await buildJavaScript(false);
 }
 
+/** @type {(options: Options) => Parameters<typeof stageCode>[1]} Builds the addon, and returns it with the CLI for WASI. */
+function allParts(options) {
+  const platform = platformFor(options);
+  const library = options.addon ?? buildAddon(platform, options.target);
+  return { addon: { platform, library }, cli: existsSync(CLI) ? CLI : undefined };
+}
+
+/** @type {(staged: string, directory: string) => void} Packs a package that is staged in the directory, and removes it. */
+function pack(staged, directory) {
+  npm(directory, "pack", "--loglevel=error", `./${staged}`);
+  rmSync(join(directory, staged), { recursive: true });
+}
+
+/** @type {Record<string, (options: Options, directory: string) => unknown>} */
 const COMMANDS = {
-  async archive(directory) {
-    if (process.env.BUILD !== "no") {
-      hostTarget();
-      buildModule();
-      await buildJavaScript(true);
-    }
-    rmSync(packWhole(directory, addon()), { recursive: true });
+  async archive(options, directory) {
+    platformFor(options);
+    if (process.env.BUILD !== "no") await buildPortable();
+    stagePackage(join(directory, "staged"), allParts(options));
+    pack("staged", directory);
   },
-  addon: (directory) => stageAddon(directory, addon()),
-  package: (directory) => stagePackage(directory),
-  wasm: () => (options.probe ? process.exit(moduleToolchain() ? 0 : 1) : buildModule()),
-  wasi: () => (options.probe ? process.exit(hasTarget(CLI_TARGET) ? 0 : 1) : buildCli(process.env.RELEASE === "yes" ? "wasm" : "dev")),
+  async prepare() {
+    if (isPrepared()) return;
+    await buildPortable();
+    stageCode(root, allParts({}));
+    markPrepared();
+  },
+  addon(options, directory) {
+    const platform = platformFor(options);
+    const isGlibc = platform.libc === "glibc";
+    const library = options.addon ?? (isGlibc ? buildForOldGlibc(platform) : buildAddon(platform, options.target));
+    if (isGlibc) requireOldGlibc(library);
+    stageAddon(directory, { platform, library });
+  },
+  package(_, directory) {
+    if (!existsSync(CLI)) throw new BuildError(`${CLI} is missing. Run \`RELEASE=yes make build-wasi\``);
+    stagePackage(directory, { cli: CLI });
+  },
+  wasm: ({ probe }) => (probe ? process.exit(moduleToolchain() ? 0 : 1) : buildModule()),
+  wasi: ({ probe }) => (probe ? process.exit(hasTarget(CLI_TARGET) ? 0 : 1) : buildCli(process.env.RELEASE === "yes" ? "wasm" : "dev")),
   javascript: () => buildJavaScript(true),
   async tests() {
     await buildJavaScript(true);
     const packed = join(target, "npm-tests");
-    const built = { platform: here, library: join(process.env.RATELIMIT_BUILT ?? join(target, "debug"), libraryName(here.os)) };
+    const addon = { platform: here, library: join(process.env.RATELIMIT_BUILT ?? join(target, "debug"), libraryName(here.os)) };
     empty(packed);
-    stagePackage(join(packed, "package"));
-    stageAddon(join(packed, "addon-here"), built);
+    stagePackage(join(packed, "package"), {});
+    stageAddon(join(packed, "addon-here"), addon);
     npm(packed, "pack", "--loglevel=error", "./package", "./addon-here");
-    const installed = join(node, "test/node_modules", manifest.name);
-    const staged = packWhole(join(packed, "whole"), built);
-    empty(installed);
-    cpSync(staged, installed, { recursive: true });
-    rmSync(staged, { recursive: true });
+    stagePackage(join(packed, "whole/staged"), { addon });
+    pack("staged", join(packed, "whole"));
+    stagePackage(join(node, "test/node_modules", manifest.name), { addon });
   },
 };
 
 try {
-  if (!Object.hasOwn(COMMANDS, command) || COMMANDS[command].length !== (directory === undefined ? 0 : 1)) throw new BuildError(USAGE);
-  await COMMANDS[command](directory && resolve(directory));
+  const known = { target: { type: "string" }, addon: { type: "string" }, probe: { type: "boolean" } };
+  const { values, positionals: [name, ...directories] } = parseArgs({ options: known, allowPositionals: true });
+  const takesDirectory = ["archive", "addon", "package"].includes(name);
+  if (!Object.hasOwn(COMMANDS, name) || directories.length !== Number(takesDirectory)) throw new BuildError(USAGE);
+  await COMMANDS[name]({ ...values, addon: values.addon && resolve(values.addon) }, ...directories.map((each) => resolve(each)));
 } catch (error) {
-  if (!(error instanceof BuildError)) throw error;
+  if (!(error instanceof BuildError || error.code?.startsWith("ERR_PARSE_ARGS"))) throw error;
   console.error(`${manifest.name}: ${error.message}`);
   process.exitCode = 1;
 }

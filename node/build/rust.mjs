@@ -2,12 +2,13 @@
 import { existsSync } from "node:fs";
 import { BuildError, output } from "./system.mjs";
 
-/** @type {() => string} Returns the target that the toolchain builds for by default. */
+/** @type {() => string} Returns the target that the toolchain builds for by default. Throws without Rust. */
 export function hostTarget() {
-  if (output("cargo", "--version") === undefined) {
+  const host = output("cargo", "--version", "--verbose")?.match(/^host: (.*)/m)?.[1];
+  if (host === undefined) {
     throw new BuildError("building from source needs Rust, but `cargo --version` fails. Install Rust from https://rustup.rs and open a new terminal");
   }
-  return output("rustc", "--print", "host-tuple");
+  return host;
 }
 
 /** @type {(triple: string) => boolean} */

@@ -1,45 +1,53 @@
 // Lays out the packages. A release has the main one, and one with the addon for each platform. A build from source has both
 // in one package, which needs no registry.
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PLATFORMS, platformName } from "./platforms.mjs";
-import { empty, manifest, node } from "./system.mjs";
+import { empty, manifest, node, root } from "./system.mjs";
 
 /** @typedef {{ platform: import("./platforms.mjs").Platform, library: string }} Addon */
 
-/** @type {(directory: string) => void} Writes the main package. */
-export function stagePackage(directory) {
+const LICENSES = manifest.files.filter((file) => file.startsWith("LICENSE"));
+
+/**
+ * Copies the code of the main package.
+ * @param {string} directory
+ * @param {{ cli?: string, addon?: Addon }} parts `cli` is the path of command.wasm.
+ */
+export function stageCode(directory, { cli, addon }) {
+  const dist = join(directory, "dist");
+  empty(dist);
+  cpSync(join(node, "dist"), dist, { recursive: true });
+  if (cli !== undefined) cpSync(cli, join(dist, "command.wasm"));
+  // The code resolves the addon by the name of its package. Here it is found without being a dependency, which the root
+  // package.json could not name for one platform alone.
+  if (addon !== undefined) stageAddon(join(dist, "node_modules", platformName(addon.platform)), addon);
+  cpSync(join(node, "wasm"), join(directory, "wasm"), { recursive: true });
+}
+
+/** @type {typeof stageCode} Writes the main package. Without an addon inside, it depends on the published ones. */
+export function stagePackage(directory, parts) {
   empty(directory);
-  for (const file of manifest.files.filter((file) => existsSync(join(node, file)))) {
-    cpSync(join(node, file), join(directory, file), { recursive: true, dereference: true });
-  }
+  stageCode(directory, parts);
+  for (const file of LICENSES) cpSync(join(root, file), join(directory, file));
+  for (const file of ["README.md", "usage-rules.md"]) cpSync(join(node, file), join(directory, file));
+  // Only the repository builds itself, and keeps this package's pages in `node`.
+  const { scripts, ...built } = { ...manifest, files: manifest.files.map((file) => file.replace("node/", "")) };
   const optionalDependencies = Object.fromEntries(PLATFORMS.map((each) => [platformName(each), manifest.version]));
-  write(directory, { ...manifest, optionalDependencies });
+  write(directory, parts.addon === undefined ? { ...built, optionalDependencies } : built);
 }
 
 /** @type {(directory: string, addon: Addon) => void} Writes the package of an addon. */
 export function stageAddon(directory, { platform, library }) {
   empty(directory);
   const { os, cpu, libc } = platform;
-  cpSync(library, join(directory, "ratelimit.node"));
-  cpSync(join(node, "LICENSE-THIRD-PARTY"), join(directory, "LICENSE-THIRD-PARTY"), { dereference: true });
+  cpSync(library, join(directory, "ratelimit.node"), { dereference: true });
+  for (const file of LICENSES) cpSync(join(root, file), join(directory, file));
   const { version, license, engines } = manifest;
   const description = `The native addon of ${manifest.name} for ${os} ${cpu}`;
   const where = { os: [os], cpu: [cpu], ...(libc === undefined ? {} : { libc: [libc] }) };
-  const name = platformName(platform);
-  const files = ["ratelimit.node", "LICENSE-THIRD-PARTY"];
-  write(directory, { name, version, description, license, engines, ...where, main: files[0], files });
-}
-
-/** @type {(directory: string, addon: Addon) => void} Writes the main package with an addon inside. Other platforms use WebAssembly. */
-export function stageWhole(directory, addon) {
-  stagePackage(directory);
-  const name = platformName(addon.platform);
-  const inner = join(directory, "node_modules", name);
-  stageAddon(inner, addon);
-  const { os, cpu, libc, ...anywhere } = JSON.parse(readFileSync(join(inner, "package.json"), "utf8"));
-  write(inner, anywhere);
-  write(directory, { ...manifest, dependencies: { [name]: manifest.version }, bundleDependencies: [name] });
+  const files = ["ratelimit.node", ...LICENSES];
+  write(directory, { name: platformName(platform), version, description, license, engines, ...where, main: files[0], files });
 }
 
 function write(directory, contents) {

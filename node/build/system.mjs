@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 export const node = dirname(dirname(fileURLToPath(import.meta.url)));
 export const root = dirname(node);
 export const target = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
-export const manifest = JSON.parse(readFileSync(join(node, "package.json"), "utf8"));
+export const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 /** A failure that the user can fix. It is printed without a stack trace. */
 export class BuildError extends Error {}

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // The CLI. It runs from the native addon or as WebAssembly, both built from the same program.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { addonPackages, findAddon } from "./find-addon.js";
+import { addonPackages, findAddon, installAdvice } from "./find-addon.js";
 import type { Addon } from "./native.js";
 import { trustRootsOfNode } from "./roots.js";
 
@@ -14,10 +14,11 @@ declare const process: {
 };
 
 const args = ["ratelimit-rs", ...process.argv.slice(2)];
+const load = createRequire(import.meta.url);
 
 function addon(): Addon | undefined {
   try {
-    return findAddon(addonPackages().map((name) => () => createRequire(import.meta.url)(name)));
+    return findAddon(addonPackages().map((name) => () => load(name)));
   } catch {
     return undefined;
   }
@@ -25,6 +26,11 @@ function addon(): Addon | undefined {
 
 /** Runs the CLI as WebAssembly, with access to this machine's files and streams. */
 async function inWasm(): Promise<number> {
+  const file = new URL("./command.wasm", import.meta.url);
+  if (!existsSync(file)) {
+    console.error(`error: no native addon was found, and this build has no CLI for WebAssembly. ${installAdvice(load)}`);
+    return 1;
+  }
   // Keep Node.js's warning that WASI is experimental out of the CLI's output.
   const { emitWarning } = process as unknown as { emitWarning: () => void };
   Object.assign(process, { emitWarning: () => {} });
@@ -35,7 +41,7 @@ async function inWasm(): Promise<number> {
   const preopens = { "/": "/" };
   const env = { ...process.env, PWD: process.cwd().replace(/^[A-Za-z]:/, "").replaceAll("\\", "/") };
   const wasi = new WASI({ version: "preview1", args, env, preopens, returnOnExit: true });
-  const module = await WebAssembly.compile(readFileSync(new URL("./command.wasm", import.meta.url)));
+  const module = await WebAssembly.compile(readFileSync(file));
   const instance = await WebAssembly.instantiate(module, wasi.getImportObject() as WebAssembly.Imports);
   return wasi.start(instance);
 }

@@ -3,6 +3,7 @@
 import { cpSync, existsSync, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
+import { installAdvice } from "./find-addon.js";
 
 const USAGE = `usage: ratelimit-rs-copy DIRECTORY
 
@@ -35,10 +36,12 @@ function main([output, ...others]: string[]): void {
   if (output === "--help" || output === "-h") return console.log(USAGE);
   if (output === undefined || others.length > 0) exit(`give one directory\n${USAGE}`);
   if (!statSync(output, { throwIfNoEntry: false })?.isDirectory()) exit(`DIRECTORY is "${output}", must be a directory. Build first`);
-  const { name, dependencies, optionalDependencies } = require("ratelimit-rs/package.json");
+  const { name, optionalDependencies = {} } = require("ratelimit-rs/package.json");
   // All that are installed, because the build may run on another platform than this one.
-  const addons = Object.keys({ ...dependencies, ...optionalDependencies }).filter(directoryOf);
-  if (addons.length === 0) exit("no native addon is installed. Install ratelimit-rs with its optional dependencies");
+  const addons = Object.keys(optionalDependencies).filter(directoryOf);
+  // A package that was built from source contains its addon.
+  const containsAddon = existsSync(new URL("./node_modules", import.meta.url));
+  if (addons.length === 0 && !containsAddon) exit(`no native addon is installed. ${installAdvice(require)}`);
   for (const each of [name, ...addons]) copy(each, output);
   console.log(`Copied ${[name, ...addons].join(", ")} to ${join(output, "node_modules")}`);
 }

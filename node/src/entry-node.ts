@@ -1,7 +1,7 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
 import module from "../dist/ratelimit.wasm";
 import { platform } from "./engine.js";
-import { addonPackages, findAddon, loadersFromBundle } from "./find-addon.js";
+import { addonPackages, findAddon, installAdvice, loadersFromBundle } from "./find-addon.js";
 import { useAddon } from "./native.js";
 import { warn } from "./warning.js";
 import { useWasm } from "./wasm.js";
@@ -28,7 +28,7 @@ try {
   const effect = "uses WebAssembly, which gives the same results but is slower";
   warn({ code: "native_unavailable", message: `ratelimit-rs found no native addon and ${effect}: ${why}` });
   platform.advice =
-    `which was not found (${why}). Install ratelimit-rs with its optional dependencies, and keep it out of bundles: ` +
+    `which was not found (${why}). ${installAdvice((name) => require(name))}, and keep it out of bundles: ` +
     '--external:ratelimit-rs in esbuild, externals in webpack, serverExternalPackages: ["ratelimit-rs"] in Next. ' +
     "Or bundle it, with esbuild by --loader:.node=copy --conditions=ratelimit-addon, or copy ratelimit.node beside the bundle" +
     ", or run ratelimit-rs-copy on the build's directory, as for SvelteKit";

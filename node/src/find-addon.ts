@@ -18,6 +18,17 @@ export function addonPackages(): string[] {
   return process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
 }
 
+/** Returns how to get the addon. Only the published package has it as an optional dependency: one from source contains it. */
+export function installAdvice(load: (name: string) => unknown): string {
+  try {
+    const { optionalDependencies } = load("ratelimit-rs/package.json") as { optionalDependencies?: object };
+    if (optionalDependencies !== undefined) return "Install ratelimit-rs with its optional dependencies";
+  } catch {
+    // A bundle has no package.json.
+  }
+  return `Build or install ratelimit-rs on this platform (${process.platform} ${process.arch})`;
+}
+
 /**
  * Returns loaders that find the addon from a bundle, as a copy beside it or in the installed package. Bundlers cannot
  * trace them.

@@ -1,7 +1,7 @@
 // What `make build-npm` packs for the tests.
 import { join } from "node:path";
 import { here, platformName } from "../build/platforms.mjs";
-import { manifest, target } from "../build/system.mjs";
+import { manifest, node, run, target } from "../build/system.mjs";
 
 export const packed = join(target, "npm-tests");
 
@@ -11,3 +11,11 @@ export const archives = {
   package: join(packed, `${manifest.name}-${manifest.version}.tgz`),
   addon: join(packed, `${platformName(here)}-${manifest.version}.tgz`),
 };
+
+/** Packs what is built as `make npm` does, with an addon that does not load here. Returns the archive. */
+export function archiveForOtherPlatform() {
+  const directory = join(packed, "other-platform");
+  const addon = ["--target", "aarch64-pc-windows-msvc", "--addon", import.meta.filename];
+  run(process.execPath, [join(node, "build/main.mjs"), "archive", directory, ...addon], { env: { BUILD: "no" } });
+  return join(directory, `${manifest.name}-${manifest.version}.tgz`);
+}

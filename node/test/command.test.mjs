@@ -5,8 +5,8 @@ import { copyFileSync, linkSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { archiveForOtherPlatform } from "./archives.mjs";
 import { archives, project } from "./project.mjs";
-import { target } from "../build/system.mjs";
 
 const run = promisify(execFile);
 const data = join(import.meta.dirname, "../../tests/data");
@@ -19,8 +19,7 @@ const DIGESTS = readFileSync(join(data, "sample.digest"), "utf8")
 
 // `make test-wasi` builds command.wasm and asks for "wasm".
 const name = process.env.COMMAND_BUILD ?? "native";
-const { folder } = await project({}, [name === "wasm" ? archives.package : archives.whole]);
-if (name === "wasm") copyFileSync(join(target, "wasm/command.wasm"), join(folder, "node_modules/ratelimit-rs/dist/command.wasm"));
+const { folder } = await project({}, [name === "wasm" ? archiveForOtherPlatform() : archives.whole]);
 
 const command = join(folder, "node_modules/.bin/ratelimit-rs");
 const ask = (...args) => run(command, args, { cwd: data }).catch((failed) => failed);

@@ -73,6 +73,18 @@ test("without the addon it gives the same results and reports that once, to the 
   assert.equal((await node("unused.mjs")).stderr, "", "nothing is said before a limiter is made");
 });
 
+test("without the addon, only the package that has optional dependencies advises them", async () => {
+  const files = { "main.cjs": 'require("ratelimit-rs").shared("1/s", { name: "a", store: "redis://127.0.0.1:1" })' };
+  const [published, whole] = [await project(files, [archives.package]), await project(files)];
+  rmSync(join(whole.folder, "node_modules/ratelimit-rs/dist/node_modules"), { recursive: true });
+  for (const [{ node }, stderr] of [[published, /with its optional dependencies/], [whole, /Build or install ratelimit-rs on this/]]) {
+    await assert.rejects(node("main.cjs"), { stderr });
+    await assert.rejects(node("node_modules/.bin/ratelimit-rs-copy", "node_modules"), { stderr });
+    // The tests' archives have no command.wasm.
+    await assert.rejects(node("node_modules/.bin/ratelimit-rs", "--help"), { stderr });
+  }
+});
+
 const TYPED = `
   import Default, { Limiter, ManualClock, fixedWindow, tokenBucket, slidingWindow, onWarning } from "ratelimit-rs";
   import type { Decision, Handle, Key, Kind, Options, Policy, Stats, Warning } from "ratelimit-rs";
