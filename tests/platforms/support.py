@@ -1,0 +1,78 @@
+"""What the tests of all systems share: directories, commands, runtimes from conda-forge, and a Redis server."""
+
+import os
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+OUT = TARGET / "platforms"
+# Not the usual directory, whose Python module the free-threaded build would replace.
+CARGO_OUT = OUT / "cargo"
+IS_RELEASE = os.environ.get("RELEASE") == "yes"
+PROFILE = ["--release"] if IS_RELEASE else []
+
+
+def run(*command: str | Path, cwd: Path = ROOT, env: Mapping[str, str | Path] = {}) -> None:
+    """Runs a command with additional environment variables, and exits if it fails."""
+    line = shlex.join(map(str, command))
+    print(f"$ {line}", flush=True)
+    # scripts/steps.py sets these so that one cargo command builds every package. Here each is built as users build it.
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("PYO3_", "RATELIMIT_"))}
+    if status := subprocess.run(command, cwd=cwd, env={**inherited, **env}).returncode:
+        sys.exit(f"status {status}: {line}")
+
+
+def empty(directory: Path) -> Path:
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
+    return directory
+
+
+def conda(platform: str, package: str) -> Path:
+    """Installs a package for any system, unless it is there. Returns its prefix."""
+    prefix = OUT / "runtimes" / f"{platform}-{package.replace('=', '-')}"
+    if not (prefix / "ready").exists():
+        shutil.rmtree(prefix, ignore_errors=True)
+        channel = ["--override-channels", "--channel", "conda-forge"]
+        run("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--platform", platform, *channel, package)
+        (prefix / "ready").touch()
+    return prefix
+
+
+@contextmanager
+def redis() -> Iterator[str]:
+    """Runs Redis on a free port, and yields its URL. Exits if the block has stored nothing in it."""
+    with socket.socket() as free:
+        free.bind(("127.0.0.1", 0))
+        port = free.getsockname()[1]
+    with tempfile.TemporaryDirectory() as directory:
+        command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", directory]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
+            try:
+                while count_keys(port) is None:
+                    if server.poll() is not None:
+                        sys.exit(f"redis-server has exited with status {server.returncode}")
+                    time.sleep(0.01)
+                yield f"redis://127.0.0.1:{port}"
+                if not count_keys(port):
+                    sys.exit("the program has stored no key in Redis")
+            finally:
+                server.kill()
+
+
+def count_keys(port: int) -> int | None:
+    """Returns None if no server listens."""
+    with suppress(ConnectionError), socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(b"DBSIZE\r\n")
+        return int(connection.recv(64)[1:])
+    return None
