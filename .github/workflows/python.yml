@@ -16,47 +16,57 @@ permissions:
 env:
   CARGO_PROFILE_RELEASE_LTO: fat
 
+# Each job uploads its package as its last step, so a package that has failed its test is never published.
 jobs:
   linux:
     runs-on: ${{ matrix.arch == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    # If an emulated target fails, the release goes on without its wheel.
+    continue-on-error: ${{ matrix.emulated != '' }}
     strategy:
+      fail-fast: false
       matrix:
         arch: [x86_64, aarch64, armv7, ppc64le, s390x]
         libc: [manylinux2014, musllinux_1_2]
+        python: [cp313-cp313, cp314-cp314t]
         exclude:
           - { arch: ppc64le, libc: musllinux_1_2 }
           - { arch: s390x, libc: musllinux_1_2 }
+        include:
+          - { arch: armv7, libc: manylinux2014, emulated: linux/arm/v7, image: manylinux_2_31_armv7l }
+          - { arch: armv7, libc: musllinux_1_2, emulated: linux/arm/v7, image: musllinux_1_2_armv7l }
+          - { arch: ppc64le, emulated: linux/ppc64le }
+          - { arch: s390x, emulated: linux/s390x }
+    services:
+      redis: { image: "redis:7", ports: ["6379:6379"] }
     steps:
       - uses: actions/checkout@v7
-      - uses: actions/setup-python@v7
-        with: { python-version: "3.13" }
-      - name: One wheel for every CPython
-        uses: PyO3/maturin-action@v1
+      - uses: PyO3/maturin-action@v1
+        timeout-minutes: 45
         with:
           working-directory: python
           target: ${{ matrix.arch }}
           manylinux: ${{ matrix.libc }}
           docker-options: --env CARGO_PROFILE_RELEASE_LTO
-          args: --release --locked --out dist
-      - name: A wheel for free-threaded CPython
-        uses: PyO3/maturin-action@v1
-        with:
-          working-directory: python
-          target: ${{ matrix.arch }}
-          manylinux: ${{ matrix.libc }}
-          docker-options: --env CARGO_PROFILE_RELEASE_LTO
-          args: --release --locked --features pyo3/macros --interpreter python3.14t --out dist
-      - if: matrix.libc == 'manylinux2014' && (matrix.arch == 'x86_64' || matrix.arch == 'aarch64')
-        name: Run what was built
+          args: --release --locked --out dist ${{ endsWith(matrix.python, 't') && '--features pyo3/macros --interpreter python3.14t' || '' }}
+      - if: matrix.emulated
+        uses: docker/setup-qemu-action@v3
+      - name: Test the wheel
+        timeout-minutes: 20
+        env:
+          DOCKER_DEFAULT_PLATFORM: ${{ matrix.emulated }}
+          IMAGE: quay.io/pypa/${{ matrix.image || format('{0}_{1}', matrix.libc, matrix.arch) }}
+          PYTHON: /opt/python/${{ matrix.python }}/bin/python
         run: |
-          pip install --no-index --no-deps python/dist/*abi3*.whl
-          cd python/tests && python smoke.py "$(python -c 'import site; print(site.getsitepackages()[0])')"
+          docker run --rm --network host --volume "$PWD:/src" --workdir /src "$IMAGE" \
+            "$PYTHON" tests/platforms/try_package.py python/dist redis://127.0.0.1:6379
       - uses: actions/upload-artifact@v7
-        with: { name: "wheels-${{ matrix.libc }}-${{ matrix.arch }}", path: python/dist }
+        with: { name: "wheel-${{ matrix.libc }}-${{ matrix.arch }}-${{ matrix.python }}", path: python/dist }
 
   desktop:
     runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
     strategy:
+      fail-fast: false
       matrix:
         runner: [macos-15, macos-15-intel, windows-2025, windows-11-arm]
         python: ["3.13", "3.14t"]
@@ -68,17 +78,19 @@ jobs:
         with:
           working-directory: python
           args: --release --locked --interpreter python --out dist ${{ matrix.python == '3.14t' && '--features pyo3/macros' || '' }}
-      - name: Run what was built
-        shell: bash
-        run: |
-          pip install --no-index --no-deps python/dist/*.whl
-          cd python/tests && python smoke.py "$(python -c 'import sysconfig; print(sysconfig.get_path("purelib"))')"
+      # Redis has no build for Windows. There the test uses only the cluster store.
+      - if: runner.os == 'macOS'
+        run: brew install redis && redis-server --bind 127.0.0.1 --save "" --daemonize yes
+      - name: Test the wheel
+        run: python tests/platforms/try_package.py python/dist ${{ runner.os == 'macOS' && 'redis://127.0.0.1:6379' || '' }}
       - uses: actions/upload-artifact@v7
-        with: { name: "wheels-${{ matrix.runner }}-${{ matrix.python }}", path: python/dist }
+        with: { name: "wheel-${{ matrix.runner }}-${{ matrix.python }}", path: python/dist }
 
   threads:
-    # Threads run in parallel here, so all tests run on free-threaded CPython too.
+    # All tests on free-threaded CPython. The release does not wait for it, because gevent and others may not support it.
     runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    continue-on-error: true
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
@@ -98,12 +110,16 @@ jobs:
       - uses: actions/checkout@v7
       - uses: PyO3/maturin-action@v1
         with: { working-directory: python, command: sdist, args: --out dist }
+      - uses: actions/setup-python@v7
+        with: { python-version: "3.10" }
+      - name: Build and test the source package
+        run: python tests/platforms/try_package.py python/dist
       - uses: actions/upload-artifact@v7
         with: { name: sdist, path: python/dist }
 
   publish:
     if: startsWith(github.ref, 'refs/tags/v')
-    needs: [linux, desktop, threads, sdist]
+    needs: [linux, desktop, sdist]
     runs-on: ubuntu-24.04
     environment: pypi
     permissions:

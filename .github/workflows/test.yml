@@ -33,6 +33,29 @@ jobs:
         uses: actions/upload-artifact@v7
         with: { name: "logs-${{ matrix.runner }}", path: target/logs }
 
+  # The steps of `make test` need Unix. This builds the packages from source as users do, and runs the portable tests.
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 60
+    defaults:
+      run: { shell: bash }
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: "20" }
+      - uses: actions/setup-python@v7
+        with: { python-version: "3.13" }
+      - run: cargo test --locked --package ratelimit-core
+      - name: Python
+        run: |
+          python -m pip wheel --no-deps --wheel-dir target/wheel ./python
+          python tests/platforms/try_package.py target/wheel
+      - name: Node.js
+        run: |
+          node node/build/main.mjs archive target/npm
+          npm install --prefix target/project ./target/npm/*.tgz
+          node tests/platforms/smoke.mjs target/project
+
   # The tests of other languages use Debian's packages. The version of Rust is fixed, because each one adds lints.
   rest:
     runs-on: ubuntu-24.04
