@@ -53,8 +53,10 @@ jobs:
       - name: Node.js
         run: |
           node node/build/main.mjs archive target/npm
-          npm install --prefix target/project ./target/npm/*.tgz
-          node tests/platforms/smoke.mjs target/project
+          cd target/npm
+          echo '{}' >package.json
+          npm install ./*.tgz
+          node ../../tests/platforms/smoke.mjs .
 
   # The tests of other languages use Debian's packages. The version of Rust is fixed, because each one adds lints.
   rest:

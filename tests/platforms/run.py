@@ -52,6 +52,8 @@ def windows_node() -> None:
     addon = CARGO_OUT / WINDOWS / ("release" if IS_RELEASE else "debug") / "ratelimit_node.dll"
     run("node", "node/build/main.mjs", "archive", out, "--target", WINDOWS, "--addon", addon, env={"BUILD": "no"})
     [archive] = out.glob("*.tgz")
+    # Without it, Node.js would resolve the package's name to the checkout.
+    (out / "package.json").write_text("{}")
     run("npm", "install", "--prefix", out, "--offline", "--no-audit", "--os", "win32", archive)
     with wine() as windows, redis() as url:
         windows.run(node, windows_path(HERE / "smoke.mjs"), windows_path(out), url, wants_pipes=False)
