@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+import tempfile
 import time
 from collections import deque
 from collections.abc import Callable
@@ -83,6 +84,35 @@ def speed() -> None:
     compare("`check`, a million keys", "a plain dict", side(large.check, 1_000_000), side(plain_dict(), 1_000_000))
 
 
+def in_stores() -> None:
+    """Compares the calls that the guides teach with a plain `Limiter`. Each is written as in a program."""
+    limit, plan = f"{MANY}/hour", f"{MANY - 1}/hour"
+    keys = [key_of(number) for number in range(1_000)] * 50
+
+    def timed(loop: Callable[[Any], object], limiter: object) -> Side:
+        def run() -> float:
+            start = time.thread_time()
+            loop(limiter)
+            return (time.thread_time() - start) / len(keys)
+
+        return run
+
+    def check(limiter: ratelimit.Limiter | ratelimit.SharedLimiter) -> None:
+        for key in keys:
+            limiter.check(key)
+
+    def check_by_plan(limiter: ratelimit.SharedLimiter) -> None:
+        for key in keys:
+            limiter.with_limits(plan).check(key)
+
+    plain, in_memory = timed(check, ours()), ratelimit.shared(limit, name="api", store="memory://")
+    compare("`check` on `memory://`, 1,000 keys", "our `Limiter`", timed(check, in_memory), plain)
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        in_file = ratelimit.shared(limit, name="api", store=f"file://{folder}")
+        compare("`check` on `file://`, 1,000 keys", "our `Limiter`", timed(check, in_file), plain)
+    compare("`with_limits` and `check` on `memory://`", "our `Limiter`", timed(check_by_plan, in_memory), plain)
+
+
 def resident() -> int:
     for line in Path("/proc/self/status").read_text(encoding="ascii").splitlines():
         if line.startswith("VmRSS:"):
@@ -114,4 +144,5 @@ if __name__ == "__main__":
         print(json.dumps(grown(sys.argv[1])))
     else:
         speed()
+        in_stores()
         memory()

@@ -1,5 +1,6 @@
 //! Measures the crates. It is one program, so that it is optimized and linked once. `benches/measure.py` runs it.
 
+mod handles;
 mod http;
 mod keys;
 mod memory;
@@ -21,7 +22,7 @@ fn main() -> Outcome {
         ["sweeps"] => sweeps::run(),
         ["memory"] => memory::run(),
         ["http"] => Ok(http::run()?),
-        ["stores", redis, folder] => stores::run(redis, folder),
+        ["stores", redis, folder] => handles::run(folder).and_then(|()| stores::run(redis, folder)),
         // The processes that those start.
         ["fill", side, length] => memory::fill(side, length.parse()?),
         ["serve", kind] => Ok(http::serve(kind)?),
