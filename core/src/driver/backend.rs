@@ -142,6 +142,12 @@ pub trait Backend: Shared {
         None
     }
 
+    /// Returns the store itself, if it is a limiter in this process.
+    #[cfg(feature = "std")]
+    fn as_limiter(&self) -> Option<&Limiter> {
+        None
+    }
+
     /// Returns the queue of the store, if it wakes waiters itself.
     fn own_queue(&self) -> Option<Arc<Queue>> {
         None
@@ -235,6 +241,11 @@ impl Backend for Limiter {
 
     fn time_ms(&self) -> Option<u64> {
         Some(self.clock().now_ms())
+    }
+
+    #[cfg(feature = "std")]
+    fn as_limiter(&self) -> Option<&Limiter> {
+        Some(self)
     }
 
     fn own_queue(&self) -> Option<Arc<Queue>> {

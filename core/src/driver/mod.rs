@@ -18,6 +18,8 @@ mod direct;
 mod error;
 mod fallback;
 mod health;
+#[cfg(feature = "std")]
+mod in_memory;
 mod late_grants;
 mod limit;
 mod many;
@@ -44,6 +46,8 @@ pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, Tr
 pub use call::{Call, Step};
 pub use error::CallError;
 pub use health::Health;
+#[cfg(feature = "std")]
+pub use in_memory::InMemory;
 pub use limit::Limit;
 pub use member::Member;
 pub use names::{hex, identity, plain_letters};

@@ -112,6 +112,12 @@ impl Supervisor {
         operation: Operation<KeyRef<'_>>,
         at_ms: Option<u64>,
     ) -> Call<Result<Reply, CallError>> {
+        #[cfg(feature = "std")]
+        if let (Operation::Decide { key, cost, take: true }, None) = (operation, at_ms)
+            && let Some(limiter) = self.in_memory()
+        {
+            return Call::done(limiter.check_cost(key, cost.into()).map(Reply::Decision).map_err(CallError::from));
+        }
         match self.validate(&operation, at_ms) {
             Ok(()) => self.call(operation, at_ms, Mode::Immediate, Ok),
             Err(error) => Call::done(Err(error)),

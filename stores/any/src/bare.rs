@@ -119,6 +119,16 @@ impl Stored {
     }
 }
 
+/// The binding caches views itself.
+#[derive(Clone, Default)]
+pub(crate) struct Views {}
+
+impl Views {
+    pub(crate) fn empty() -> Views {
+        Views {}
+    }
+}
+
 /// There is only one process, so a constant is enough.
 pub(crate) fn process_id() -> u32 {
     0

@@ -1,6 +1,6 @@
 //! The handle, and the hidden API that bindings call. The API for Rust programs is in `methods`.
 
-use crate::system::{Stored, process_id};
+use crate::system::{Stored, Views, process_id};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,7 +18,7 @@ use ratelimit_core::{AsKey, Decision, KeyRef, Limiter, Policy, Stats, Usage};
 /// has failed, [`on_store_error`](crate::Options::on_store_error) applies, and the default is to fail open. Both cases
 /// are logged and counted in [`stats`](Handle::stats).
 #[derive(Clone)]
-pub struct Handle(pub(crate) Kind);
+pub struct Handle(pub(crate) Kind, pub(crate) Views);
 
 #[derive(Clone)]
 pub(crate) enum Kind {
@@ -117,6 +117,7 @@ impl Handle {
         }
     }
 
+    #[inline]
     #[must_use]
     pub fn capabilities(&self) -> Capabilities {
         match &self.0 {
@@ -140,10 +141,11 @@ impl Handle {
     /// # Errors
     /// If a number is out of range, or the policies differ from the handle's in anything but the limits of windows.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Handle, CallError> {
-        Ok(match &self.0 {
-            Kind::Memory(limiter) => Arc::new(limiter.with_policies(policies)?).into(),
-            Kind::Stored(stored) => stored.view(policies)?.into(),
-        })
+        let view = match &self.0 {
+            Kind::Memory(limiter) => Kind::Memory(Arc::new(limiter.with_policies(policies)?)),
+            Kind::Stored(stored) => Kind::Stored(Arc::new(stored.view(policies)?)),
+        };
+        Ok(Handle(view, Views::default()))
     }
 
     /// Returns statistics on this handle's decisions since it was opened.
@@ -187,13 +189,13 @@ impl From<Arc<Limiter>> for Handle {
     fn from(limiter: Arc<Limiter>) -> Handle {
         // Callers that wait on the limiter directly must not look like those of a parent process later.
         limiter.queue().adopt_process(process_id());
-        Handle(Kind::Memory(limiter))
+        Handle(Kind::Memory(limiter), Views::empty())
     }
 }
 
 impl From<Stored> for Handle {
     fn from(stored: Stored) -> Handle {
-        Handle(Kind::Stored(Arc::new(stored)))
+        Handle(Kind::Stored(Arc::new(stored)), Views::empty())
     }
 }
 

@@ -47,6 +47,8 @@ mod quotas;
 #[cfg(not(target_os = "unknown"))]
 mod registry;
 mod source;
+#[cfg(not(target_os = "unknown"))]
+mod views;
 
 #[cfg(target_os = "unknown")]
 use bare as system;

@@ -4,8 +4,9 @@ use crate::handle::Handle;
 use crate::options::Options;
 use crate::pending::Pending;
 use crate::quotas::Part;
-use ratelimit_core::driver::{Operation, Reply};
-use ratelimit_core::{AsKey, Decision, Decisions, Policy, Usage};
+use crate::views::Views;
+use ratelimit_core::driver::{Call, Operation, Reply};
+use ratelimit_core::{AsKey, Decision, Decisions, KeyRef, Policy, Usage};
 use ratelimit_shared::{CallError, OpenError};
 use std::time::Duration;
 
@@ -26,9 +27,17 @@ impl Handle {
     }
 
     /// Takes one permit for `key` if the limit allows it. Does not wait for permits.
+    #[inline]
     pub fn check(&self, key: impl AsKey) -> Pending<Decision> {
-        let call = self.start(Operation::Decide { key: key.as_key(), cost: 1, take: true }, None);
-        call.map(|reply| reply.expect("every store can take one permit").decision()).into()
+        match self.in_memory() {
+            Some(limiter) => Call::done(limiter.check(key.as_key())).into(),
+            None => self.check_in_store(key.as_key()).into(),
+        }
+    }
+
+    fn check_in_store(&self, key: KeyRef<'_>) -> Call<Decision> {
+        let call = self.start(Operation::Decide { key, cost: 1, take: true }, None);
+        call.map(|reply| reply.expect("every store can take one permit").decision())
     }
 
     /// Takes `cost` permits for `key` if the limit allows all of them. Does not wait for permits.
@@ -113,7 +122,7 @@ impl Handle {
 impl Handle {
     /// Returns a view: a handle that shares this one's counters, but enforces the limits in the policy string `text`.
     ///
-    /// Use it for per-customer plans. It is cheap enough to create for each request.
+    /// Use it for per-customer plans. Call it for each request: the handle caches up to 128 views by their string.
     ///
     /// ```
     /// let api = ratelimit_any::Handle::open("sliding 50/day", "plans", "memory://")?;
@@ -126,7 +135,10 @@ impl Handle {
     /// If the policy string is invalid, or differs from the handle's in anything but the limits of windows. A token
     /// bucket must be identical.
     pub fn with_limits(&self, text: &str) -> Result<Handle, CallError> {
-        self.with_policies(&Policy::parse_stack(text)?)
+        if let Some(view) = self.1.get(text) {
+            return Ok(Handle(view.clone(), Views::default()));
+        }
+        self.with_policies(&Policy::parse_stack(text)?).inspect(|view| self.1.insert(text, &view.0))
     }
 
     /// Records a cost that is known only afterwards, even if it exceeds the limit.

@@ -24,12 +24,14 @@ pub struct Pending<T> {
 
 impl<T: 'static> Pending<T> {
     /// Blocks the current thread until the result is available.
+    #[inline]
     pub fn wait(self) -> T {
         self.call.wait()
     }
 }
 
 impl<T> From<Call<T>> for Pending<T> {
+    #[inline]
     fn from(call: Call<T>) -> Pending<T> {
         Pending { call, timer: None }
     }

@@ -3,13 +3,14 @@
 use crate::address::StoreUrl;
 use crate::handle::{Handle, Kind};
 use crate::source::{OpenRequest, Source};
-use ratelimit_core::driver::{Broken, CallError, Supervisor};
+use ratelimit_core::driver::{Broken, CallError, InMemory, Supervisor};
 use ratelimit_core::{Clock, Policy};
 use ratelimit_shared::{PerProcess, Shared};
 use std::mem;
 use std::sync::Arc;
 
 pub(crate) use crate::registry::open as open_url;
+pub(crate) use crate::views::Views;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 pub(crate) use ratelimit_shared::{default_settings, process_id, validate};
 
@@ -98,6 +99,17 @@ impl Drop for Stored {
 
 #[doc(hidden)]
 impl Handle {
+    /// Returns the limiter if a check can call it directly: there is no store, or it is `memory://`.
+    #[inline(always)]
+    #[must_use]
+    pub fn in_memory(&self) -> Option<InMemory<'_>> {
+        match &self.0 {
+            Kind::Memory(limiter) => Some(InMemory::from(&**limiter)),
+            // The child of a fork has other counters, which `Stored::with` finds.
+            Kind::Stored(stored) => stored.supervisor.in_memory().filter(|_| stored.process == process_id()),
+        }
+    }
+
     /// Returns whether other processes can share the counters.
     #[must_use]
     pub fn is_shared(&self) -> bool {

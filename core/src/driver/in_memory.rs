@@ -1,0 +1,58 @@
+//! A check in this process's memory. It cannot fail or wait, so it is the limiter's own check and nothing else.
+
+use super::supervisor::Supervisor;
+use crate::decision::Decision;
+use crate::error::Error;
+use crate::key::KeyRef;
+use crate::limiter::Limiter;
+
+/// A limiter that a handle can call directly.
+#[derive(Clone, Copy, Debug)]
+pub struct InMemory<'a> {
+    limiter: &'a Limiter,
+    /// For `memory://`: the handles share the limiter, but each has its own stats.
+    supervisor: Option<&'a Supervisor>,
+}
+
+impl InMemory<'_> {
+    /// Takes one permit if it is available.
+    #[inline(always)]
+    pub fn check(self, key: KeyRef<'_>) -> Decision {
+        let decision = self.limiter.check(key);
+        self.count(&decision);
+        decision
+    }
+
+    /// Takes `cost` permits if they are available.
+    ///
+    /// # Errors
+    /// If the cost is out of range.
+    #[inline(always)]
+    pub fn check_cost(self, key: KeyRef<'_>, cost: u64) -> Result<Decision, Error> {
+        self.limiter.check_cost(key, cost).inspect(|decision| self.count(decision))
+    }
+
+    #[inline(always)]
+    fn count(self, decision: &Decision) {
+        if let Some(supervisor) = self.supervisor {
+            supervisor.count(decision, None);
+        }
+    }
+}
+
+impl<'a> From<&'a Limiter> for InMemory<'a> {
+    #[inline(always)]
+    fn from(limiter: &'a Limiter) -> InMemory<'a> {
+        InMemory { limiter, supervisor: None }
+    }
+}
+
+impl Supervisor {
+    /// Returns the limiter of `memory://`, unless this handle has a clock or a lockout that the limiter does not know.
+    #[inline(always)]
+    pub fn in_memory(&self) -> Option<InMemory<'_>> {
+        let is_plain = self.settings.clock.is_none() && self.settings.lockout_ms.is_none();
+        let limiter = self.backend.as_limiter().filter(|_| is_plain)?;
+        Some(InMemory { limiter, supervisor: Some(self) })
+    }
+}
