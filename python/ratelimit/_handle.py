@@ -1,8 +1,18 @@
 """The methods common to the limiters of all stores."""
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn, ParamSpec, SupportsIndex, TypeAlias, TypeVar
-from uuid import UUID
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ForwardRef,
+    NamedTuple,
+    NoReturn,
+    ParamSpec,
+    SupportsIndex,
+    TypeAlias,
+    TypeVar,
+    Union,
+)
 
 from ._decorate import Timeout, decorate
 from ._guard import Guard
@@ -11,13 +21,18 @@ from ._sleep import finish, finish_in_loop, is_ready
 from ._usage import Usage
 
 if TYPE_CHECKING:
+    from uuid import UUID
+
     from ._store import StoreFunction
     from ._through import RedisThrough
+else:
+    # Importing `uuid` takes milliseconds. This form resolves in any module that evaluates an annotation with `Key`.
+    UUID = ForwardRef("__import__('uuid').UUID")
 
 P = ParamSpec("P")
 R = TypeVar("R")
 
-Part: TypeAlias = str | int | bytes | bytearray | memoryview | UUID
+Part: TypeAlias = Union[str, int, bytes, bytearray, memoryview, UUID]  # noqa: UP007  `|` needs a type in Python 3.10.
 Key: TypeAlias = Part | tuple[Part, ...]
 """Who or what is limited: a str (as its UTF-8 bytes), an int or UUID (as its `str`), bytes, or a tuple of these."""
 
@@ -64,20 +79,8 @@ class Handle(_Handle):
         # A view is rebuilt from its original, whose policies are part of the storage key.
         return (self._original.with_limits, (self.policies,)) if self._original else super().__reduce_ex__(protocol)
 
-    def check(self, key: Key, cost: int = 1) -> Decision:
-        """Takes `cost` permits if they are available. It waits for the store's reply, but not for permits.
-
-        Args:
-            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
-            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
-
-        Returns:
-            The decision, which is truthy if the call is allowed. A denial is not an exception.
-
-        Raises:
-            ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
-            TypeError: An argument has the wrong type, or the store is async and needs `acheck`.
-        """
+    def _check_remotely(self, key: Key, cost: int = 1) -> Decision:
+        """Does the work of the native `check` and `allow` if the store's reply must be waited for."""
         if self._function is not None:
             self._function.require_sync("check", "acheck(key)")
         return finish(self._check(key, cost), self)

@@ -93,7 +93,8 @@ class Limiter(_ratelimit.Limiter, Handle):
     def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "Limiter":
         """Returns a view: a limiter that applies different limits to the same counters.
 
-        The view shares this limiter's keys, `stats`, waiters and options. It is cheap enough to create per request.
+        The view shares this limiter's keys, `stats`, waiters and options. Call it per request: views are cached by
+        their policy string, so it can return the same object again.
 
         Args:
             policies: The view's policy string, `Policy` or list of policies. Algorithms, windows and their order must
@@ -107,6 +108,10 @@ class Limiter(_ratelimit.Limiter, Handle):
             >>> api.check("ada", 10).remaining, api.with_limits("sliding 100/day").check("ada").remaining
             (0, 89)
         """
+        view: Limiter = self._cached_view(policies)
+        return view
+
+    def _create_view(self, policies: str | Policy | Iterable[Policy]) -> "Limiter":
         # Skips `__init__`, which a view does not need, for speed.
         view = View.__new__(View, self._view(policies))
         view._original = self._original or self

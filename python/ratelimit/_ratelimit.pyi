@@ -323,6 +323,27 @@ class _Handle:
     @staticmethod
     def _deferred(open: Callable[..., _Handle], /, *args: Any, **options: Any) -> _Handle:  # noqa: A002
         """Returns a limiter that `__init__` opens, or else `open(*args, **options)` on first use."""
+    def check(self, key: Key, cost: int = 1) -> Decision:
+        """Takes `cost` permits if they are available. It waits for the store's reply, but not for permits.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+
+        Returns:
+            The decision, which is truthy if the call is allowed. A denial is not an exception.
+
+        Raises:
+            ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
+            TypeError: An argument has the wrong type, or the store is async and needs `acheck`.
+        """
+    def allow(self, key: Key, cost: int = 1) -> bool:
+        """Takes `cost` permits if they are available, and returns whether the call is allowed.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+        """
     def _check(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _check_many(self, keys: Iterable[Key], cost: int) -> Decisions | _Call[Decisions]: ...
     def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]: ...
@@ -340,6 +361,8 @@ class _Handle:
     def _block(self, key: Key, seconds: float | None, ms: int | None, *now_ms: int) -> Decision | _Call[Decision]: ...
     def _undo(self, key: Key, decision: Decision) -> int | _Call[int]: ...
     def _view(self, policies: str | Policy | Iterable[Policy]) -> Any: ...
+    def _cached_view(self, policies: str | Policy | Iterable[Policy]) -> Any:
+        """Returns the cached view of a policy string, or else the result of `_create_view`."""
     def _reset(self, key: Key) -> bool | _Call[bool]: ...
     def _clear(self) -> _Call[None] | None: ...
     def _ready(self, timeout: float | None) -> _Call[None] | None: ...

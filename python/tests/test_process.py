@@ -223,9 +223,32 @@ def test_submodules_say_that_the_older_package_replaced_our_files(is_uninstalled
 
 
 def test_the_import_loads_no_unneeded_library() -> None:
-    heavy = ["numpy", "asyncio", "pytest", "opentelemetry", "prometheus_client", "importlib.metadata"]
+    heavy = ["numpy", "asyncio", "pytest", "opentelemetry", "prometheus_client", "importlib.metadata", "uuid"]
     program = f"import sys, ratelimit; print([name for name in {heavy!r} if name in sys.modules])"
     assert said(program) == "[]\n"
+
+
+def test_an_annotation_with_key_resolves_in_a_module_that_has_not_imported_uuid() -> None:
+    program = """
+        import typing, ratelimit
+        def handler(key: ratelimit.Key | None): ...
+        print(typing.get_type_hints(handler)["key"])
+    """
+    assert "memoryview, uuid.UUID," in said(program).replace(" |", ",")
+
+
+def test_a_child_starts_empty_on_memory_also_through_a_cached_view() -> None:
+    program = """
+        import logging, os, ratelimit
+        logging.disable()
+        api = ratelimit.shared("sliding 5/day", name="api", store="memory://")
+        def left(): return api.check("ada").remaining, api.with_limits("sliding 9/day").check("ada").remaining
+        print(*left(), flush=True)
+        if os.fork():
+            os.wait()
+        print(*left(), *left(), flush=True)
+    """
+    assert said(program).splitlines() == ["4 7", "4 7 2 5", "2 5 0 3"]
 
 
 def test_the_version_is_that_of_the_project() -> None:

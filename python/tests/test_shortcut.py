@@ -2,11 +2,12 @@
 
 import inspect
 import sys
+import uuid
 from typing import Any
 
 import pytest
 
-from ratelimit import Decision, Limiter, ManualClock
+from ratelimit import Decision, Limiter, ManualClock, SharedLimiter, shared
 
 pytestmark = pytest.mark.parametrize("name", ["allow", "check"])
 
@@ -27,8 +28,28 @@ def test_each_form_of_the_call_answers_alike_and_keeps_nothing(name: str, key: A
     assert all(now - then < 2500 for now, then in zip(held(), before, strict=True))
 
 
-def test_it_is_a_method_like_the_others(name: str) -> None:
-    method = getattr(Limiter, name)
+@pytest.mark.parametrize("lockout_ms", [None, 60_000])
+def test_a_handle_on_memory_keeps_its_stats_and_lockout(name: str, lockout_ms: int | None) -> None:
+    options: dict[str, Any] = {"name": uuid.uuid4().hex, "store": "memory://"}
+    other, own = shared("sliding 3/day", **options), shared("sliding 3/day", lockout_ms=lockout_ms, **options)
+    call = getattr(own, name)
+    assert [bool(made) for made in (call("ada"), call(b"ada", cost=2), call("ada"), call("bob", 4))] == [1, 1, 0, 0]
+    assert (own.stats(), other.stats()) == ((2, 1, 0, 1), (0, 0, 0, 0))
+    assert other.check("ada").blocked == (lockout_ms is not None)
+
+
+def test_a_subclass_of_a_shared_limiter_can_override_check(name: str) -> None:
+    class Grouped(SharedLimiter):
+        def check(self, key: Any, cost: int = 1) -> Decision:
+            return super().check(key.lower(), cost)
+
+    call = getattr(Grouped("sliding 1/day", uuid.uuid4().hex, "memory://"), name)
+    assert [bool(call("ada")), bool(call("ADA"))] == [True, False]
+
+
+@pytest.mark.parametrize("cls", [Limiter, SharedLimiter])
+def test_it_is_a_method_like_the_others(name: str, cls: type) -> None:
+    method = getattr(cls, name)
     assert inspect.signature(method) == inspect.signature(Limiter.peek)
     for arguments in ((object(), "ada"), (Limiter("1/day"),)):
         with pytest.raises(TypeError, match=name):

@@ -43,7 +43,7 @@ fn begin(
     let keys = given.iter().map(|(_, key, _)| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
     let mut parts = Vec::with_capacity(given.len());
     for ((limiter, _, cost), key) in given.iter().zip(&keys) {
-        let opened = limiter.get().0.get()?;
+        let opened = limiter.get().opening.get()?;
         opened.warner.warn_if_forked(py);
         if key.as_key().bytes().is_empty() {
             warn_of_empty_key(py);

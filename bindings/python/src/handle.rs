@@ -11,9 +11,9 @@ use crate::number::{self, Cost};
 use crate::opening::{Opened, Opening, has_own_init};
 use crate::policy::{self, Policy};
 use pyo3::exceptions::PyTypeError;
-use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PySuper, PyTuple};
+use pyo3::types::{PyDict, PyString, PySuper, PyTuple};
+use pyo3::{PyTraverseError, PyVisit, intern};
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef, Usage};
 use std::convert::identity;
@@ -22,7 +22,15 @@ use std::sync::Arc;
 /// A limiter on any store. Its methods return the result if it is available immediately, otherwise a `_Call`.
 #[pyclass(frozen, subclass, weakref, name = "_Handle", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
-pub(crate) struct Handle(pub(crate) Arc<Opening>);
+pub(crate) struct Handle {
+    pub(crate) opening: Arc<Opening>,
+    /// Views by policy string. A limiter shares the dict with its views. They refer back to the limiter, so it is
+    /// freed by the garbage collector, or as usual once `close` has emptied the dict.
+    views: Py<PyDict>,
+}
+
+/// The cache of views is emptied at this size.
+const MAX_VIEWS: usize = 256;
 
 pub(crate) type ResultOrPending = PyResult<Py<PyAny>>;
 
@@ -30,7 +38,8 @@ pub(crate) type ResultOrPending = PyResult<Py<PyAny>>;
 impl Handle {
     #[new]
     pub(crate) fn new(policies: &Bound<'_, PyAny>, options: &Bound<'_, PyDict>) -> PyResult<Handle> {
-        Handle::sharing(policies).map_or_else(|| Ok(Handle(Opening::now(Opened::new(policies, options)?))), Ok)
+        let open = || Ok(Handle::of(options.py(), Opening::now(Opened::new(policies, options)?)));
+        Handle::sharing(policies).map_or_else(open, Ok)
     }
 
     #[pyo3(signature = (*args, **options))]
@@ -40,7 +49,7 @@ impl Handle {
         options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<()> {
         exit::protect_thread();
-        let (py, opening) = (slf.py(), &slf.get().0);
+        let (py, opening) = (slf.py(), &slf.get().opening);
         let has_arguments = !args.is_empty() || options.is_some_and(|options| !options.is_empty());
         if has_arguments && has_own_init(&slf.get_type())? && !opening.was_given(args, options)? {
             if opening.if_open().is_some() {
@@ -68,16 +77,80 @@ impl Handle {
         args: &Bound<'_, PyTuple>,
         options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<Handle> {
-        Opening::later(open, args, options).map(Handle)
+        Ok(Handle::of(open.py(), Opening::later(open, args, options)?))
     }
 
     fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
-        let (py, opened) = (policies.py(), self.0.get()?);
+        let (py, opened) = (policies.py(), self.opening.get()?);
         let view = opened.handle.with_policies(&policy::stack(policies)?).map_err(|error| raise_call(py, &error))?;
-        Ok(Handle(Opening::now(opened.with_handle(py, view))))
+        Ok(Handle { opening: Opening::now(opened.with_handle(py, view)), views: self.views.clone_ref(py) })
+    }
+
+    /// Returns the cached view of a policy string, or else the result of `_create_view`.
+    fn _cached_view<'py>(slf: &Bound<'py, Handle>, policies: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+        let (views, is_text) = (slf.get().views.bind(slf.py()), policies.is_exact_instance_of::<PyString>());
+        if is_text && let Some(view) = views.get_item(policies)? {
+            return Ok(view);
+        }
+        exit::protect_thread();
+        let view = slf.call_method1(intern!(slf.py(), "_create_view"), (policies,))?;
+        if is_text {
+            if views.len() >= MAX_VIEWS {
+                views.clear();
+            }
+            views.set_item(policies, &view)?;
+        }
+        Ok(view)
+    }
+
+    fn __traverse__(&self, visit: PyVisit<'_>) -> Result<(), PyTraverseError> {
+        visit.call(&self.views)
+    }
+
+    /// Takes `cost` permits if they are available. It waits for the store's reply, but not for permits.
+    ///
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    ///
+    /// Returns:
+    ///     The decision, which is truthy if the call is allowed. A denial is not an exception.
+    ///
+    /// Raises:
+    ///     ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
+    ///     TypeError: An argument has the wrong type, or the store is async and needs `acheck`.
+    #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
+    fn check<'py>(
+        slf: &Bound<'py, Handle>,
+        key: &Bound<'py, PyAny>,
+        cost: Cost<'_, 'py>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        match slf.get().opening.get()? {
+            opened if opened.is_direct() => {
+                opened.check(key, &cost, |made| Decision::object(key.py(), made)).map(Bound::into_any)
+            }
+            _ => Handle::check_remotely(slf, key, &cost),
+        }
+    }
+
+    /// Takes `cost` permits if they are available, and returns whether the call is allowed.
+    ///
+    /// Args:
+    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+    #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
+    fn allow<'py>(slf: &Bound<'py, Handle>, key: &Bound<'py, PyAny>, cost: Cost<'_, 'py>) -> PyResult<bool> {
+        match slf.get().opening.get()? {
+            opened if opened.is_direct() => opened.check(key, &cost, |made| Ok(made.is_allowed())),
+            _ => Handle::check_remotely(slf, key, &cost)?.is_truthy(),
+        }
     }
 
     fn _check(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
+        let opened = self.opening.get()?;
+        if opened.is_direct() {
+            return Ok(opened.check(key, &cost, |made| Decision::object(key.py(), made))?.into_any().unbind());
+        }
         self.with(key, |given| {
             PendingCall::begin(key.py(), self.handle()?.decide(given, cost.read()?, true, None), Decision)
         })
@@ -90,7 +163,7 @@ impl Handle {
     }
 
     fn _check_many(&self, keys: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
-        self.0.get()?.warner.warn_if_forked(keys.py());
+        self.opening.get()?.warner.warn_if_forked(keys.py());
         let items = key::many(keys)?;
         let given = items.iter().map(GivenKey::read).collect::<PyResult<Vec<_>>>()?;
         PendingCall::begin(keys.py(), self.handle()?.start_many(&given, cost.read()?, None), Decisions)
@@ -180,8 +253,11 @@ impl Handle {
     /// Cancels all calls that are waiting for permits.
     ///
     /// They raise `RuntimeError`, as does every later call that waits. Other methods keep working.
-    fn close(&self) -> PyResult<()> {
-        self.handle().map(ratelimit_any::Handle::close)
+    fn close(&self, py: Python<'_>) -> PyResult<()> {
+        exit::protect_thread();
+        self.handle()?.close();
+        self.views.bind(py).clear();
+        Ok(())
     }
 
     /// Returns the decision counts: allowed, denied, saturated, exceeds_limit, then busy and failed among those.
@@ -215,13 +291,13 @@ impl Handle {
 
     #[getter]
     fn _lockout_ms(&self) -> PyResult<Option<u64>> {
-        Ok(self.0.get()?.lockout_ms)
+        Ok(self.opening.get()?.lockout_ms)
     }
 
     /// Whether checks fail open during a store failure.
     #[getter]
     fn _fails_open(&self) -> PyResult<bool> {
-        Ok(self.0.get()?.fails_open)
+        Ok(self.opening.get()?.fails_open)
     }
 
     /// Whether other processes can share the counters.
@@ -233,22 +309,42 @@ impl Handle {
     fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
         let advice = "Make it in each process, or use a folder or Redis";
         let reject = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
-        Ok(((self.policies(py)?,), self.0.get()?.portable.as_ref().map_err(reject)?.bind(py).copy()?))
+        Ok(((self.policies(py)?,), self.opening.get()?.portable.as_ref().map_err(reject)?.bind(py).copy()?))
     }
 }
 
 impl Handle {
     /// If `given` is the result of `_view` or `_deferred`, returns its state for a public class to wrap.
     pub(crate) fn sharing(given: &Bound<'_, PyAny>) -> Option<Handle> {
-        given.cast_exact::<Handle>().ok().map(|inner| Handle(Arc::clone(&inner.get().0)))
+        let inner = given.cast_exact::<Handle>().ok()?.get();
+        Some(Handle { opening: Arc::clone(&inner.opening), views: inner.views.clone_ref(given.py()) })
+    }
+
+    fn of(py: Python<'_>, opening: Arc<Opening>) -> Handle {
+        exit::protect_thread();
+        Handle { opening, views: PyDict::new(py).unbind() }
+    }
+
+    /// Waits for the reply in Python, which handles signals, greenlets and the user's own store code.
+    fn check_remotely<'py>(
+        slf: &Bound<'py, Handle>,
+        key: &Bound<'py, PyAny>,
+        cost: &Cost<'_, 'py>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        exit::protect_thread();
+        let name = intern!(slf.py(), "_check_remotely");
+        match cost.0 {
+            Some(cost) => slf.call_method1(name, (key, cost)),
+            None => slf.call_method1(name, (key,)),
+        }
     }
 
     fn handle(&self) -> PyResult<&ratelimit_any::Handle> {
-        Ok(&self.0.get()?.handle)
+        Ok(&self.opening.get()?.handle)
     }
 
     fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> ResultOrPending) -> ResultOrPending {
-        self.0.get()?.warner.warn_if_forked(key.py());
+        self.opening.get()?.warner.warn_if_forked(key.py());
         key::with(key, run)
     }
 

@@ -7,6 +7,7 @@
 mod all;
 mod arrays;
 mod call;
+mod check;
 mod clock;
 mod cluster;
 mod command;

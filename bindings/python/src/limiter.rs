@@ -4,7 +4,7 @@ use crate::arrays::{self, KeyArray};
 use crate::decision::Decision;
 use crate::decisions::Decisions;
 use crate::exit;
-use crate::failure::{self, OrRaise, raise_call, wrong_type};
+use crate::failure::{self, raise_call, wrong_type};
 use crate::handle::{Handle, refund};
 use crate::key::{self, GivenKey};
 use crate::number::{Cost, integer, time};
@@ -45,7 +45,7 @@ impl Limiter {
             None if has_own_init(class)? => Handle::_deferred(&class.getattr("_open_handle")?, args, options)?,
             None => Limiter::_open_handle(args, options)?,
         };
-        let limiter = Limiter { opening: Arc::clone(&base.0) };
+        let limiter = Limiter { opening: Arc::clone(&base.opening) };
         Ok(PyClassInitializer::from(base).add_subclass(limiter))
     }
 
@@ -80,13 +80,7 @@ impl Limiter {
     ///     (True, False, True)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn check<'py>(&self, key: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, Decision>> {
-        let Some(limiter) = self.handle(key.py())?.memory() else {
-            return Decision::object(key.py(), self.decide(key, None, &cost, true)?);
-        };
-        key::with(key, |given| match cost.is_omitted() {
-            true => Decision::object(key.py(), limiter.check(given)),
-            false => Decision::object(key.py(), limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
-        })
+        self.opening.get()?.check(key, &cost, |decision| Decision::object(key.py(), decision))
     }
 
     /// Takes `cost` permits if they are available at the time `now_ms`.
@@ -127,13 +121,7 @@ impl Limiter {
     ///     (True, False)
     #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
     fn allow(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
-        match (self.handle(key.py())?.memory(), cost.is_omitted()) {
-            (Some(limiter), true) => key::with(key, |given| Ok(limiter.allow(given))),
-            (Some(limiter), false) => key::with(key, |given| {
-                limiter.check_cost(given, cost.read()?).map(|decision| decision.is_allowed()).or_raise(key.py())
-            }),
-            (None, _) => self.allow_in_file_store(key, cost),
-        }
+        self.opening.get()?.check(key, &cost, |decision| Ok(decision.is_allowed()))
     }
 
     /// Checks several keys in order, reading the clock once.
@@ -390,26 +378,12 @@ impl Limiter {
 }
 
 impl Limiter {
-    /// Returns the in-memory limiter for the fast path, unless a fork warning is due.
-    #[inline(always)]
-    pub(crate) fn plain(&self) -> Option<&ratelimit_core::Limiter> {
-        let opened = self.opening.if_open()?;
-        opened.handle.memory().filter(|_| !opened.warner.has_forked())
-    }
-
     /// Returns the handle for an operation, after the fork warning if it is due.
     #[inline(always)]
     fn handle(&self, py: Python<'_>) -> PyResult<&ratelimit_any::Handle> {
         let opened = self.opening.get()?;
         opened.warner.warn_if_forked(py);
         Ok(&opened.handle)
-    }
-
-    /// Out of line, so that the in-memory path of `allow` does not copy its result.
-    #[cold]
-    #[inline(never)]
-    fn allow_in_file_store(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> PyResult<bool> {
-        Ok(self.decide(key, None, &cost, true)?.is_allowed())
     }
 
     #[inline(never)]

@@ -90,7 +90,7 @@ impl Opening {
 
     /// Takes over the counters and options of a `_Handle`, unless this limiter is open already.
     pub(crate) fn open(&self, source: &Bound<'_, PyAny>) -> PyResult<&Opened> {
-        let from = source.cast::<Handle>()?.get().0.get()?;
+        let from = source.cast::<Handle>()?.get().opening.get()?;
         let opened = self.opened.get_or_init(|| from.with_handle(source.py(), from.handle.clone()));
         // Dropped outside the lock, because dropping can run Python code.
         let deferred = self.lock().take();

@@ -4,12 +4,15 @@
 #![allow(unsafe_code, reason = "CPython calls these functions directly")]
 
 use crate::decision::Decision;
+use crate::handle::Handle;
 use crate::limiter::Limiter;
+use crate::opening::Opened;
 use pyo3::ffi::{self, Py_ssize_t, PyCFunctionFastWithKeywords as Method, PyObject};
 use pyo3::panic::PanicException;
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyCFunction};
+use pyo3::types::{PyBool, PyCFunction, PyType};
 use ratelimit_core::KeyRef;
+use ratelimit_core::driver::InMemory;
 use std::ffi::{CString, c_int};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::OnceLock;
@@ -18,29 +21,38 @@ use std::{mem, ptr, slice};
 const FLAGS: c_int = ffi::METH_FASTCALL | ffi::METH_KEYWORDS;
 const ALLOW: usize = 0;
 const CHECK: usize = 1;
+const HANDLE: usize = 0;
+const LIMITER: usize = 1;
 
-/// The methods that pyo3 generated, indexed by `ALLOW` and `CHECK`.
-static GENERAL: [OnceLock<Method>; 2] = [OnceLock::new(), OnceLock::new()];
+/// The methods that pyo3 generated, indexed by class and method.
+static GENERAL: [[OnceLock<Method>; 2]; 2] = [const { [OnceLock::new(), OnceLock::new()] }; 2];
 
-/// Replaces the two methods in the class.
+/// Replaces the two methods in both classes.
 pub(crate) fn install(py: Python<'_>) -> PyResult<()> {
     // The stable ABI exposes a method's function pointer only when the method is bound.
-    let limiter = py.get_type::<Limiter>().call1(("1/day",))?;
-    replace::<ALLOW>(&limiter, "allow")?;
-    replace::<CHECK>(&limiter, "check")
+    let (base, class) = (py.get_type::<Handle>(), py.get_type::<Limiter>());
+    let limiter = class.call1(("1/day",))?;
+    replace::<HANDLE, ALLOW>(&base, "allow", &limiter)?;
+    replace::<HANDLE, CHECK>(&base, "check", &limiter)?;
+    replace::<LIMITER, ALLOW>(&class, "allow", &limiter)?;
+    replace::<LIMITER, CHECK>(&class, "check", &limiter)
 }
 
-fn replace<const WHICH: usize>(limiter: &Bound<'_, PyAny>, name: &str) -> PyResult<()> {
-    let (class, bound) = (limiter.get_type(), limiter.getattr(name)?.cast_into::<PyCFunction>()?);
+fn replace<const CLASS: usize, const WHICH: usize>(
+    class: &Bound<'_, PyType>,
+    name: &str,
+    limiter: &Bound<'_, PyAny>,
+) -> PyResult<()> {
+    let bound = class.getattr(name)?.call_method1("__get__", (limiter, class))?.cast_into::<PyCFunction>()?;
     // SAFETY: it is a function written in C, and this thread is attached.
     let found = unsafe { (ffi::PyCFunction_GetFlags(bound.as_ptr()), ffi::PyCFunction_GetFunction(bound.as_ptr())) };
     let (FLAGS, Some(general)) = found else { return Ok(()) };
     // SAFETY: the flags say that this is its true type.
-    GENERAL[WHICH].get_or_init(|| unsafe { mem::transmute::<ffi::PyCFunction, Method>(general) });
+    GENERAL[CLASS][WHICH].get_or_init(|| unsafe { mem::transmute::<ffi::PyCFunction, Method>(general) });
     let text = format!("{name}{}\n--\n\n{}", bound.getattr("__text_signature__")?, bound.getattr("__doc__")?);
     let definition = Box::leak(Box::new(ffi::PyMethodDef {
         ml_name: CString::new(name)?.into_raw(),
-        ml_meth: ffi::PyMethodDefPointer { PyCFunctionFastWithKeywords: call::<WHICH> },
+        ml_meth: ffi::PyMethodDefPointer { PyCFunctionFastWithKeywords: call::<CLASS, WHICH> },
         ml_flags: FLAGS,
         ml_doc: CString::new(text)?.into_raw(),
     }));
@@ -51,31 +63,32 @@ fn replace<const WHICH: usize>(limiter: &Bound<'_, PyAny>, name: &str) -> PyResu
 }
 
 /// pyo3 does not know here that the thread is attached, so a `Py` or `PyErr` that is dropped would not be freed.
-unsafe extern "C" fn call<const WHICH: usize>(
+unsafe extern "C" fn call<const CLASS: usize, const WHICH: usize>(
     this: *mut PyObject,
     arguments: *const *mut PyObject,
     count: Py_ssize_t,
     keywords: *mut PyObject,
 ) -> *mut PyObject {
-    // SAFETY: CPython calls a method in an attached thread, with an instance of its class and `count` arguments, which
-    // live until it returns.
+    // SAFETY: CPython calls a method in an attached thread, with an instance of its class, which is or extends `Handle`,
+    // and `count` arguments, which live until it returns.
     unsafe {
         let py = Python::assume_attached();
         if count == 1
             && keywords.is_null()
-            && let Some(limiter) = Borrowed::from_ptr(py, this).cast_unchecked::<Limiter>().get().plain()
+            && let Some(limiter) =
+                Borrowed::from_ptr(py, this).cast_unchecked::<Handle>().get().opening.if_open().and_then(Opened::plain)
             && let Some(key) = text(&Borrowed::from_ptr(py, *arguments))
         {
             return decide::<WHICH>(py, limiter, key);
         }
-        GENERAL[WHICH].wait()(this, arguments, count, keywords)
+        GENERAL[CLASS][WHICH].wait()(this, arguments, count, keywords)
     }
 }
 
 #[inline(always)]
-fn decide<const WHICH: usize>(py: Python<'_>, limiter: &ratelimit_core::Limiter, key: KeyRef<'_>) -> *mut PyObject {
+fn decide<const WHICH: usize>(py: Python<'_>, limiter: InMemory<'_>, key: KeyRef<'_>) -> *mut PyObject {
     let run = || match WHICH {
-        ALLOW => PyBool::new(py, limiter.allow(key)).to_owned().into_ptr(),
+        ALLOW => PyBool::new(py, limiter.check(key).is_allowed()).to_owned().into_ptr(),
         _ => Decision::object(py, limiter.check(key)).map_or_else(raise, Bound::into_ptr),
     };
     // The panic has printed its message.
