@@ -26,15 +26,18 @@ pub(crate) struct LogContext<'a> {
     pub(crate) is_damaged: Cell<bool>,
 }
 
+/// The grants of a record. Only one written for a version 1 file can exceed the inline capacity.
+pub(crate) type GrantBuffer = SmallVec<[Grant; SHORT + 1]>;
+
 #[derive(Default)]
 pub(crate) struct Grants<'a> {
     place: Option<&'a LogContext<'a>>,
     pub(crate) tree: Tree,
     /// The positions of the tree that still belong to the log.
     kept: Range<u64>,
-    /// Only a record written for a version 1 file can exceed the inline capacity.
-    newest: SmallVec<[Grant; SHORT + 1]>,
-    /// How many of `newest` go to the tree when the key is stored.
+    /// The newest grants. They are borrowed, because every policy has a log, and each check would copy four buffers.
+    buffer: Option<&'a mut GrantBuffer>,
+    /// How many of the newest grants go to the tree when the key is stored.
     moving: usize,
 }
 
@@ -43,12 +46,27 @@ impl<'a> Grants<'a> {
         (self.place, self.kept, self.tree) = (Some(place), tree.positions.clone(), tree);
     }
 
+    /// Provides the space for the newest grants. The log of a sliding window needs it before any other call.
+    pub(crate) fn lend(&mut self, buffer: &'a mut GrantBuffer) {
+        self.buffer = Some(buffer);
+    }
+
+    #[inline]
+    fn newer(&self) -> &[Grant] {
+        self.buffer.as_deref().map_or(&[], |buffer| buffer)
+    }
+
+    #[inline]
+    fn newer_mut(&mut self) -> &mut GrantBuffer {
+        self.buffer.as_mut().expect("only a sliding window changes its log")
+    }
+
     fn older(&self) -> usize {
         usize::try_from(self.kept.end - self.kept.start).unwrap_or(0)
     }
 
     fn len(&self) -> usize {
-        self.older() + self.newest.len()
+        self.older() + self.newer().len()
     }
 
     /// Runs `action` on an older grant's position, and flags the tree as corrupt if it fails.
@@ -79,13 +97,13 @@ impl<'a> Grants<'a> {
             change(&mut grant);
             self.set_older(index, grant);
         }
-        self.newest.iter_mut().skip(first.saturating_sub(older)).for_each(change);
+        self.newer_mut().iter_mut().skip(first.saturating_sub(older)).for_each(change);
     }
 
     /// Chooses the grants that go to the tree because the record has too many; returns whether there are any.
     pub(crate) fn plan_move(&mut self) -> bool {
         if self.len() > SHORT {
-            self.moving = self.newest.len().saturating_sub(1) / LEAF * LEAF;
+            self.moving = self.newer().len().saturating_sub(1) / LEAF * LEAF;
         }
         self.moving > 0
     }
@@ -98,11 +116,11 @@ impl<'a> Grants<'a> {
 
     /// Moves the grants; returns the tree for the key's new record. `total` is that of the log.
     pub(crate) fn write(&mut self, table: &mut Table<'_>, key: usize, total: u32) -> Option<Tree> {
-        for grant in self.newest.drain(..std::mem::take(&mut self.moving)) {
+        for grant in self.buffer.as_mut()?.drain(..std::mem::take(&mut self.moving)) {
             self.tree.push(table, key, grant)?;
             self.kept.end += 1;
         }
-        self.tree.part(table, key, &self.kept, self.newest.first().map_or(total, |grant| grant.before))
+        self.tree.part(table, key, &self.kept, self.newer().first().map_or(total, |grant| grant.before))
     }
 
     /// Frees the nodes that the key's new record does not refer to.
@@ -115,7 +133,7 @@ impl GrantList for Grants<'_> {
     #[inline]
     fn get(&self, index: usize) -> Option<Grant> {
         match index.checked_sub(self.older()) {
-            Some(index) => self.newest.get(index).copied(),
+            Some(index) => self.newer().get(index).copied(),
             None => self.get_older(index),
         }
     }
@@ -142,12 +160,13 @@ impl GrantList for Grants<'_> {
     fn remove_oldest(&mut self, count: usize) {
         let older = count.min(self.older());
         self.kept.start += older as u64;
-        self.newest.drain(..(count - older).min(self.newest.len()));
+        let newer = (count - older).min(self.newer().len());
+        self.newer_mut().drain(..newer);
     }
 
     #[inline]
     fn push(&mut self, grant: Grant) {
-        self.newest.push(grant);
+        self.newer_mut().push(grant);
     }
 
     fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant)) {
@@ -156,7 +175,7 @@ impl GrantList for Grants<'_> {
 
     fn remove(&mut self, index: usize) {
         if let Some(index) = index.checked_sub(self.older()) {
-            self.newest.remove(index);
+            self.newer_mut().remove(index);
             return;
         }
         for later in index + 1..self.older() {
@@ -171,7 +190,7 @@ impl GrantList for Grants<'_> {
         let merged = Grant { time: next.time, before: emptied.before };
         if index + 1 >= self.older() {
             match index.checked_sub(self.older()) {
-                Some(index) => self.newest[index] = merged,
+                Some(index) => self.newer_mut()[index] = merged,
                 None => self.set_older(index, merged),
             }
             return self.remove(index + 1);

@@ -1,6 +1,6 @@
 //! The unpacked state of one key: read from the table, updated by a decision and written back.
 
-use crate::grants::{Grants, LogContext};
+use crate::grants::{GrantBuffer, Grants, LogContext};
 use crate::table::{Record, Table, parts_for};
 use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
 use ratelimit_core::records::{GrantList, Unpacked, clamp_grant, latest_time};
@@ -43,6 +43,7 @@ pub(crate) fn with_row<T>(
     };
     let table = RefCell::new(Table { state: table.state, slots: table.slots, version: table.version });
     let place = LogContext { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
+    let mut buffers: [GrantBuffer; 4] = Default::default();
     let mut row = Row {
         state: &mut Unpacked::new(records),
         place: &place,
@@ -51,6 +52,7 @@ pub(crate) fn with_row<T>(
         taken: 0,
         freed: 0,
     };
+    row.state.logs().zip(&mut buffers).for_each(|(log, buffer)| log.grants.lend(buffer));
     if new_key.is_none() {
         row.read(records, until_ms)?;
     }

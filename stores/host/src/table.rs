@@ -30,12 +30,13 @@ pub(crate) struct Table<'a> {
     pub(crate) version: u32,
 }
 
-/// Writes a crash-recovery mark. The fences keep the compiler from moving other writes across it.
+/// Writes a crash-recovery mark. The fences keep the compiler from moving other writes across it. The CPU needs no
+/// fence: every write of a killed process completes before the next owner gets the lock.
 fn mark(at: &AtomicU32, value: u32) {
     #[cfg(test)]
     tests::die_if_due();
     compiler_fence(Ordering::SeqCst);
-    at.store(value, Ordering::SeqCst);
+    at.store(value, Ordering::Relaxed);
     compiler_fence(Ordering::SeqCst);
 }
 
