@@ -161,6 +161,7 @@ impl<F: FnMut(u8)> Bytes for F {
 }
 
 /// Appends an unsigned LEB128 number.
+#[cfg_attr(feature = "std", inline)]
 pub(crate) fn write_number(to: &mut impl Bytes, mut number: u64) {
     while number >= 0x80 {
         to.push(number.to_le_bytes()[0] | 0x80);

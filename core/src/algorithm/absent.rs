@@ -11,6 +11,7 @@ impl<A: Algorithm> Algorithm for Option<A> {
         self.as_ref().map(A::new_state)
     }
 
+    #[cfg_attr(feature = "std", inline(always))]
     fn check(&self, state: &Self::State, call: CallInput) -> Option<(Remaining, Self::Change)> {
         match (self, state) {
             (Some(policy), Some(state)) => policy.check(state, call).map(|(left, change)| (left, Some(change))),

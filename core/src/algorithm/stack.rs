@@ -150,13 +150,17 @@ const MAX_POLICIES: usize = 4;
 pub(crate) type Upto4<G = Grants> = Stack<Option<Any<G>>, MAX_POLICIES>;
 
 impl Upto4 {
-    /// Returns the same policies for logs in another kind of list.
-    pub(crate) fn with_list<G>(&self) -> Upto4<G> {
-        let convert = |policy: &Any| match policy {
-            Any::Counter(counter) => Any::Counter(counter.clone()),
-            Any::Sliding(window) => Any::Sliding(window.with_list()),
-        };
-        Stack { policies: array::from_fn(|index| self.policies[index].as_ref().map(convert)) }
+    /// Fills an empty stack with the same policies for logs in another kind of list, and `states` with those of a new
+    /// key. It writes in place, because building the arrays by value takes a third of a check in the file store.
+    #[inline]
+    pub(crate) fn copy_to<G: GrantList>(&self, to: &mut Upto4<G>, states: &mut <Upto4<G> as Algorithm>::State) {
+        for ((policy, to), state) in self.policies.iter().map_while(Option::as_ref).zip(&mut to.policies).zip(states) {
+            let policy = to.insert(match policy {
+                Any::Counter(counter) => Any::Counter(counter.clone()),
+                Any::Sliding(window) => Any::Sliding(window.with_list()),
+            });
+            *state = Some(policy.new_state());
+        }
     }
 }
 
@@ -190,6 +194,7 @@ macro_rules! delegate {
             type State = $state;
             type Change = u64;
 
+            #[cfg_attr(feature = "std", inline(always))]
             fn new_state(&self) -> $state {
                 let mut state = <$state>::default();
                 match self { $($name::$variant(policy) => state.$part = policy.new_state()),* }

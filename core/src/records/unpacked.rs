@@ -1,7 +1,7 @@
 //! A decoded record.
 
 use super::Records;
-use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Upto4, exceeds_limit};
+use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Stack, Upto4, exceeds_limit};
 use crate::decision::Decision;
 use crate::policy::Policy;
 use crate::record::{Reader, Version, write_grants, write_number};
@@ -33,10 +33,16 @@ pub struct Unpacked<'a, G: GrantList> {
 
 impl<'a, G: GrantList> Unpacked<'a, G> {
     /// Returns the state of a new key.
-    #[inline]
+    #[cfg_attr(feature = "std", inline(always))]
     pub fn new(records: &'a Records) -> Unpacked<'a, G> {
-        let algorithm = records.algorithm.with_list();
-        Unpacked { policies: &records.original, states: algorithm.new_state(), algorithm, clock: KeyClock::default() }
+        let mut new = Unpacked {
+            policies: &records.original,
+            algorithm: Stack::new([None, None, None, None]),
+            clock: KeyClock::default(),
+            states: [None, None, None, None],
+        };
+        records.algorithm.copy_to(&mut new.algorithm, &mut new.states);
+        new
     }
 
     /// Decodes a record, or returns `None` if it is corrupt. Its grants are appended to the existing logs, and
