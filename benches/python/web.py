@@ -1,4 +1,4 @@
-"""Measures what a limit adds to a request: ours beside slowapi's and Flask-Limiter's, by turns, in one process.
+"""Measures what a limit adds to a request: ours beside slowapi's, Flask-Limiter's and none, by turns, in one process.
 
 The applications are called without a server, so only they are measured. A round is the median of many short turns, so
 that all sides run under the same conditions.
@@ -19,6 +19,9 @@ from fastapi import FastAPI, Request, Response
 from flask import Flask
 from ratelimit.web import RateLimit, RateLimitMiddleware
 from slowapi.middleware import SlowAPIASGIMiddleware
+from starlette.applications import Starlette
+from starlette.responses import PlainTextResponse
+from starlette.routing import Route
 
 from rounds import ROUNDS, Side, alternate, report
 
@@ -89,6 +92,22 @@ def check(status: int, headers: dict[Any, Any], name: Any, is_limited: bool) -> 
         raise SystemExit(f"an application answered {status} with {headers}")
 
 
+def starlette_app() -> Starlette:
+    async def hello(_: Request) -> Response:
+        return PlainTextResponse("hello")
+
+    return Starlette(routes=[Route("/", hello)])
+
+
+def starlette_sides() -> Sequence[Side]:
+    """Uses the README's middleware, with a limit that is not reached."""
+    ours = starlette_app()
+    ours.add_middleware(
+        RateLimitMiddleware, limit="sliding 100000/minute", name="api", store="memory://", on_store_error="local"
+    )
+    return asgi(ours), asgi(starlette_app(), False)
+
+
 def fastapi_app(*dependencies: Any) -> FastAPI:
     app = FastAPI()
 
@@ -152,7 +171,13 @@ def compare(what: str, beside: str, sides: Sequence[Side]) -> None:
         report(what, beside, "s", ours - plain, theirs - plain)
 
 
+def compare_whole(what: str, beside: str, sides: Sequence[Side]) -> None:
+    for _ in range(ROUNDS):
+        report(what, beside, "s", *map(median, zip(*alternate(sides, TURNS), strict=True)))
+
+
 if __name__ == "__main__":
+    compare_whole("a whole request to Starlette, `memory://`", "no limit", starlette_sides())
     compare("a whole FastAPI application", "slowapi", fastapi_sides())
     compare("one route of FastAPI", "slowapi", fastapi_route_sides())
     compare("a whole Flask application", "Flask-Limiter", flask_sides())

@@ -5,11 +5,11 @@ use crate::failure::OrRaise;
 use crate::number::{below, integer};
 use crate::policy;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyString};
+use pyo3::types::{PyBytes, PyList, PyString};
 use ratelimit_core::Field;
 use ratelimit_core::http::{
     Address, AttachedLimit, ByIp, ClientOptions, OnMissingKey, Outcome, Refusal, ResponseParts, TermsOptions,
-    TrustedProxies, header_key,
+    TrustedProxies, each_field, header_key,
 };
 
 /// Derives a request's key from the client's IP address.
@@ -37,17 +37,35 @@ impl Clients {
     /// Returns the client's key, and whether `lines` were ignored because the peer is not a trusted proxy.
     ///
     /// `peer` is the connection's remote address, if any. `lines` are the forwarding header's values, in order.
-    fn key(&self, peer: Option<&Bound<'_, PyString>>, lines: Vec<Bound<'_, PyBytes>>) -> (String, bool) {
-        let peer = peer.and_then(|peer| peer.to_str().ok()).and_then(|peer| Address::parse(peer.as_bytes()));
-        let client = self.0.client(peer, &borrowed(&lines));
-        (client.key.as_str().to_owned(), client.untrusted_field)
+    fn key<'py>(
+        &self,
+        peer: Option<&Bound<'py, PyString>>,
+        lines: &Bound<'py, PyList>,
+    ) -> PyResult<(Bound<'py, PyString>, bool)> {
+        let text = peer.and_then(|peer| peer.to_str().ok());
+        let client = self.0.client(text.and_then(|text| Address::parse(text.as_bytes())), &borrowed(&bytes_in(lines)?));
+        let key = match peer {
+            // An IPv4 address is usually its own key.
+            Some(peer)
+                if text.map(str::as_bytes) == Some(client.key.as_bytes())
+                    && peer.is_exact_instance_of::<PyString>() =>
+            {
+                peer.clone()
+            }
+            _ => PyString::new(lines.py(), client.key.as_str()),
+        };
+        Ok((key, client.untrusted_field))
     }
 }
 
 /// A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated.
 #[pyclass(frozen, name = "_Terms", module = "ratelimit._ratelimit")]
 #[derive(Debug)]
-pub(crate) struct Terms(ratelimit_core::http::Terms);
+pub(crate) struct Terms {
+    terms: ratelimit_core::http::Terms,
+    /// Whether a response has a warning even if this is its only limit.
+    warns: bool,
+}
 
 #[pymethods]
 impl Terms {
@@ -62,7 +80,9 @@ impl Terms {
         let fields = fields.parse().or_raise(py)?;
         let saturated_status = integer(saturated_status, Field::SaturatedStatus)?;
         let options = TermsOptions { names, fields, saturated_status };
-        ratelimit_core::http::Terms::new(&policy::stack(policies)?, &options).map(Terms).or_raise(py)
+        let terms = ratelimit_core::http::Terms::new(&policy::stack(policies)?, &options).or_raise(py)?;
+        let warns = ratelimit_core::http::respond(&[AttachedLimit::not_asked(&terms)], &[]).warning.is_some();
+        Ok(Terms { terms, warns })
     }
 }
 
@@ -87,7 +107,9 @@ impl Statuses {
 }
 
 /// The response headers as pairs of bytes, the denial if any, and a warning to log.
-type Response<'py> = (Vec<(Bound<'py, PyBytes>, Bound<'py, PyBytes>)>, Option<DenialParts<'py>>, Option<String>);
+type Response<'py> = (Bound<'py, PyList>, Option<DenialParts<'py>>, Option<String>);
+/// A limit on a request, with its decision if it was checked.
+type Entry<'py> = (Bound<'py, Terms>, Option<Bound<'py, Decision>>);
 /// Status, content type and body.
 type DenialParts<'py> = (u16, &'static str, Bound<'py, PyBytes>);
 
@@ -98,22 +120,35 @@ type DenialParts<'py> = (u16, &'static str, Bound<'py, PyBytes>);
 /// header, in order; only a denial needs them.
 #[pyfunction]
 #[pyo3(name = "_http_respond")]
-pub(crate) fn respond<'py>(
-    py: Python<'py>,
-    attached: Vec<(Bound<'py, Terms>, Option<Bound<'py, Decision>>)>,
-    accept: Vec<Bound<'py, PyBytes>>,
-) -> Response<'py> {
-    let limits: Vec<_> = attached
+pub(crate) fn respond<'py>(attached: &Bound<'py, PyList>, accept: &Bound<'py, PyList>) -> PyResult<Response<'py>> {
+    let py = attached.py();
+    let header = |name: &str, value: &[u8]| (PyBytes::new(py, name.as_bytes()), PyBytes::new(py, value));
+    // Most requests are allowed by their only limit, and need nothing but its headers.
+    if attached.len() == 1
+        && let (terms, Some(decision)) = attached.get_item(0)?.extract::<Entry<'py>>()?
+        && decision.get().0.is_allowed()
+        && !terms.get().warns
+    {
+        let (headers, mut appended) = (PyList::empty(py), Ok(()));
+        each_field(&[AttachedLimit::new(&terms.get().terms, &decision.get().0)], |name, value| {
+            if appended.is_ok() {
+                appended = headers.append(header(name, &value));
+            }
+        });
+        return appended.map(|()| (headers, None, None));
+    }
+    let entries = attached.iter().map(|entry| entry.extract()).collect::<PyResult<Vec<Entry<'py>>>>()?;
+    let limits: Vec<_> = entries
         .iter()
         .map(|(terms, decision)| match decision {
-            Some(decision) => AttachedLimit::new(&terms.get().0, &decision.get().0),
-            None => AttachedLimit::not_asked(&terms.get().0),
+            Some(decision) => AttachedLimit::new(&terms.get().terms, &decision.get().0),
+            None => AttachedLimit::not_asked(&terms.get().terms),
         })
         .collect();
-    let ResponseParts { fields, refusal, warning } = ratelimit_core::http::respond(&limits, &borrowed(&accept));
-    let fields =
-        fields.iter().map(|(name, value)| (PyBytes::new(py, name.as_bytes()), PyBytes::new(py, value.as_bytes())));
-    (fields.collect(), refusal.map(|refusal| denial_parts(py, &refusal)), warning)
+    let ResponseParts { fields, refusal, warning } =
+        ratelimit_core::http::respond(&limits, &borrowed(&bytes_in(accept)?));
+    let headers = PyList::new(py, fields.iter().map(|(name, value)| header(name, value.as_bytes())))?;
+    Ok((headers, refusal.map(|refusal| denial_parts(py, &refusal)), warning))
 }
 
 /// Returns the key for a header's values, or None if they are missing or blank.
@@ -160,6 +195,11 @@ pub(crate) fn pause_ms(
 
 fn denial_parts<'py>(py: Python<'py>, refusal: &Refusal) -> DenialParts<'py> {
     (refusal.status, refusal.content_type, PyBytes::new(py, refusal.body.as_bytes()))
+}
+
+/// Extracting a `Vec` would accept any sequence, and create an iterator even for an empty one.
+fn bytes_in<'py>(lines: &Bound<'py, PyList>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
+    lines.iter().map(|line| Ok(line.cast_into()?)).collect()
 }
 
 fn borrowed<'a>(lines: &'a [Bound<'_, PyBytes>]) -> Vec<&'a [u8]> {

@@ -102,8 +102,12 @@ class ScopeRequest(Request):
         return client[0] if client else None
 
     def lines(self, header: Header) -> list[bytes]:
-        wanted = header.asgi
-        return [value for name, value in self._scope["headers"] if name == wanted]
+        # Before Python 3.12, a comprehension would create and call a function on every request.
+        wanted, lines = header.asgi, []
+        for name, value in self._scope["headers"]:
+            if name == wanted:
+                lines.append(value)
+        return lines
 
     def given(self) -> Any:
         return self._given

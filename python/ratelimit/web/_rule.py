@@ -18,8 +18,8 @@ from .options import Options, refunds_of
 
 logger = logging.getLogger("ratelimit")
 
-Attached: TypeAlias = tuple[AnyLimiter, _Terms]
-"""A limiter and its HTTP settings."""
+Attached: TypeAlias = tuple[AnyLimiter, _Terms, bool]
+"""A limiter, its HTTP settings, and whether other processes can share its counters."""
 
 NOT_INHERITED = ("name", "names", "skip")
 """A limit that a plan function returns keeps its own names, and the outer `skip` has already run."""
@@ -63,8 +63,8 @@ class Rule:
             if not isinstance(plan, tuple):
                 return None if plan is None else await plan.decide(request, exchange, (*owners, chosen))
             attached = plan
-        limiter, terms = attached
-        if not limiter._is_shared:
+        limiter, terms, is_shared = attached
+        if not is_shared:
             warn_of_workers()
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
         if key is None or (type(key) is tuple and None in key):
@@ -72,11 +72,14 @@ class Rule:
             return await self._decide_without_key(request, exchange)
         if self.per_route:
             key = (request.route().name, *key) if isinstance(key, tuple) else (request.route().name, key)
-        cost = self._cost if isinstance(self._cost, int) else await self._cost.call(can_wait, request.given())
+        cost = self._cost
+        if not isinstance(cost, int):
+            cost = await cost.call(can_wait, request.given())
         if cost == 0 and type(cost) is int:
             exchange.attached.append((terms, None))
             return None
-        if can_wait and isinstance(limiter, SharedLimiter):
+        # `memory://` never waits, but a subclass may have an `acheck` of its own.
+        if can_wait and (is_shared if type(limiter) is SharedLimiter else isinstance(limiter, SharedLimiter)):
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
@@ -84,6 +87,8 @@ class Rule:
         exchange.decisions.append(decision)
         if decision:
             exchange.charges.append((len(exchange.attached) - 1, owners, limiter, key, decision, self._refund_if))
+            if self._refund_if is not None:
+                exchange.may_refund = True
             return None
         if self.dry_run:
             # Without the key, which may be a secret.
@@ -118,7 +123,7 @@ class Rule:
         if only_counts(original):
             self._require_no_refund()
         in_use.add(original)
-        return limiter, self._terms_of(limiter)
+        return limiter, self._terms_of(limiter), limiter._is_shared
 
     def _terms_of(self, limiter: AnyLimiter) -> _Terms:
         name, policies = self.options.get("name"), limiter.policies
@@ -170,15 +175,18 @@ class Rule:
         return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
 
     def _read_limiter(self, chosen: AnyLimiter) -> Attached:
-        """Resolves a limiter or view. Views are not cached, because each request may create a new one."""
-        original = chosen._original or chosen
-        if original not in self._by_limiter:
-            if isinstance(original, Limiter):
-                self._check_store_of(original)
-            self._check_lockout(original._lockout_ms)
-            self._check_failures_of(original)
-            self._by_limiter[original] = self._attach(original)[1]
-        return chosen, self._by_limiter[chosen] if chosen is original else self._terms_of(chosen)
+        """Resolves a limiter or view."""
+        terms = self._by_limiter.get(chosen)
+        if terms is None:
+            original = chosen._original or chosen
+            if original not in self._by_limiter:
+                if isinstance(original, Limiter):
+                    self._check_store_of(original)
+                self._check_lockout(original._lockout_ms)
+                self._check_failures_of(original)
+                self._by_limiter[original] = self._attach(original)[1]
+            terms = self._by_limiter[chosen] = self._terms_of(chosen)
+        return chosen, terms, chosen._is_shared
 
     def _complete(self, chosen: "Rule") -> "Rule":
         """Returns the selected limit with its own counters and options, inheriting the options that it leaves unset."""

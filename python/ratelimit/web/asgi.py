@@ -174,50 +174,51 @@ class RateLimitMiddleware:
             raise self._error.with_traceback(None)
         if scope["type"] not in ("http", "websocket"):
             await self.app(scope, receive, send)
-        elif NAME in scope:
-            await self._pass_on(scope[NAME], scope, receive, send)
-        else:
+            return
+        if is_outermost := NAME not in scope:
             exchange = scope[NAME] = Exchange()
-            sender = add_headers(exchange, send)
             exchange.will_flush = True
-            try:
-                await self._pass_on(exchange, scope, receive, sender)
-            except Exception as raised:
+            send = add_headers(exchange, send)
+        else:
+            exchange = scope[NAME]
+        try:
+            app, app_receive = self.app, receive
+            if self.limit is not None:
+                request = AsgiRequest(scope)
+                request.middleware, request.receive = self, receive
+                try:
+                    denial = await self.limit.decide(request, exchange, Marks.exist and not is_routed(scope))
+                except Exception as raised:
+                    support = starlette_support()
+                    if not (app := support and support.exception_app(raised, scope, app)):
+                        raise
+                else:
+                    if denial is not None:
+                        app = self._responder(denial, exchange, scope)
+                if request.body:
+                    app_receive = request.body.replay
+            await app(scope, app_receive, send)
+        except Exception as raised:
+            if not is_outermost:
+                raise
+            await exchange.flush(True)
+            if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
+                raise
+            denial = await exchange.deny_raised(raised, ScopeRequest(scope))
+            await self._responder(denial, exchange, scope)(scope, receive, send)
+        else:
+            if exchange.due and is_outermost:
                 await exchange.flush(True)
-                if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
-                    raise
-                denial = await exchange.deny_raised(raised, ScopeRequest(scope))
-                await respond(self._with_handler(denial, exchange, scope), scope, receive, sender)
-            else:
-                if exchange.due:
-                    await exchange.flush(True)
-            finally:
+        finally:
+            if is_outermost:
                 exchange.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
 
-    async def _pass_on(self, exchange: Exchange, scope: Scope, receive: Receive, send: Send) -> None:
-        app, denial = self.app, None
-        if self.limit is not None:
-            request = AsgiRequest(scope)
-            request.middleware, request.receive = self, receive
-            is_default = Marks.exist and not is_routed(scope)
-            try:
-                denial = await self.limit.decide(request, exchange, is_default)
-            except Exception as raised:
-                support = starlette_support()
-                if not (handler := support and support.exception_app(raised, scope, app)):
-                    raise
-                app = handler
-            if request.body:
-                receive = request.body.replay
-        if denial is None:
-            await app(scope, receive, send)
-        else:
-            await respond(self._with_handler(denial, exchange, scope), scope, receive, send)
-
-    def _with_handler(self, denial: Denial, exchange: Exchange, scope: Scope) -> Denial:
-        support = starlette_support()
-        return support.with_handler(denial, exchange, scope, self.app) if support else denial
+    def _responder(self, denial: Denial, exchange: Exchange, scope: Scope) -> App:
+        """Returns the application that sends a denial, through the 429 handler if there is one."""
+        if support := starlette_support():
+            denial = support.with_handler(denial, exchange, scope, self.app)
+        return functools.partial(respond, denial)
 
 
 def add_headers(exchange: Exchange, send: Send) -> Send:
@@ -227,10 +228,11 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
     async def send_with_headers(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            limit_headers = await exchange.finalize(message.get("status", 101), True)
-            message = {**message, "headers": exchange.merge(limit_headers, message.get("headers", ()))}
+            if exchange.may_refund:
+                await exchange.refund(message.get("status", 101), True)
+            message = {**message, "headers": exchange.merge(exchange.finalize(), message.get("headers", ()))}
         elif kind == "websocket.close" and not exchange.is_finalized:
-            await exchange.finalize(REJECTED_HANDSHAKE, True)
+            await exchange.refund(REJECTED_HANDSHAKE, True)
         elif exchange.due:
             await exchange.flush(True)
         await send(message)

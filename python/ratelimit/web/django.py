@@ -259,8 +259,9 @@ async def handle_request(
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()
         if is_outermost:
-            limit_headers = as_text(await exchange.finalize(response.status_code, can_wait))
-            for name, value in exchange.merge(limit_headers, response.items()):
+            if exchange.may_refund:
+                await exchange.refund(response.status_code, can_wait)
+            for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
                 response[name] = value
         return response
     finally:

@@ -80,6 +80,7 @@ class Exchange:
         "has_default",
         "has_sender",
         "is_finalized",
+        "may_refund",
         "served",
         "will_flush",
     )
@@ -104,6 +105,8 @@ class Exchange:
         self.has_sender = False
         """Whether a middleware or hook will add the headers to the response."""
         self.is_finalized = False
+        self.may_refund = False
+        """Whether a charge has a `refund_if` or has become due. Most requests have neither, and skip `refund`."""
 
     async def deny_raised(self, raised: Exception, request: Request) -> Denial:
         """Denies a request whose handler raised a denial. Clients see only the wait, not the limit behind it."""
@@ -116,7 +119,9 @@ class Exchange:
         if not self.is_finalized:
             await self._roll_back(request.can_wait)
         accept = request.lines(ACCEPT)
-        self.denial_headers, denial = self._respond(accept)
+        self.denial_headers, denial, warning = _http_respond(self.attached, accept)
+        if warning is not None:
+            report_once(warning)
         return Denial(*(denial or _missing_key_refusal(accept)), None, decision, key)
 
     async def _roll_back(self, can_wait: bool) -> None:
@@ -151,6 +156,7 @@ class Exchange:
             if limit in charge[1] and self._claim(charge):
                 if self.will_flush and needs_loop(charge):
                     self.due.append((charge, cost))
+                    self.may_refund = True
                 else:
                     settle_now(charge, cost)
 
@@ -173,8 +179,8 @@ class Exchange:
         while self.due:
             settle_now(*self.due.pop(0))
 
-    async def finalize(self, status: int, can_wait: bool) -> list[HeaderPair]:
-        """Applies the refunds due for a response with this status, and returns its rate limit headers."""
+    async def refund(self, status: int, can_wait: bool) -> None:
+        """Applies the refunds due for a response with this status. If `may_refund`, call it before `finalize`."""
         # A WSGI application may call `start_response` again.
         if not self.is_finalized:
             self.is_finalized = True
@@ -184,9 +190,18 @@ class Exchange:
                     self.due.append((charge, None))
         if self.due:
             await self.flush(can_wait)
+
+    def finalize(self) -> list[HeaderPair]:
+        """Records that the response has started, and returns its rate limit headers."""
+        self.is_finalized = True
         if self.denial_headers is not None:
             return self.denial_headers
-        return self._respond([])[0] if self.attached else []
+        if not self.attached:
+            return []
+        limit_headers, _, warning = _http_respond(self.attached, [])
+        if warning is not None:
+            report_once(warning)
+        return limit_headers
 
     def merge(self, limit_headers: list[tuple[AnyStr, AnyStr]], headers: Iterable[tuple[AnyStr, AnyStr]]) -> Any:
         """Merges the rate limit headers into the response's headers. Both must be str, or both bytes.
@@ -217,12 +232,6 @@ class Exchange:
             limit_headers = [header for header in limit_headers if header[0] not in RETRY_AFTER] + waits[:1]
         ours = {name for name, _ in limit_headers}
         return limit_headers + [header for header in headers if header[0].lower() not in ours]
-
-    def _respond(self, accept: list[bytes]) -> tuple[list[HeaderPair], tuple[int, str, bytes] | None]:
-        limit_headers, denial, warning = _http_respond(self.attached, accept)
-        if warning is not None:
-            report_once(warning)
-        return limit_headers, denial
 
 
 def decisions(request: object) -> list[Decision]:

@@ -239,7 +239,9 @@ def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRe
 
 
 def add_headers(exchange: Exchange, response: Response) -> Response:
-    limit_headers = as_text(run(exchange.finalize(response.status_code, False)))
+    if exchange.may_refund:
+        run(exchange.refund(response.status_code, False))
+    limit_headers = as_text(exchange.finalize())
     exchange.stop_flushing()
     if any(name.lower() in NAMES for name, _ in response.headers):
         limit_headers = exchange.merge(limit_headers, response.headers)

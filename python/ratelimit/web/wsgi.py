@@ -62,7 +62,9 @@ def add_headers(exchange: Exchange, start_response: StartResponse) -> StartRespo
     exchange.has_sender = exchange.will_flush = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-        limit_headers = as_text(run(exchange.finalize(int(status[:3]), False)))
+        if exchange.may_refund:
+            run(exchange.refund(int(status[:3]), False))
+        limit_headers = as_text(exchange.finalize())
         exchange.stop_flushing()
         return start_response(status, exchange.merge(limit_headers, headers), *exc_info)
 

@@ -96,3 +96,17 @@ def test_a_request_that_is_cancelled_during_its_rollback_takes_nothing(redis: Re
     with ExitStack() as stack, pytest.raises(asyncio.CancelledError):
         asyncio.run(app({"type": "http", "method": "GET", "path": "/", "headers": []}, None, None))
     assert (outer.remaining("ada"), remote.remaining("ada")) == (5, 5)
+
+
+def test_the_acheck_of_a_subclass_is_awaited_even_in_memory() -> None:
+    class Doubling(ratelimit.SharedLimiter):
+        async def acheck(self, key: Any, cost: int = 1) -> ratelimit.Decision:
+            return await super().acheck(key, 2 * cost)
+
+    limit = RateLimit(Doubling("2/366d", name="doubling", store="memory://"))
+    assert [INTERFACES["asgi"]([limit], Request()).status for _ in range(2)] == [200, 429]
+
+
+def test_a_single_limit_warns_of_its_own_duplicate_names(caplog: Any) -> None:
+    with warns(caplog, "duplicate_policy_name"):
+        assert INTERFACES["asgi"]([RateLimit("2/day; 9/366d", names=["Own", "own"])], Request()).status == 200
