@@ -4,6 +4,8 @@
 //! Each server is a process with one thread on one core. The client runs on another core. A round measures each server
 //! in turn, in changing order, and reads its processor time from the system. No limit is reached.
 
+mod direct;
+
 use crate::process::Process;
 use crate::rounds::{report, rounds};
 use axum::Router;
@@ -153,5 +155,6 @@ async fn compare() -> Result<()> {
 }
 
 pub(crate) fn run() -> Result<()> {
-    on_this_thread()?.block_on(compare())
+    on_this_thread()?.block_on(compare())?;
+    direct::run().map_err(|error| Error::other(error.to_string()))
 }

@@ -40,6 +40,9 @@ pub(crate) fn decide(
 ) -> Charge {
     let decision = match (settings.picked(&picked), &key) {
         (Some(Chosen::Memory(limited)), Some(key)) => settings.cost(parts).map(|cost| check(limited, key, cost)),
+        (Some(Chosen::Shared(limited)), Some(key)) => {
+            settings.cost(parts).map(|cost| limited.check_in_memory(key, cost))
+        }
         _ => None,
     };
     follow(settings, picked, key, decision, outer)

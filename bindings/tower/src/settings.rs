@@ -93,7 +93,12 @@ pub(crate) enum Refund {
 
 impl Settings {
     pub(crate) fn new(limit: Limit, key: KeyFrom) -> Settings {
-        let has_callbacks = !matches!(limit, Limit::One(_)) || key.has_callbacks();
+        let has_callbacks = key.has_callbacks()
+            || match &limit {
+                Limit::One(_) => false,
+                Limit::Shared(limited) => !limited.is_in_memory(),
+                Limit::Chosen(_) => true,
+            };
         Settings {
             limit,
             key,
@@ -147,6 +152,9 @@ impl Settings {
 
     /// Returns the key of a request.
     pub(crate) async fn key_async(&self, parts: &Parts) -> Option<RequestKey> {
+        if !self.key.is_async() {
+            return self.key_sync(parts);
+        }
         let key = self.key.extract_async(parts).await;
         if key.is_none() {
             self.warn_of_missing_key(&parts.headers);
@@ -202,7 +210,7 @@ impl Settings {
 
     /// Returns whether the key or the decision has to be awaited.
     pub(crate) fn is_async(&self, picked: &Picked) -> bool {
-        self.key.is_async() || matches!(self.picked(picked), Some(Chosen::Shared(_)))
+        self.key.is_async() || matches!(self.picked(picked), Some(Chosen::Shared(limited)) if !limited.is_in_memory())
     }
 
     /// Returns the cost of a request; none if it is free. The parts are needed only if a function computes it.

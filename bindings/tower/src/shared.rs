@@ -8,7 +8,7 @@ use ratelimit_core::{Decision, Error, Field, Policy};
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
-use std::task::{Context, Waker};
+use std::task::{Context, Poll, Waker};
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
@@ -44,6 +44,12 @@ pub trait SharedLimiter: Send + Sync + 'static {
     fn only_counts(&self) -> bool {
         false
     }
+
+    /// Returns whether the counters are in this process's memory. If so, the future of `check` must never be pending.
+    #[doc(hidden)]
+    fn is_in_memory(&self) -> bool {
+        false
+    }
 }
 
 pub(crate) fn no_views(limits: &str) -> Error {
@@ -59,6 +65,7 @@ struct Inner {
     limiter: Arc<dyn SharedLimiter>,
     terms: Terms,
     only_counts: bool,
+    is_in_memory: bool,
     options: Arc<TermsOptions>,
     warned_of_runtime: Arc<Warned>,
 }
@@ -72,6 +79,7 @@ impl SharedLimited {
         let terms = terms_of(limiter.policies(), options)?;
         Ok(SharedLimited(Arc::new(Inner {
             only_counts: limiter.only_counts(),
+            is_in_memory: limiter.is_in_memory(),
             limiter,
             terms,
             options: Arc::new(options.clone()),
@@ -90,6 +98,7 @@ impl SharedLimited {
             terms: Terms::new(limiter.policies(), &self.0.options)?,
             limiter,
             only_counts: self.0.only_counts,
+            is_in_memory: self.0.is_in_memory,
             options: Arc::clone(&self.0.options),
             warned_of_runtime: Arc::clone(&self.0.warned_of_runtime),
         })))
@@ -103,6 +112,18 @@ impl SharedLimited {
 
     pub(crate) async fn check(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
         self.0.limiter.check(key, cost).await
+    }
+
+    /// Checks a limiter that [is in memory](Self::is_in_memory), which spares the request a boxed future of its own.
+    pub(crate) fn check_in_memory(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
+        match self.0.limiter.check(key, cost).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(decision) => decision,
+            Poll::Pending => unreachable!("a check in memory does not wait"),
+        }
+    }
+
+    pub(crate) fn is_in_memory(&self) -> bool {
+        self.0.is_in_memory
     }
 
     pub(crate) fn only_counts(&self) -> bool {

@@ -92,6 +92,10 @@ impl SharedLimiter for Handle {
     fn only_counts(&self) -> bool {
         matches!(self.capabilities(), Capabilities::OnlyCounts)
     }
+
+    fn is_in_memory(&self) -> bool {
+        !self.is_shared()
+    }
 }
 
 impl SharedLimiter for Shared {
