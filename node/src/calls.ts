@@ -41,21 +41,18 @@ export function poll(call: number, nowMs = NaN): void {
 /** Returns the result in the slots or throws its error, then handles the events that the call caused. */
 export function result<T>(): T {
   try {
-    return readResult() as T;
+    const outcome = hot.slots[OUTCOME] as number;
+    const number = hot.slots[NUMBER];
+    if (outcome === FAILED) engine.raise();
+    if (outcome <= COUNTED) return (outcome === COUNTED ? number : read(0)) as T;
+    if (outcome === PART_DENIED) return { allowed: false, decisions: [], refusal: read(0), index: number } as T;
+    const decisions: Decision[] = [];
+    for (; ; hot.poll()) {
+      for (let index = 0; index < (hot.slots[LENGTH] as number); index++) decisions.push(read(index));
+      if (hot.slots[OUTCOME] !== CONTINUED) return { allowed: true, decisions, refusal: null, index: null } as T;
+    }
   } finally {
     drainEvents();
-  }
-}
-
-function readResult(): unknown {
-  const [outcome, number] = [hot.slots[OUTCOME] as number, hot.slots[NUMBER]];
-  if (outcome === FAILED) engine.raise();
-  if (outcome <= COUNTED) return outcome === COUNTED ? number : read(0);
-  if (outcome === PART_DENIED) return { allowed: false, decisions: [], refusal: read(0), index: number };
-  const decisions: Decision[] = [];
-  for (; ; hot.poll()) {
-    for (let index = 0; index < (hot.slots[LENGTH] as number); index++) decisions.push(read(index));
-    if (hot.slots[OUTCOME] !== CONTINUED) return { allowed: true, decisions, refusal: null, index: null };
   }
 }
 
@@ -77,22 +74,20 @@ function dispatchStores(): void {
   hooks.sendRequest?.();
 }
 
-/** Starts a call and returns a promise of its result. */
-export function callAsync<T>(target: CallTarget, start: Start): Promise<T> {
-  return promise(target, start, false, undefined);
-}
-
 /** Starts a call that waits for permits, and returns a promise of its result. */
 export function wait<T>(target: CallTarget, signal: AbortSignal | undefined, start: Start): Promise<T> {
-  return promise(target, start, true, signal);
+  return callAsync(target, start, true, signal);
 }
 
-function promise<T>(target: CallTarget, start: Start, waits: boolean, signal: AbortSignal | undefined): Promise<T> {
-  return new Promise((resolve, reject) => {
+/** Starts a call and returns a promise of its result. */
+export function callAsync<T>(target: CallTarget, start: Start, waits = false, signal?: AbortSignal): Promise<T> {
+  try {
     start(0);
-    if (hot.slots[OUTCOME] !== SLEEPS) resolve(result());
-    else new (hooks.Pending ?? PendingCall)(target, resolve, reject, signal).begin(start, waits);
-  });
+    if (hot.slots[OUTCOME] !== SLEEPS) return Promise.resolve(result<T>());
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  return new Promise((resolve, reject) => new (hooks.Pending ?? PendingCall)(target, resolve, reject, signal).begin(start, waits));
 }
 
 /** The calls that were woken, in FIFO order. */
@@ -119,13 +114,17 @@ export class PendingCall implements Sleeper {
   readonly forget: (() => void) | undefined;
   protected isDue = false;
   #hasGrace = false;
+  readonly #resolve: (value: never) => void;
+  readonly #reject: (error: unknown) => void;
 
   constructor(
     protected readonly target: CallTarget,
-    private readonly resolve: (value: never) => void,
-    private readonly reject: (error: unknown) => void,
+    resolve: (value: never) => void,
+    reject: (error: unknown) => void,
     signal: AbortSignal | undefined,
   ) {
+    this.#resolve = resolve;
+    this.#reject = reject;
     this.forget = signal && onAbort(signal, () => this.fail(signal.reason));
   }
 
@@ -171,7 +170,7 @@ export class PendingCall implements Sleeper {
 
   protected fail(error: unknown): void {
     this.forget?.();
-    this.reject(error);
+    this.#reject(error);
     this.cancel();
   }
 
@@ -190,7 +189,7 @@ export class PendingCall implements Sleeper {
     } else {
       this.#leave();
       this.forget?.();
-      this.resolve(result());
+      this.#resolve(result());
     }
   }
 

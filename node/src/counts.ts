@@ -25,9 +25,13 @@ class Entry {
   /** `number` is the ID in the engine, or 0 once freed. */
   constructor(public number: number) {}
 
-  free(): void {
+  freeViews(): void {
     this.views?.forEach((view) => view.free());
     this.views = undefined;
+  }
+
+  free(): void {
+    this.freeViews();
     engine.freeLimiter(this.number);
     this.number = 0;
     platform.native?.weigh();
@@ -35,18 +39,34 @@ class Entry {
 }
 
 const collected = finalizer<Entry>((entry) => entry.free());
-const byLimiter = new WeakMap<object, Counts>();
+/** The entry of a view that is not open yet, and of a limiter that was disposed of. */
+const NO_ENTRY = /* @__PURE__ */ new Entry(0);
+
+/**
+ * Gives a limiter a private field for its handle: the base class returns the limiter, which then becomes `this`. A
+ * `WeakMap` would do the same, but its entry would take most of the time of creating a view.
+ */
+class Owner extends (function (limiter: object) { return limiter; } as unknown as new (limiter: object) => object) {
+  readonly #counts: Counts;
+
+  constructor(limiter: object, counts: Counts) {
+    super(limiter);
+    this.#counts = counts;
+  }
+
+  static of(limiter: unknown): Counts | undefined {
+    return #counts in Object(limiter) ? (limiter as Owner).#counts : undefined;
+  }
+}
 
 /** Returns the handle of a limiter, or `undefined` if this package did not create it. */
-export function countsOf(limiter: unknown): Counts | undefined {
-  return byLimiter.get(limiter as object);
-}
+export const countsOf = Owner.of;
 
 /** What a limiter and its views have in common. */
 export interface Traits {
   readonly clock?: Clock | undefined;
-  /** `"file"` is the file store, which is synchronous. `"counter"` is an increment function. */
-  readonly store?: "file" | "counter" | "other" | undefined;
+  /** `"memory"` is `memory://`. `"file"` is the file store of a `Limiter`. `"counter"` is an increment function. */
+  readonly store?: "memory" | "file" | "counter" | "other" | undefined;
   /** The store's callback, referenced here so that it lives as long as the limiter and its calls. */
   readonly sender?: object | undefined;
 }
@@ -55,29 +75,31 @@ export class Counts implements CallTarget {
   /** The public object that wraps this handle. */
   limiter: object | undefined;
   readonly original: Counts;
-  readonly manualClock: ManualClock | undefined;
-  readonly hasClient: boolean;
-  readonly #nowMs: (() => number) | undefined;
-  #entry: Entry;
+  #entry = NO_ENTRY;
   /** The limits of a view, until it is disposed of. */
   #limits: string | Float64Array | undefined;
 
   /** `source` is the ID of a new limiter in the engine, or the limiter that this is a view of. */
   constructor(source: number | Counts, readonly traits: Traits) {
-    const { clock, sender } = traits;
-    this.manualClock = clock instanceof ManualClock ? clock : undefined;
-    this.#nowMs = clock instanceof ManualClock ? () => clock.nowMs : clock;
-    this.hasClient = sender !== undefined;
     this.original = typeof source === "number" ? this : source;
-    this.#entry = new Entry(typeof source === "number" ? source : 0);
-    if (this.original !== this) return;
+    if (typeof source !== "number") return;
+    this.#entry = new Entry(source);
     collected?.register(this, this.#entry);
     platform.native?.weigh();
   }
 
   belongTo(limiter: object): this {
-    byLimiter.set((this.limiter = limiter), this);
+    new Owner((this.limiter = limiter), this);
     return this;
+  }
+
+  get manualClock(): ManualClock | undefined {
+    const { clock } = this.traits;
+    return clock instanceof ManualClock ? clock : undefined;
+  }
+
+  get hasClient(): boolean {
+    return this.traits.sender !== undefined;
   }
 
   /** The ID in the engine. After `dispose` it is 0, for which the engine throws. */
@@ -86,14 +108,16 @@ export class Counts implements CallTarget {
   }
 
   #openView(): number {
-    const [limits, original] = [this.#limits, this.original.#entry];
+    const limits = this.#limits;
     if (limits === undefined) return 0;
-    const [views, name] = [(original.views ??= new Map()), typeof limits === "string" ? limits : `\0${limits}`];
-    if (!views.has(name)) {
-      const policies = typeof limits === "string" ? numbersOf(limits) : limits;
-      views.set(name, new Entry(engine.withLimits(original.number, policies)));
+    const original = this.original.#entry;
+    const name = typeof limits === "string" ? limits : `\0${limits}`;
+    let entry = original.views?.get(name);
+    if (entry === undefined) {
+      entry = new Entry(engine.withLimits(original.number, typeof limits === "string" ? numbersOf(limits) : limits));
+      (original.views ??= new Map()).set(name, entry);
     }
-    return (this.#entry = views.get(name)).number;
+    return (this.#entry = entry).number;
   }
 
   /** Views are evicted only here, so an ID stays valid while a call is being prepared. */
@@ -101,11 +125,8 @@ export class Counts implements CallTarget {
     this.checkAlive();
     const view = new Counts(this.original, this.traits);
     view.#limits = typeof policies === "string" ? policies : numbersOf(policies);
-    const { views } = this.original.#entry;
-    if (views !== undefined && views.size > MAX_VIEWS) {
-      views.forEach((entry) => entry.free());
-      views.clear();
-    }
+    const original = this.original.#entry;
+    if (original.views !== undefined && original.views.size > MAX_VIEWS) original.freeViews();
     view.#openView();
     return view;
   }
@@ -116,12 +137,14 @@ export class Counts implements CallTarget {
 
   dispose(): void {
     if (this.original === this) this.#entry.free();
-    [this.#entry, this.#limits] = [new Entry(0), undefined];
+    this.#entry = NO_ENTRY;
+    this.#limits = undefined;
     calls.forEach((call) => call?.schedule());
   }
 
   now(): number {
-    return this.#nowMs === undefined ? NaN : integer("now_ms", this.#nowMs());
+    const { clock } = this.traits;
+    return clock === undefined ? NaN : integer("now_ms", clock instanceof ManualClock ? clock.nowMs : clock());
   }
 
   /**
@@ -166,8 +189,7 @@ export class Counts implements CallTarget {
 
   settle(key: KeyLike, decision: Decision, nowMs: number, cost: number): void {
     const made = given(decision);
-    const written = { cost: ["cost", cost, "from 0 to 4294967295"] } as const;
-    asWritten(written, () => this.#run(engine.settle, key, nowMs, made, integer("cost", cost)));
+    asWritten({ cost: ["cost", cost, "from 0 to 4294967295"] }, () => this.#run(engine.settle, key, nowMs, made, integer("cost", cost)));
   }
 
   charge(key: KeyLike, nowMs: number, cost: number): void {
@@ -208,18 +230,20 @@ export class Counts implements CallTarget {
   }
 
   get policies(): readonly Policy[] {
-    this.checkAlive();
-    return (this.#entry.policies ??= Object.freeze(policiesOf(engine.policies(this.number), this.text)));
+    return (this.#live().policies ??= Object.freeze(policiesOf(engine.policies(this.number), this.text)));
   }
 
   get text(): string {
-    this.checkAlive();
-    return (this.#entry.text ??= engine.policiesText(this.number));
+    return (this.#live().text ??= engine.policiesText(this.number));
   }
 
   /** Returns the ID with which other threads open this limiter. It is the same on every call. */
   share(make: (limiter: number) => number): number {
+    return (this.#live().shared ??= make(this.number));
+  }
+
+  #live(): Entry {
     this.checkAlive();
-    return (this.#entry.shared ??= make(this.number));
+    return this.#entry;
   }
 }

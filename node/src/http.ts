@@ -143,7 +143,6 @@ export interface Refusal {
 
 /** Separates the parts of a response. */
 const PART = "\0";
-const NO_LINES: Lines = [];
 /** How many numbers encode one limit: the ID of its terms, then its decision. */
 const LIMIT_LENGTH = 1 + DECISION_LENGTH;
 /** Replaces the decision of a limit that was not checked. */
@@ -154,8 +153,7 @@ const NOT_CHECKED = [-1];
  * have denied. `accept` returns the request's `Accept` header, and is called only for a denial.
  */
 export function respond(limits: readonly AttachedLimit[], accept: () => Lines): Response {
-  const isDenied = limits.some(({ decision }) => decision !== null && !decision.allowed);
-  const lines = isDenied ? accept() : NO_LINES;
+  const lines = limits.some(({ decision }) => decision && !decision.allowed) ? accept() : [];
   const list = new Float64Array(limits.length * LIMIT_LENGTH);
   limits.forEach(({ terms, decision }, index) => {
     list.set([terms, ...(decision === null ? NOT_CHECKED : numbers(decision))], index * LIMIT_LENGTH);
@@ -177,40 +175,34 @@ function pairs(text: string): Header[] {
 }
 
 /** Placeholders for the numbers of a decision. */
-const [REMAINING, SECONDS] = ["1234567890", "987654321"];
+const REMAINING = "1234567890";
+const SECONDS = "987654321";
 
 /** The largest integer that a structured header can hold (RFC 9651). */
 const MAX_INTEGER = 999_999_999_999_999;
 
-/** Formats the headers of allowed requests. */
-export interface Template {
-  fields(decision: Decision): Header[];
-  /** A warning to log once, or an empty string. */
-  readonly warning: string;
-}
+/** Formats the headers of an allowed request. */
+export type Template = (decision: Decision) => Header[];
 
 /**
  * Creates a header template for a route's only limit, and for the policy of this decision. The core formats the headers
  * once. Later requests only substitute the numbers, which saves a call into the engine.
  */
-export function template(terms: number, decision: Decision): Template {
+export function template(terms: number, decision: Decision, warn: (code: string, message: string) => void): Template {
   const probe = { ...decision, remaining: Number(REMAINING), resetAfterMs: 1000 * Number(SECONDS) };
-  const { fields, warning } = respond([{ terms, decision: probe }], () => NO_LINES);
-  const strings = fields.map(([name, value]) => {
+  const { fields, warning } = respond([{ terms, decision: probe }], () => []);
+  if (warning !== "") warn("duplicate_policy_name", warning);
+  const split = fields.map(([name, value]) => {
     // The policy and the quoted name could contain the placeholder digits themselves.
     const numbers = name === "ratelimit-policy" ? value.length : value.lastIndexOf('"') + 1;
-    return { name, head: value.slice(0, numbers), rest: value.slice(numbers).split(/(1234567890|987654321)/) };
+    return [name, value.slice(0, numbers), value.slice(numbers).split(/(1234567890|987654321)/)] as const;
   });
-  return {
-    warning,
-    fields({ remaining, resetAfterMs }) {
-      const seconds = Math.min(Math.ceil(resetAfterMs / 1000), MAX_INTEGER);
-      return strings.map(({ name, head, rest }) => {
-        let value = head;
-        for (const part of rest) value += part === REMAINING ? remaining : part === SECONDS ? seconds : part;
-        return [name, value];
-      });
-    },
+  return ({ remaining, resetAfterMs }) => {
+    const seconds = Math.min(Math.ceil(resetAfterMs / 1000), MAX_INTEGER);
+    return split.map(([name, value, rest]) => {
+      for (const part of rest) value += part === REMAINING ? remaining : part === SECONDS ? seconds : part;
+      return [name, value];
+    });
   };
 }
 

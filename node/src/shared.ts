@@ -235,9 +235,10 @@ function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
     return [(...common) => store.open(...common, store.number), { sender: store.sender }];
   }
   if (typeof store === "string") {
+    const isMemory = /^\s*memory:/i.test(store);
     // With the addon, other threads can use memory:// too, so their events are needed.
-    if (platform.native !== undefined || !/^\s*memory:/i.test(store)) network();
-    return [(...common) => withStores().atUrl(...common, store)];
+    if (platform.native !== undefined || !isMemory) network();
+    return [(...common) => withStores().atUrl(...common, store), isMemory ? { store: "memory" } : {}];
   }
   const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), Durable Objects, a Cluster or a function';
   const membership = memberships.get(store) ?? wrongType("store", store, wanted);

@@ -1,14 +1,24 @@
-import { callAsync, poll } from "./calls.js";
+import { callAsync, poll, result } from "./calls.js";
 import type { ClusterStatus } from "./cluster.js";
 import type { Counts } from "./counts.js";
-import type { Decision } from "./decision.js";
+import { type Decision, read } from "./decision.js";
 import { engine, hot, platform } from "./engine.js";
 import { integer } from "./error.js";
+import { OUTCOME } from "./ffi.js";
 import type { KeyLike } from "./key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
 import type { Policies, Policy } from "./policy.js";
 import type { SharedLimiter } from "./shared.js";
 import { type Usage, readUsage } from "./usage.js";
+
+/** The outcome of an allowed check. */
+const ALLOWED = 0;
+
+/** A check in memory is never pending. If it is allowed it causes no event, which saves a second call into the engine. */
+async function checkInMemory(counts: Counts, key: KeyLike, cost: number): Promise<Decision> {
+  hot.check(counts.begin(key, NaN, cost));
+  return hot.slots[OUTCOME] === ALLOWED ? read(0) : result();
+}
 
 /** The `SharedLimiter` implementation for every store. */
 export class StoredLimiter implements SharedLimiter {
@@ -27,7 +37,9 @@ export class StoredLimiter implements SharedLimiter {
   }
 
   check(key: KeyLike, cost = 1): Promise<Decision> {
-    return callAsync(this.#counts, () => hot.check(this.#counts.begin(key, NaN, cost)));
+    const counts = this.#counts;
+    if (counts.traits.store === "memory") return checkInMemory(counts, key, cost);
+    return callAsync(counts, () => hot.check(counts.begin(key, NaN, cost)));
   }
 
   checkAt(key: KeyLike, nowMs: number, cost = 1): Promise<Decision> {

@@ -1,10 +1,13 @@
 // Processor time of a check, the collector's included, and memory for a key. Each pair runs in a process of its own, so
 // that none is slow because of what another has left behind.
 import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { compare, processorSeconds, report, ROUNDS } from "./bench-rounds.mjs";
 
 const WINDOW_MS = 3_600_000;
-const [FEW, MANY] = [10_000, 1_000_000];
+const [FEWEST, FEW, MANY] = [1000, 10_000, 1_000_000];
 const CALLS = 300_000;
 
 const [PREFIX, FIRST] = ["tenant-0001/route-000001/user-", 1_000_000_000];
@@ -37,6 +40,27 @@ const ways = {
   },
   async wasm(options, verb) {
     return limiterOf(await import("ratelimit-rs/wasm"), options, verb);
+  },
+  /** A store's check has to be awaited. This is what the `await` costs without a store. */
+  async awaited() {
+    const limiter = new (await import("ratelimit-rs")).Limiter(POLICY);
+    return async (keys) => {
+      for (const key of keys) answer = await limiter.check(key);
+    };
+  },
+  async shared(_, scheme) {
+    const limiter = await sharedIn(scheme);
+    return async (keys) => {
+      for (const key of keys) answer = await limiter.check(key);
+    };
+  },
+  /** A view for each call, as in the plans guide. */
+  async views(_, scheme) {
+    const limiter = await sharedIn(scheme);
+    return async (keys) => {
+      let calls = 0;
+      for (const key of keys) answer = await limiter.withLimits(PLANS[calls++ % PLANS.length]).check(key);
+    };
   },
   /** What one writes by hand: a Map of counters in one window, and the same object for an answer. */
   async map() {
@@ -78,6 +102,14 @@ const ways = {
 };
 
 const LIMIT = 1_000_000_000;
+const POLICY = `${LIMIT}/hour`;
+const PLANS = [1, 2, 3].map((plan) => `${LIMIT - plan}/hour`);
+
+async function sharedIn(scheme) {
+  const directory = scheme === "file" ? mkdtempSync(join(process.env.FOLDER ?? tmpdir(), "bench-")) : "";
+  if (directory !== "") process.on("exit", () => rmSync(directory, { recursive: true }));
+  return (await import("ratelimit-rs")).shared(POLICY, { name: "bench", store: `${scheme}://${directory}` });
+}
 
 function limiterOf({ Limiter, fixedWindow }, options, verb) {
   const limiter = new Limiter(fixedWindow({ limit: LIMIT, windowMs: WINDOW_MS }), options);
@@ -111,6 +143,14 @@ const PAIRS = [
   ["wasm `check`, 10,000 keys", "a plain `Map`", ["wasm"], ["map"], FEW],
   ["wasm `check`, a million keys", "a plain `Map`", ["wasm"], ["map"], MANY],
   ["native `checkMany`, 64 keys", "our single checks", ["native", "checkMany"], ["native", "checkEach"], FEW],
+  ...[
+    ["`await shared(…).check`, `memory://`", ["shared", "memory"]],
+    ["`await shared(…).check`, `file://`", ["shared", "file"]],
+    ["`await withLimits(text).check`, `memory://`", ["views", "memory"]],
+  ].flatMap(([what, ours]) => [
+    [what, "`Limiter.check`", ours, ["native"], FEWEST],
+    [what, "`await Limiter.check`", ours, ["awaited"], FEWEST],
+  ]),
 ];
 
 async function pair([what, beside, ours, peer, keys]) {

@@ -11,8 +11,6 @@ const UNTRUSTED = "a request has a forwarding header, but its peer is not truste
   "If it is a proxy of yours, write key: byIp({ trustedProxies: 1 })";
 const UNKNOWN = "a request does not have its client's address, and all such requests share one limit. Write key: " +
   "byHeader(…) or a function";
-const ALL_TRUSTED = "the application trusts every proxy, so a client can choose its address and has no limit. Set " +
-  "trust proxy or trustProxy to the networks of your proxies, or write key: byIp({ trustedProxies: 1 })";
 
 /** Resolves client IP addresses to keys. */
 export class Addresses {
@@ -35,11 +33,13 @@ export class Addresses {
     const address = this.#hasProxies ? platform.peer : platform.address;
     let isTrustChecked = this.#hasProxies;
     return (request, context) => {
-      if (!isTrustChecked && platform.trustsAll?.(request)) warn("spoofable_address", ALL_TRUSTED);
+      if (!isTrustChecked) platform.checkTrust?.(request, warn);
       isTrustChecked = true;
       const peer = address(request, context) ?? "";
       const lines = platform.lines(request, this.#field);
-      const key = lines.length === 0 ? this.keyOf(peer) : this.#forwarded(peer, lines, warn);
+      const found = lines.length === 0 ? undefined : client(this.#client, peer, lines);
+      if (found?.untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
+      const key = found?.key ?? this.keyOf(peer);
       if (key === "unknown") warn("unknown_peer", UNKNOWN);
       return key;
     };
@@ -58,12 +58,6 @@ export class Addresses {
       if (this.#kept.size >= KEPT) this.#kept.clear();
       this.#kept.set(address, key);
     }
-    return key;
-  }
-
-  #forwarded(peer: string, lines: readonly string[], warn: Warn): string {
-    const { key, untrustedField } = client(this.#client, peer, lines);
-    if (untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
     return key;
   }
 }

@@ -13,7 +13,7 @@ import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, trustsAll, unlessResponded } from "./node.js";
+import { checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -51,7 +51,7 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
 const express: Platform<Request, Response> = {
   ...node,
   address: (request) => request.ip ?? request.socket?.remoteAddress,
-  trustsAll,
+  checkTrust,
   translate,
   decided,
   unlimited,

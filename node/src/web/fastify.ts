@@ -5,7 +5,7 @@ import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import type { Denial } from "./limit.js";
-import { errorOf, node, refundLater, routeName, trustsAll, unlessResponded } from "./node.js";
+import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
 import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
@@ -70,7 +70,7 @@ const fastify: Platform<FastifyRequest, FastifyReply> = {
   peer: ({ raw }) => node.peer(raw),
   identity: ({ raw }) => raw,
   isWorker: node.isWorker,
-  trustsAll,
+  checkTrust,
   route: ({ routeOptions: { method, url } }) => routeName(method, url),
   runLater: 'write hook: "preHandler"',
 };

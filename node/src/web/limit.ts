@@ -126,7 +126,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     }
     // A degraded decision may have different headers, so it must not use or seed a template.
     if (decision.allowed && !decision.degraded && charges.all.length === 1) {
-      charges.fields = (this.#templates[decision.policy] ??= this.#template(decision)).fields(decision);
+      charges.fields = (this.#templates[decision.policy] ??= template(this.terms, decision, this.warn))(decision);
       return null;
     }
     const refusal = this.#respond(request, charges);
@@ -139,12 +139,6 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     if (warning !== "") this.warn("duplicate_policy_name", warning);
     charges.show(fields);
     return refusal;
-  }
-
-  #template(decision: Decision): Template {
-    const made = template(this.terms, decision);
-    if (made.warning !== "") this.warn("duplicate_policy_name", made.warning);
-    return made;
   }
 
   #onMissingKey(request: R): Denial<O> | null {

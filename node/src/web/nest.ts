@@ -12,7 +12,7 @@ import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders, trustsAll } from "./node.js";
+import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
@@ -88,7 +88,7 @@ const nest: Platform<Routed, unknown> = {
   peer: (request) => node.peer(raw(request)),
   identity: (request) => raw(request),
   isWorker: node.isWorker,
-  trustsAll,
+  checkTrust,
   route: ({ route, routeOptions }) =>
     route ? routeName(Object.keys(route.methods), route.path) : routeName(routeOptions?.method, routeOptions?.url),
   runLater: "write afterGuards: true in RateLimitModule or @RateLimit",

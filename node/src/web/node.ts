@@ -5,22 +5,26 @@ import type { Refusal } from "../http.js";
 import type { Charges } from "./charges.js";
 import { linesOf } from "./lines.js";
 import type { Platform } from "./platform.js";
+import type { Warn } from "./warnings.js";
 
 /**
  * Documentation addresses (RFC 5737) that no real proxy has: an untrusted peer, and the client address that it claims.
  */
 const [UNTRUSTED, CLAIMED] = ["192.0.2.1", "192.0.2.2"];
 
+const ALL_TRUSTED = "the application trusts every proxy, so a client can choose its address and has no limit. Set " +
+  "trust proxy or trustProxy to the networks of your proxies, or write key: byIp({ trustedProxies: 1 })";
+
 /**
- * Returns whether Express or Fastify trusts every proxy. Fastify does not expose its setting, so this reads `ip` from a
+ * Warns if Express or Fastify trusts every proxy. Fastify does not expose its setting, so this reads `ip` from a
  * fake request that passed through ten untrusted proxies.
  */
-export function trustsAll(request: object): boolean {
+export function checkTrust(request: object, warn: Warn): void {
   const headers = { "x-forwarded-for": [CLAIMED, ...Array(10).fill(UNTRUSTED)].join() };
   const socket = { remoteAddress: UNTRUSTED };
   const parts = Object.getOwnPropertyDescriptors({ headers, socket, raw: { headers, socket } });
   const { ip } = request as { readonly ip?: string };
-  return ip !== CLAIMED && Object.create(request, parts).ip === CLAIMED;
+  if (ip !== CLAIMED && Object.create(request, parts).ip === CLAIMED) warn("spoofable_address", ALL_TRUSTED);
 }
 
 /** Returns the name of a route. HEAD counts as GET. */

@@ -16,8 +16,7 @@ export function then<T, U>(value: MaybePromise<T>, next: (value: T) => MaybeProm
 }
 
 export function isPromise<T>(value: MaybePromise<T>): value is PromiseLike<T> {
-  // The promises of Workers RPC calls are functions.
-  return ((typeof value === "object" && value !== null) || typeof value === "function") && "then" in value;
+  return typeof (value as PromiseLike<T> | undefined)?.then === "function";
 }
 
 /**
@@ -38,8 +37,8 @@ export interface Platform<R, C> {
   identity(request: R): object;
   /** Whether this is one of several processes that serve the same clients. */
   readonly isWorker?: boolean;
-  /** Returns whether the framework trusts every proxy. */
-  trustsAll?(request: R): boolean;
+  /** Warns if the framework trusts every proxy. */
+  checkTrust?(request: R, warn: Warn): void;
   /** Returns the method and the pattern of the request's route, if an application-wide limit can know them. */
   readonly route?: (request: R) => string;
   /** Advice for a warning: how to run the limit after authentication. */

@@ -33,13 +33,13 @@ const LEGACY = ["x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset
  * `onDenied` replaces ours.
  */
 export function joined(headers: Headers, fields: readonly Header[]): Header[] {
-  const hasLegacy = fields.some(([name]) => LEGACY.includes(name)) && LEGACY.some((name) => headers.has(name));
-  return fields.flatMap(([name, value]): Header[] => {
-    if (hasLegacy && LEGACY.includes(name)) return [];
-    if (name === "retry-after" && headers.has(name)) return [];
-    const given = LISTS.includes(name) ? headers.get(name)?.trim() : undefined;
-    return [[name, given ? `${value}, ${given}` : value]];
-  });
+  const all: Header[] = [];
+  for (const [name, value] of fields) {
+    const given = LISTS.includes(name) && headers.get(name)?.trim();
+    const isTheirs = LEGACY.includes(name) ? LEGACY.some((other) => headers.has(other)) : name === "retry-after" && headers.has(name);
+    if (!isTheirs) all.push([name, given ? `${value}, ${given}` : value]);
+  }
+  return all;
 }
 
 /** Returns a response with the headers added. It is a copy, because a handler may return one object to many clients. */
