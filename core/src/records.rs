@@ -266,7 +266,8 @@ impl Records {
 
     /// Decodes a record, which is empty for a new key, and clamps its timestamps to `until_ms`.
     fn read(&self, record: &[u8], until_ms: u64) -> Result<Unpacked<'_, Grants>, RecordError> {
-        let mut state = Unpacked::new(self);
+        let mut state = Unpacked::default();
+        state.begin(self);
         if !record.is_empty() {
             state.read(record, until_ms).ok_or(RecordError::Damaged)?;
         }

@@ -39,8 +39,9 @@ impl Opened {
 
     #[inline(never)]
     fn check_in_store(&self, key: &Bound<'_, PyAny>, cost: &Cost<'_, '_>) -> PyResult<Decision> {
-        key::with(key, |given| {
-            self.handle.check_cost(given, cost.read()?).wait().map_err(|error| raise_call(key.py(), &error))
+        key::with(key, |given| match cost.is_omitted() {
+            true => Ok(self.handle.check(given).wait()),
+            false => self.handle.check_cost(given, cost.read()?).wait().map_err(|error| raise_call(key.py(), &error)),
         })
     }
 }

@@ -31,18 +31,21 @@ pub struct Unpacked<'a, G: GrantList> {
     states: <Upto4<G> as Algorithm>::State,
 }
 
+/// A state without policies, for [`Unpacked::begin`].
+impl<G: GrantList> Default for Unpacked<'_, G> {
+    #[inline]
+    fn default() -> Self {
+        let (algorithm, states) = (Stack::new([None, None, None, None]), [None, None, None, None]);
+        Unpacked { policies: &[], algorithm, clock: KeyClock::default(), states }
+    }
+}
+
 impl<'a, G: GrantList> Unpacked<'a, G> {
-    /// Returns the state of a new key.
-    #[cfg_attr(feature = "std", inline(always))]
-    pub fn new(records: &'a Records) -> Unpacked<'a, G> {
-        let mut new = Unpacked {
-            policies: &records.original,
-            algorithm: Stack::new([None, None, None, None]),
-            clock: KeyClock::default(),
-            states: [None, None, None, None],
-        };
-        records.algorithm.copy_to(&mut new.algorithm, &mut new.states);
-        new
+    /// Turns the default into the state of a new key. It works in place, because the value is large.
+    #[inline]
+    pub fn begin(&mut self, records: &'a Records) {
+        self.policies = &records.original;
+        records.algorithm.copy_to(&mut self.algorithm, &mut self.states);
     }
 
     /// Decodes a record, or returns `None` if it is corrupt. Its grants are appended to the existing logs, and

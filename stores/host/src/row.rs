@@ -44,14 +44,9 @@ pub(crate) fn with_row<T>(
     let table = RefCell::new(Table { state: table.state, slots: table.slots, version: table.version });
     let place = LogContext { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
     let mut buffers: [GrantBuffer; 4] = Default::default();
-    let mut row = Row {
-        state: &mut Unpacked::new(records),
-        place: &place,
-        record: &mut Record::new(),
-        new_key,
-        taken: 0,
-        freed: 0,
-    };
+    let mut row =
+        Row { state: &mut Unpacked::default(), place: &place, record: &mut Record::new(), new_key, taken: 0, freed: 0 };
+    row.state.begin(records);
     row.state.logs().zip(&mut buffers).for_each(|(log, buffer)| log.grants.lend(buffer));
     if new_key.is_none() {
         row.read(records, until_ms)?;
