@@ -57,6 +57,17 @@ def insert_keys() -> None:
     assert total(lambda _: sum(limiter.allow(str(key)) for key in range(20_000))) == len(limiter) == 20_000
 
 
+def create_views() -> None:
+    """Every thread creates the same views in a different order, so they contend for the limiter's cache of views."""
+    limiter = ratelimit.Limiter("1/day", clock=ratelimit.ManualClock())
+
+    def use(thread: int) -> int:
+        limits = [1 + (call * (thread + 1)) % 2000 for call in range(2000)]
+        return sum(limiter.with_limits(f"{limit}/day").peek("ada").limit == limit for limit in limits)
+
+    assert total(use) == 2000 * THREADS
+
+
 def wait_in_queue() -> None:
     limiter = ratelimit.Limiter("sliding 8/5ms")
     assert total(lambda _: sum(limiter.consume("ada", timeout=TIMEOUT_S).allowed for _ in range(100))) == 100 * THREADS
@@ -65,6 +76,7 @@ def wait_in_queue() -> None:
 def main(*redis_urls: str) -> None:
     contend(ratelimit.Limiter("sliding 32000/day"), 32_000)
     insert_keys()
+    create_views()
     wait_in_queue()
     with tempfile.TemporaryDirectory() as directory:
         has_file_store = (sys.platform, sys.byteorder) == ("linux", "little")

@@ -121,7 +121,10 @@ def without_c(*targets: str) -> list[str]:
 
 
 def macos() -> None:
-    """Generates the code of every crate. Linking needs Apple's SDK, so `true` stands in for the linker."""
+    """Generates the code of every crate. Linking needs Apple's SDK, so `true` stands in for the linker.
+
+    rustc then warns that it finds no SDK, and no linked file to strip.
+    """
     options = ["--locked", "--workspace", "--all-features", *PROFILE, *without_c(MACOS), "--target-dir", str(CARGO_OUT)]
     run("cargo", "build", *options, env={"CARGO_TARGET_AARCH64_APPLE_DARWIN_LINKER": "true", **NO_PYTHON})
 
