@@ -33,7 +33,7 @@ func throughGob(from, to any) error {
 func TestASerializedDecisionCanBeSettledAndRefunded(t *testing.T) {
 	for name, carry := range map[string]func(from, to any) error{"json": throughJSON, "gob": throughGob} {
 		t.Run(name, func(t *testing.T) {
-			store := Store("file://"+t.TempDir(), "tokens")
+			store := Store("file://"+fileStoreDir(t), "tokens")
 			producer, worker := MustNew("sliding 9000/hour", store), MustNew("sliding 9000/hour", store)
 			alone := MustNew("sliding 9/hour", Store("unix://"+t.TempDir()+"/missing", "calls"), OnStoreError(LocalOnError))
 			sent := job{Decision: must(producer.CheckCost("ada", 4000)), Key: "ada"}

@@ -208,7 +208,7 @@ func TestAStateIsSavedWhileOthersChangeIt(t *testing.T) {
 }
 
 func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
-	folder := t.TempDir()
+	folder := fileStoreDir(t)
 	limiters := make([]*Limiter, 2)
 	for i := range limiters {
 		limiters[i] = MustNew("3/day", Shared(folder, "login"), OnStoreError(DenyOnError))
@@ -233,7 +233,7 @@ func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
 }
 
 func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
-	folder := t.TempDir()
+	folder := fileStoreDir(t)
 	var limiter *Limiter
 	var warnings []string
 	limiter = MustNew("10/day", Shared(folder, "login"), OnStoreError(LocalOnError), OnWarning(func(message string) {

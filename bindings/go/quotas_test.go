@@ -67,7 +67,7 @@ func expectedOfAll(t *testing.T, step vectorStep) Decisions {
 
 func TestPlansCostsAndLockoutsHoldInEachStore(t *testing.T) {
 	address, _ := startServer(t)
-	for _, store := range []string{"memory://", "file://" + t.TempDir(), address, "cluster://?listen=" + freeAddress(t)} {
+	for _, store := range eachStore(t, address) {
 		t.Run(store[:4], func(t *testing.T) {
 			ctx, calls := context.Background(), MustNew("sliding 5/day")
 			api := MustNew("sliding 10/day", Store(store, address), Lockout(time.Hour))

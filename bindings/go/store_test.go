@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"runtime/pprof"
 	"strings"
 	"syscall"
@@ -28,6 +29,23 @@ func freeAddress(t *testing.T) string {
 	address := free.Addr().String()
 	free.Close()
 	return address
+}
+
+// fileStoreDir returns a directory for a file store, or skips the test on a system that has none.
+func fileStoreDir(t *testing.T) string {
+	if runtime.GOOS != "linux" {
+		t.Skip("NOT RUN: the file store needs Linux")
+	}
+	return t.TempDir()
+}
+
+// eachStore returns a URL for each kind of store that this system has.
+func eachStore(t *testing.T, redis string) []string {
+	stores := []string{"memory://", redis, "cluster://?listen=" + freeAddress(t)}
+	if runtime.GOOS == "linux" {
+		stores = append(stores, "file://"+t.TempDir())
+	}
+	return stores
 }
 
 // startServer starts a Redis server on a free port and returns its address and its process.
@@ -61,7 +79,7 @@ func startServer(t *testing.T) (string, *os.Process) {
 
 func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
 	address, _ := startServer(t)
-	for _, store := range []string{"memory://", "file://" + t.TempDir(), address, "cluster://?listen=" + freeAddress(t)} {
+	for _, store := range eachStore(t, address) {
 		first := MustNew("sliding 2/day", Store(store, address), RefusalMemory(0))
 		second := MustNew("sliding 2/day", Set("store", store), Set("name", address))
 		expect(t, first.Ready(context.Background()), nil)

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -80,9 +81,11 @@ class GoModule(unittest.TestCase):
         run("go", "mod", "tidy", cwd=folder)
         self.assertEqual(run("go", "run", ".", cwd=folder), "ok, 4 left\n")
 
-        static = ["-tags", "netgo,osusergo", "-ldflags", '-linkmode external -extldflags "-static -lm"']
-        run("go", "build", *static, "-o", "static", ".", cwd=folder)
-        self.assertEqual(run(folder / "static", LD_LIBRARY_PATH=""), "ok, 4 left\n")
+        # macOS has no fully static programs.
+        if sys.platform == "linux":
+            static = ["-tags", "netgo,osusergo", "-ldflags", '-linkmode external -extldflags "-static -lm"']
+            run("go", "build", *static, "-o", "static", ".", cwd=folder)
+            self.assertEqual(run(folder / "static", LD_LIBRARY_PATH=""), "ok, 4 left\n")
 
     def test_a_program_uses_the_module_in_a_git_repository(self) -> None:
         [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())

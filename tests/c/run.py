@@ -44,6 +44,8 @@ LIBRARY = {
     "static": [f"{PREFIX}/lib/libratelimit.a"],
 }
 SYSTEM = ["-lpthread", "-ldl", "-lm", "-Wl,--gc-sections"]
+if sys.platform == "darwin":
+    SYSTEM = ["-liconv", "-framework", "Security", "-framework", "CoreFoundation", "-Wl,-dead_strip"]
 # It links the static library in half the time. test_install.py uses the usual linker.
 SYSTEM += ["-fuse-ld=gold"] if shutil.which("ld.gold") else []
 # Reachable memory is not a leak: the library keeps freed limiters to detect their use.
@@ -162,6 +164,9 @@ def finish(job, name):
 def main():
     named = [name for name in sys.argv[1:] if name != "--memory"]
     sources = named or sorted(path.name for path in HERE.glob("*.c*"))
+    if sys.platform != "linux" and "shared.c" in sources:
+        sources.remove("shared.c")
+        print("NOT RUN: shared.c, because the file store needs Linux")
     OUT.mkdir(parents=True, exist_ok=True)
     ask(["make", "-C", ROOT, "install", f"RATELIMIT_BUILT={BUILT}", f"PREFIX={PREFIX}", "DESTDIR="])
     compile_header()

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -15,15 +16,21 @@ PREFIX = "/opt/ratelimit"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 ABI = re.search(r"^#define RATELIMIT_ABI_VERSION (.*)$", (ROOT / "include/ratelimit.h").read_text(), re.MULTILINE)[1]
 
+IS_MAC = sys.platform == "darwin"
+# The names of the shared library: for the linker, for the loader, and that of the file.
+ELF = ["libratelimit.so", f"libratelimit.so.{ABI}", f"libratelimit.so.{VERSION}"]
+MACH_O = ["libratelimit.dylib", f"libratelimit.{ABI}.dylib", f"libratelimit.{VERSION}.dylib"]
+LINK, SONAME, FILE = MACH_O if IS_MAC else ELF
+
 FILES = f"""
 include/ratelimit.ffi.h
 include/ratelimit.h
 lib/cmake/ratelimit/ratelimit-config-version.cmake
 lib/cmake/ratelimit/ratelimit-config.cmake
 lib/libratelimit.a
-lib/libratelimit.so
-lib/libratelimit.so.{ABI}
-lib/libratelimit.so.{VERSION}
+lib/{LINK}
+lib/{SONAME}
+lib/{FILE}
 lib/pkgconfig/ratelimit.pc
 """.split()
 
@@ -48,8 +55,13 @@ def run(*command, **environment):
 
 
 def install(**variables):
-    variables["RATELIMIT_BUILT"] = BUILT
+    variables.setdefault("RATELIMIT_BUILT", BUILT)
     return run("make", "--no-print-directory", "-C", ROOT, "install", *(f"{k}={v}" for k, v in variables.items()))
+
+
+def libraries_of(path):
+    """Returns a listing of the libraries that a file loads, and of its own name if it is one."""
+    return run("otool", "-L", path) if IS_MAC else run("readelf", "--dynamic", path)
 
 
 def program_of_the_manual():
@@ -87,15 +99,28 @@ class Install(unittest.TestCase):
     def test_both_trees_hold_these_files_and_no_others(self):
         for root in (self.staged / PREFIX.lstrip("/"), self.prefix):
             found = [path for path in root.rglob("*") if not path.is_dir()]
-            self.assertEqual(sorted(str(path.relative_to(root)) for path in found), FILES)
+            self.assertEqual(sorted(str(path.relative_to(root)) for path in found), sorted(FILES))
         beside = [path for path in self.staged.rglob("*") if PREFIX not in f"/{path.relative_to(self.staged)}"]
         self.assertEqual([path.name for path in beside], ["opt"])
 
     def test_the_shared_library_is_called_by_its_abi_version(self):
         lib = self.prefix / "lib"
-        self.assertIn(f"Library soname: [libratelimit.so.{ABI}]", run("readelf", "--dynamic", lib / "libratelimit.so"))
-        self.assertEqual(os.readlink(lib / "libratelimit.so"), f"libratelimit.so.{ABI}")
-        self.assertEqual(os.readlink(lib / f"libratelimit.so.{ABI}"), f"libratelimit.so.{VERSION}")
+        self.assertIn(f"@rpath/{SONAME}" if IS_MAC else f"Library soname: [{SONAME}]", libraries_of(lib / LINK))
+        self.assertEqual([os.readlink(lib / name) for name in (LINK, SONAME)], [SONAME, FILE])
+
+    def test_a_library_for_macos_gets_its_names_a_run_path_and_its_frameworks(self):
+        built, lib = self.project("mach-o"), EMPTY / "mach-o/prefix/lib"
+        for name in ("libratelimit.dylib", "libratelimit.a"):
+            (built / name).write_text(name)
+        install(RATELIMIT_BUILT=built, DESTDIR="", PREFIX=lib.parent)
+        self.assertEqual([os.readlink(lib / name) for name in MACH_O[:2]], MACH_O[1:])
+        self.assertEqual((lib / MACH_O[2]).read_text(), "libratelimit.dylib")
+        flags = run("pkg-config", "--static", "--libs", "ratelimit", PKG_CONFIG_LIBDIR=str(lib / "pkgconfig"))
+        self.assertIn(f"-Wl,-rpath,{lib} ", flags)
+        self.assertIn("-framework Security", flags)
+        cmake = (lib / "cmake/ratelimit/ratelimit-config.cmake").read_text()
+        self.assertIn(f'/lib/{MACH_O[2]}"', cmake)
+        self.assertIn(f'"@rpath/{MACH_O[1]}"', cmake)
 
     def test_no_installed_text_names_the_stage(self):
         for path in (self.staged / PREFIX.lstrip("/")).rglob("*"):
@@ -110,15 +135,16 @@ class Install(unittest.TestCase):
         flags = self.pkg_config("--cflags", "--libs")
         run("cc", folder / "program.c", *flags, "-o", folder / "program")
         lib = self.staged / PREFIX.lstrip("/") / "lib"
-        said = run(folder / "program", LD_LIBRARY_PATH=str(lib))
-        self.assertIn(f"libratelimit.so.{ABI}", run("readelf", "--dynamic", folder / "program"))
+        said = run(folder / "program", LD_LIBRARY_PATH=str(lib), DYLD_LIBRARY_PATH=str(lib))
+        self.assertIn(SONAME, libraries_of(folder / "program"))
         self.assertEqual(said, "ok\n")
 
+    @unittest.skipIf(IS_MAC, "macOS has no fully static programs")
     def test_an_empty_project_finds_the_static_library_by_pkg_config(self):
         folder = self.project("pkg-config-static")
         flags = self.pkg_config("--static", "--cflags", "--libs")
         run("cc", "-static", folder / "program.c", *flags, "-o", folder / "program")
-        self.assertNotIn("NEEDED", run("readelf", "--dynamic", folder / "program"))
+        self.assertNotIn("NEEDED", libraries_of(folder / "program"))
         self.assertEqual(run(folder / "program"), "ok\n")
 
     def cmake(self, name, library, version=VERSION):
@@ -127,12 +153,12 @@ class Install(unittest.TestCase):
         build = folder / "build"
         run("cmake", "-S", folder, "-B", build, f"-DCMAKE_PREFIX_PATH={self.prefix}")
         run("cmake", "--build", build)
-        needed = run("readelf", "--dynamic", build / "program")
+        needed = libraries_of(build / "program")
         return needed, run(build / "program")
 
     def test_an_empty_project_finds_the_shared_library_by_find_package(self):
         needed, said = self.cmake("cmake-shared", "ratelimit::ratelimit")
-        self.assertIn(f"libratelimit.so.{ABI}", needed)
+        self.assertIn(SONAME, needed)
         self.assertEqual(said, "ok\n")
 
     def test_an_empty_project_finds_the_static_library_by_find_package(self):

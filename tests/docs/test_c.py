@@ -7,6 +7,7 @@ as `static` comes first, all else is the body of `main`, in order.
 import os
 import re
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 
@@ -16,6 +17,7 @@ BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 
 FENCE = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]
+SYSTEM = "-liconv -framework Security -framework CoreFoundation" if sys.platform == "darwin" else "-lpthread -ldl -lm"
 
 
 def programs(page):
@@ -60,7 +62,7 @@ class PagesOfC(unittest.TestCase):
     def build(self, name, text):
         source, built = self.folder / f"{name}.c", self.folder / name
         source.write_text(text)
-        library = [f"{BUILT}/libratelimit.a", "-lpthread", "-ldl", "-lm"]
+        library = [f"{BUILT}/libratelimit.a", *SYSTEM.split()]
         run("cc", *FLAGS, f"-I{ROOT}/include", str(source), *library, "-o", str(built))
         return str(built)
 

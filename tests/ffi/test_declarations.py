@@ -2,6 +2,7 @@
 
 import os
 import re
+import sys
 import unittest
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import cffi
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
+LIBRARY = BUILT / ("libratelimit.dylib" if sys.platform == "darwin" else "libratelimit.so")
 DECLARATIONS = (ROOT / "include/ratelimit.ffi.h").read_text()
 NOW = NEVER = 2**64 - 1
 
@@ -29,7 +31,7 @@ class Declarations(unittest.TestCase):
     def setUpClass(cls):
         cls.ffi = cffi.FFI()
         cls.ffi.cdef(DECLARATIONS)
-        cls.c = cls.ffi.dlopen(str(BUILT / "libratelimit.so"))
+        cls.c = cls.ffi.dlopen(str(LIBRARY))
 
     def limiter(self, text):
         made = self.ffi.new("ratelimit_limiter **")

@@ -6,14 +6,14 @@ from functools import cache
 from typing import Any
 
 import cffi
-from test_declarations import BUILT, DECLARATIONS, NEVER, ROOT
+from test_declarations import DECLARATIONS, LIBRARY, NEVER, ROOT
 
 Json = dict[str, Any]
 
 KINDS = ["allowed", "denied", "saturated", "exceeds_limit"]
 ffi = cffi.FFI()
 ffi.cdef(DECLARATIONS)
-c = ffi.dlopen(str(BUILT / "libratelimit.so"))
+c = ffi.dlopen(str(LIBRARY))
 
 
 class Failed(Exception):

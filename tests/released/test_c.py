@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -11,14 +12,17 @@ ROOT = HERE.parents[1]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage"]
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic", "-Wno-deprecated-declarations"]
+LIBRARY, SONAME = "libratelimit.so", "libratelimit.so.0"
+if sys.platform == "darwin":
+    LIBRARY, SONAME = "libratelimit.dylib", "libratelimit.0.dylib"
 
 
 class Released(unittest.TestCase):
     def run_with(self, source: Path, header: Path) -> None:
         with self.subTest(source=source), tempfile.TemporaryDirectory() as folder:
             # The name by which released programs load the library.
-            library, program = Path(folder, "libratelimit.so.0"), Path(folder, "program")
-            library.symlink_to(BUILT / "libratelimit.so")
+            library, program = Path(folder, SONAME), Path(folder, "program")
+            library.symlink_to(BUILT / LIBRARY)
             linked = [library, f"-Wl,-rpath,{folder}", "-o", program]
             subprocess.run(["cc", *FLAGS, f"-I{header}", source / "program.c", *linked], check=True)
             self.assertEqual(subprocess.check_output([program], cwd=folder, text=True, timeout=120), "ok\n")

@@ -14,22 +14,31 @@ case $prefix in
 /*) ;;
 *) echo "PREFIX is \"$prefix\", must be an absolute path" >&2 && exit 2 ;;
 esac
-if [ ! -e "$built/libratelimit.so" ]; then
-  echo "$built has no libratelimit.so: run \"make library\" first, on a system with ELF libraries" >&2
+# The shared library has three names: for the linker, for the loader (see build.rs), and that of the file.
+if [ -e "$built/libratelimit.so" ]; then
+  link=libratelimit.so soname=libratelimit.so.$abi file=libratelimit.so.$version
+  loader=$soname rpath='' system='-lpthread -ldl -lm'
+elif [ -e "$built/libratelimit.dylib" ]; then
+  link=libratelimit.dylib soname=libratelimit.$abi.dylib file=libratelimit.$version.dylib
+  # macOS finds a library with such an install name only through the program's run path.
+  loader=@rpath/$soname rpath=' -Wl,-rpath,${libdir}' system='-liconv -framework Security -framework CoreFoundation'
+else
+  echo "$built has no libratelimit.so or libratelimit.dylib: run \"make library\" first" >&2
   exit 1
 fi
 root=${DESTDIR:-}$prefix
 
 fill() {
-  sed -e "s|@PREFIX@|$prefix|" -e "s|@VERSION@|$version|" -e "s|@ABI@|$abi|" "$here/$1.in" >"$2/$1"
+  sed -e "s|@PREFIX@|$prefix|" -e "s|@VERSION@|$version|" -e "s|@FILE@|$file|" -e "s|@SONAME@|$loader|" \
+    -e "s|@RPATH@|$rpath|" -e "s|@SYSTEM@|$system|" "$here/$1.in" >"$2/$1"
   chmod 644 "$2/$1"
 }
 
 install -d "$root/include" "$root/lib/pkgconfig" "$root/lib/cmake/ratelimit"
 install -m 644 "$include/ratelimit.h" "$include/ratelimit.ffi.h" "$root/include"
-install -m 755 "$built/libratelimit.so" "$root/lib/libratelimit.so.$version"
-ln -sf "libratelimit.so.$version" "$root/lib/libratelimit.so.$abi"
-ln -sf "libratelimit.so.$abi" "$root/lib/libratelimit.so"
+install -m 755 "$built/$link" "$root/lib/$file"
+ln -sf "$file" "$root/lib/$soname"
+ln -sf "$soname" "$root/lib/$link"
 install -m 644 "$built/libratelimit.a" "$root/lib"
 fill ratelimit.pc "$root/lib/pkgconfig"
 fill ratelimit-config.cmake "$root/lib/cmake/ratelimit"
