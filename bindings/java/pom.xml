@@ -38,8 +38,13 @@
       <properties><library.platform>darwin-x86-64</library.platform></properties>
     </profile>
     <profile>
-      <id>windows</id>
-      <activation><os><family>windows</family></os></activation>
+      <id>windows-aarch64</id>
+      <activation><os><family>windows</family><arch>aarch64</arch></os></activation>
+      <properties><library.platform>win32-aarch64</library.platform></properties>
+    </profile>
+    <profile>
+      <id>windows-x86-64</id>
+      <activation><os><family>windows</family><arch>amd64</arch></os></activation>
       <properties><library.platform>win32-x86-64</library.platform></properties>
     </profile>
   </profiles>

@@ -8,6 +8,7 @@ import tempfile
 import unittest
 import zipfile
 from pathlib import Path
+from xml.etree import ElementTree
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -94,6 +95,15 @@ def members(listing: str) -> set[tuple[str, str]]:
         for member in [*interfaces.split(","), *body.splitlines()]
         if member
     }
+
+
+class Pom(unittest.TestCase):
+    def test_each_profile_files_the_library_under_its_own_architecture(self) -> None:
+        profiles = ElementTree.parse(HERE / "pom.xml").findall(".//{*}profile")
+        found = {each.findtext(".//{*}library.platform"): each.findtext(".//{*}arch") for each in profiles}
+        # The values are Java's os.arch, which has two names for x86-64.
+        expected = {f"{system}-aarch64": "aarch64" for system in ("linux", "darwin", "win32")}
+        self.assertEqual(found, {**expected, "darwin-x86-64": "x86_64", "win32-x86-64": "amd64"})
 
 
 class JavaLibrary(unittest.TestCase):
