@@ -17,6 +17,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+# These come before the project's modules, which an older Python cannot import.
+if sys.platform == "win32":
+    sys.exit(
+        "these steps need bash and process groups, which Windows lacks: run them in WSL, or build one package with "
+        "`cargo build`, `pip install ./python` or `npm pack`"
+    )
+if sys.version_info < (3, 10):  # noqa: UP036
+    sys.exit(f"Python is {sys.version.split()[0]}, but this needs 3.10 or later: run make with PYTHON=python3.13")
+
 import steps
 import tools
 from steps import Step

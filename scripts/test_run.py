@@ -4,6 +4,8 @@ import contextlib
 import io
 import os
 import re
+import runpy
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -56,6 +58,15 @@ class Runner(unittest.TestCase):
             [line] = tools.advice(ABSENT)
         attempt.assert_not_called()
         self.assertRegex(line, r"^(sudo apt-get|brew) install .*a b$")
+
+    def test_an_old_python_and_windows_are_told_what_to_use(self) -> None:
+        script = str(tools.ROOT / "scripts/run.py")
+        for patch, advice in (
+            (mock.patch.object(sys, "version_info", (3, 9, 18)), "needs 3.10"),
+            (mock.patch.object(sys, "platform", "win32"), "WSL"),
+        ):
+            with patch, self.assertRaisesRegex(SystemExit, advice):
+                runpy.run_path(script)
 
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
