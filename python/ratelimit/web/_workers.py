@@ -16,7 +16,7 @@ OPTION = re.compile(r"(?:-w|--workers)(?:=?(\d+))?")
 
 SPLIT_OVER_WORKERS = (
     "split_over_workers: this server has {0} worker processes and each counts for itself, so a client can use each "
-    "limit {0} times. Give the limit a name and a store that all workers share, such as store='file:///dev/shm/app'"
+    "limit {0} times. Give the limit a name and a store that all workers share, such as store={1!r}"
 )
 SPOOFABLE_ADDRESS = (
     "spoofable_address: Uvicorn believes X-Forwarded-For from everybody, so each client can choose its address. Write "
@@ -41,7 +41,8 @@ def warn_of_workers() -> None:
     """Warns if several worker processes each have their own counters."""
     count = count_workers(sys.argv, os.environ)
     if count > 1:
-        report_once(SPLIT_OVER_WORKERS.format(count))
+        has_file_store = sys.platform == "linux" and sys.byteorder == "little"
+        report_once(SPLIT_OVER_WORKERS.format(count, "file:///dev/shm/app" if has_file_store else "redis://host:6379"))
 
 
 @functools.cache

@@ -1,5 +1,6 @@
 """What the options of a limit do, the same through every interface."""
 
+import sys
 from typing import Any
 
 import pytest
@@ -9,7 +10,7 @@ import ratelimit
 from ratelimit.testing import ManualClock
 from ratelimit.web import RateLimit, by, by_header, client
 from ratelimit.web._report import reported
-from ratelimit.web._workers import count_workers
+from ratelimit.web._workers import count_workers, warn_of_workers
 
 
 @pytest.fixture(params=INTERFACES)
@@ -150,3 +151,16 @@ def test_the_number_of_workers_is_read_from_the_command(
     arguments: list[str], environment: dict[str, str], count: int
 ) -> None:
     assert count_workers(arguments, environment) == count
+
+
+@pytest.mark.parametrize(("system", "store"), [("linux", "file://"), ("darwin", "redis://"), ("win32", "redis://")])
+def test_workers_are_advised_a_store_that_their_system_has(
+    system: str, store: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "argv", ["uvicorn", "--workers", "3"])
+        patch.setattr(sys, "platform", system)
+        reported.clear()
+        warn_of_workers.__wrapped__()
+    assert f"such as store='{store}" in caplog.text
+    caplog.clear()
