@@ -6,7 +6,7 @@ import pytest
 from conftest import Redis
 from interpreter import run
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: these resource limits need Linux")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: exhausting these resources needs Linux")
 
 # With this much address space, a thread with a stack of RUST_MIN_STACK cannot start.
 LIMITS = {"RLIMIT_NOFILE": 0, "RLIMIT_AS": 2**30}

@@ -1,5 +1,7 @@
 """The interpreter exits cleanly while a daemon thread runs Python code that the native module has called."""
 
+import sys
+
 import pytest
 from interpreter import said
 
@@ -60,6 +62,7 @@ def test_a_daemon_thread_below_the_native_module_does_not_abort_the_exit(call: s
     assert said(PROGRAM.format(call=call)) == "True\n"
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: seeing a native thread end needs Linux")
 def test_a_native_thread_can_still_end_with_pthread_exit() -> None:
     program = """
         import _thread, ctypes, os, time

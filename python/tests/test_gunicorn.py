@@ -94,7 +94,7 @@ def test_gunicorn_workers_count_separately_and_warn_once(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("loading", [["--preload"], []], ids=["preload", "no preload"])
 @pytest.mark.parametrize("workers", ["sync", "gevent"])
-@pytest.mark.parametrize("store", ["cluster", "redis", "folder"])
+@pytest.mark.parametrize("store", ["cluster", "redis", *["folder"] * (sys.platform == "linux")])
 def test_workers_share_a_limit_that_outlasts_a_reload(
     store: str, workers: str, loading: list[str], tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:

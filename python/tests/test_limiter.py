@@ -2,6 +2,7 @@
 
 import gc
 import hashlib
+import sys
 import threading
 import uuid
 import weakref
@@ -107,6 +108,7 @@ def test_each_surrogate_counts_as_the_replacement_character(text: str) -> None:
     assert not limiter.check((text,))
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: limiting the address space needs Linux")
 def test_a_key_too_large_for_memory_raises_memory_error() -> None:
     program = """
         import pathlib, resource

@@ -14,6 +14,8 @@ from interpreter import said
 import ratelimit
 from ratelimit import Decision, Limiter, ManualClock
 
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: a limit in a folder needs Linux")
+
 # Nothing comes back while a test runs.
 LIMIT = "bucket 2000 + 1/366d"
 

@@ -71,8 +71,10 @@ class Deployment:
 
 @pytest.fixture
 def api(tmp_path: Path) -> Iterator[Deployment]:
-    if sys.platform != "linux" or not (shutil.which("redis-server") and shutil.which("cc")):
-        pytest.skip("NOT RUN: setting the clock of Redis needs Linux, redis-server and cc")
+    if sys.platform != "linux":
+        pytest.skip("NOT RUN: setting the clock of Redis needs Linux")
+    if not (shutil.which("redis-server") and shutil.which("cc")):
+        pytest.skip("NOT RUN: setting the clock of Redis needs redis-server and cc")
     with ExitStack() as stack:
         yield Deployment(stack, tmp_path)
 
