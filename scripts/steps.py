@@ -146,7 +146,8 @@ BUILDS = {
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
         venv("zig", "node/build/requirements.txt")
-        + f'PATH="$CARGO_TARGET_DIR/python/zig/bin:$PATH" {NPM_BUILD} addon "$CARGO_TARGET_DIR/npm-release/addon-here"',
+        + f"""addon="$CARGO_TARGET_DIR/npm-release/addon-here"; rm -rf "$addon"
+        PATH="$CARGO_TARGET_DIR/python/zig/bin:$PATH" {NPM_BUILD} addon "$addon" """,
         needs="cargo cc node venv",
     ),
     # The playground and the manual need the types of the frameworks, but nothing else of the tests.
@@ -282,7 +283,7 @@ PACKAGES = {
     "check-crates": Step("scripts/check_crates.sh", needs="cargo cc"),
     "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc"),
     "check-npm": Step(
-        f"""set -e; release="$CARGO_TARGET_DIR/npm-release"
+        f"""set -e; release="$CARGO_TARGET_DIR/npm-release"; rm -rf "$release/package"
         {NPM_BUILD} package "$release/package"
         node node/test/check-release.mjs "$release/package" "$release/addon-here"
         .github/publish-npm.sh "$release" --dry-run""",

@@ -1,5 +1,5 @@
 // Builds the npm package, for an install from git, `make npm`, a release and the tests. It needs only Node.js and Rust.
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { buildAddon, buildForOldGlibc, libraryName, requireOldGlibc } from "./addon.mjs";
@@ -69,6 +69,11 @@ function allParts(options) {
   return { addon: { platform, library }, cli: existsSync(CLI) ? CLI : undefined };
 }
 
+/** @type {(directory: string) => void} Staging empties its directory, which must not delete a user's files. */
+function requireEmpty(directory) {
+  if (existsSync(directory) && readdirSync(directory).length > 0) throw new BuildError(`DIRECTORY is "${directory}", must be new or empty`);
+}
+
 /** @type {(staged: string, directory: string) => void} Packs a package that is staged in the directory, and removes it. */
 function pack(staged, directory) {
   npm(directory, "pack", "--loglevel=error", `./${staged}`);
@@ -90,6 +95,7 @@ const COMMANDS = {
     markPrepared();
   },
   addon(options, directory) {
+    requireEmpty(directory);
     const platform = platformFor(options);
     const isGlibc = platform.libc === "glibc";
     const library = options.addon ?? (isGlibc ? buildForOldGlibc(platform) : buildAddon(platform, options.target));
@@ -97,6 +103,7 @@ const COMMANDS = {
     stageAddon(directory, { platform, library });
   },
   package(_, directory) {
+    requireEmpty(directory);
     if (!existsSync(CLI)) throw new BuildError(`${CLI} is missing. Run \`RELEASE=yes make build-wasi\``);
     stagePackage(directory, { cli: CLI });
   },

@@ -38,11 +38,13 @@ test("a missing target is added with rustup, or named", () => {
 
 test("an addon for musl is linked dynamically", () => {
   const programs = { rustc: "echo /", cargo: 'echo "$RUSTFLAGS" >&2; exit 1' };
-  assert.match(failure(["addon", scratch, "--target", "x86_64-unknown-linux-musl"], programs), /target-feature=-crt-static/);
+  assert.match(failure(["addon", join(scratch, "addon"), "--target", "x86_64-unknown-linux-musl"], programs), /target-feature=-crt-static/);
 });
 
-test("an unknown target is an error", () => {
-  assert.match(failure(["archive", scratch, "--target", "arm64"]), /--target is "arm64", must be/);
+test("an unknown target, or a directory that has files, is an error", () => {
+  writeFileSync(join(scratch, "mine"), "");
+  for (const command of ["addon", "package"]) assert.match(failure([command, scratch], {}), /must be new or empty/);
+  assert.match(failure(["archive", scratch, "--target", "arm64"], {}), /--target is "arm64", must be/);
 });
 
 test("an addon that needs a newer glibc is not released", { skip: here.libc !== "glibc" }, () => {

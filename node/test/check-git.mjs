@@ -44,7 +44,7 @@ for (const file of readdirSync(join(node, types), { recursive: true }).filter((f
 writeFileSync(join(project, "typed.mts"), `
   import { shared } from "ratelimit-rs";
   import { Limiter } from "ratelimit-rs/wasm";
-  const allowed: boolean = (await shared("1/s", { name: "typed" }).check("ada")).allowed;
+  const allowed: boolean = (await shared("1/s", { name: "typed", store: "memory://" }).check("ada")).allowed;
   // @ts-expect-error a key cannot be a boolean
   new Limiter("1/s").check(allowed);
 `);
