@@ -18,7 +18,7 @@ use core::sync::atomic::{AtomicU64, Ordering};
 ///
 /// The system clock reads Unix time once and then advances with the machine's boot clock. Windows therefore align to
 /// UTC, and [`check`](crate::Limiter::check) agrees with [`check_at`](crate::Limiter::check_at) given Unix time.
-/// Changing the wall clock has no effect. On Linux, time keeps running while the machine is suspended.
+/// Changing the wall clock has no effect. On Linux and macOS, time keeps running while the machine is suspended.
 #[derive(Clone)]
 pub struct Clock(Source);
 

@@ -102,27 +102,41 @@ mod threads {
 /// Thread parking.
 #[cfg(feature = "std")]
 mod sleep {
-    use std::sync::Arc;
+    use std::sync::{Arc, Condvar, Mutex, PoisonError};
     use std::task::{Wake, Waker};
-    use std::thread::{self, Thread};
     use std::time::Duration;
 
-    struct Unpark(Thread);
+    /// Blocks the thread of one call until the call is woken.
+    ///
+    /// `thread::park` and std's channels are not used, because on macOS they wait on a libdispatch semaphore that belongs
+    /// to the thread. It does not survive a fork, and using it in the child aborts the process.
+    #[derive(Debug, Default)]
+    pub struct Parker {
+        is_woken: Mutex<bool>,
+        changed: Condvar,
+    }
 
-    impl Wake for Unpark {
-        fn wake(self: Arc<Unpark>) {
-            self.0.unpark();
+    impl Parker {
+        /// Returns a parker and its waker.
+        #[must_use]
+        pub fn with_waker() -> (Arc<Parker>, Waker) {
+            let parker = Arc::new(Parker::default());
+            (Arc::clone(&parker), parker.into())
+        }
+
+        /// Blocks until the waker fires, unless it has since the last call, or until `at_most` has passed.
+        pub fn park(&self, at_most: Duration) {
+            let is_woken = self.is_woken.lock().unwrap_or_else(PoisonError::into_inner);
+            let waited = self.changed.wait_timeout_while(is_woken, at_most, |is_woken| !*is_woken);
+            *waited.unwrap_or_else(PoisonError::into_inner).0 = false;
         }
     }
 
-    /// Returns a waker that unparks the current thread, even if it fires before the thread parks.
-    pub fn thread_waker() -> Waker {
-        Arc::new(Unpark(thread::current())).into()
-    }
-
-    /// Parks the current thread. Spurious wakeups are possible.
-    pub(crate) fn park(at_most: Duration) {
-        thread::park_timeout(at_most);
+    impl Wake for Parker {
+        fn wake(self: Arc<Parker>) {
+            *self.is_woken.lock().unwrap_or_else(PoisonError::into_inner) = true;
+            self.changed.notify_one();
+        }
     }
 }
 
@@ -217,9 +231,7 @@ pub(crate) use model::Lock;
 #[cfg(not(feature = "std"))]
 pub(crate) use one_thread::Lock;
 #[cfg(feature = "std")]
-pub(crate) use sleep::park;
-#[cfg(feature = "std")]
-pub use sleep::thread_waker;
+pub use sleep::Parker;
 #[cfg(feature = "std")]
 pub(crate) use std::sync::OnceLock as Once;
 #[cfg(all(feature = "std", not(loom)))]

@@ -5,11 +5,10 @@ use crate::failure::Failure;
 use crate::increment::Increment;
 use crate::warning::{WarningCallback, reported};
 use ratelimit_any::{CallError, Handle};
-use ratelimit_core::driver::{Call, Operation, Reply, Step};
+use ratelimit_core::driver::{Call, Operation, Parker, Reply, Step};
 use ratelimit_core::{KeyRef, Limiter};
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, sync_channel};
-use std::task::{Wake, Waker};
+use std::task::Waker;
 use std::time::Duration;
 
 pub(crate) struct Store {
@@ -58,14 +57,13 @@ impl HostCallbacks {
         if let Step::Done(result) = step {
             return Ok(result?);
         }
-        let (sender, woken) = sync_channel(1);
-        let waker = Waker::from(Arc::new(Signal(sender)));
+        let (parker, waker) = Parker::with_waker();
         // The call does not have this waker yet, so the first sleep ends at once.
         waker.wake_by_ref();
         loop {
             match step {
                 Step::Done(result) => return Ok(result?),
-                Step::Sleep(wait_ms) => _ = woken.recv_timeout(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
+                Step::Sleep(wait_ms) => parker.park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
                 Step::Count(hit, _) => call.counted(self.increment.count(&hit)),
             }
             step = reported(self.on_warning, || call.poll(&waker));
@@ -76,14 +74,5 @@ impl HostCallbacks {
 impl From<Limiter> for Store {
     fn from(limiter: Limiter) -> Store {
         Store { handle: Arc::new(limiter).into(), callbacks: HostCallbacks::NONE }
-    }
-}
-
-/// Wakes one call. It is per call, not per thread, because a callback can make nested calls on the same thread.
-struct Signal(SyncSender<()>);
-
-impl Wake for Signal {
-    fn wake(self: Arc<Signal>) {
-        let _ = self.0.try_send(());
     }
 }

@@ -7,11 +7,11 @@ use crate::wake::Notifier;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use ratelimit_any::{CallError, process_id};
-use ratelimit_core::driver::{self, Step, thread_waker};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::task::Waker;
+use ratelimit_core::driver::{self, Parker, Step};
+use std::mem;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Wake, Waker};
 use std::time::Duration;
-use std::{mem, thread};
 
 /// A core call with its result type erased. The result must not convert to a `float` or a `tuple`, which `_Call.poll`
 /// reserves for its instructions to the caller.
@@ -47,7 +47,23 @@ struct State {
     /// A request for the store function that `begin` received and the first `poll` must return.
     first: Option<Step<Py<PyAny>>>,
     waker: Option<Waker>,
+    parker: Option<Arc<Parker>>,
     process: u32,
+}
+
+/// Wakes a parked thread, except in a forked child: the thread parks without the GIL, so it may have held the parker's
+/// lock during the fork.
+struct ThreadWaker {
+    parker: Arc<Parker>,
+    process: u32,
+}
+
+impl Wake for ThreadWaker {
+    fn wake(self: Arc<ThreadWaker>) {
+        if self.process == process_id() {
+            self.parker.wake_by_ref();
+        }
+    }
 }
 
 impl PendingCall {
@@ -69,7 +85,8 @@ impl PendingCall {
     }
 
     pub(crate) fn of(work: impl PollCall + 'static, first: Option<Step<Py<PyAny>>>) -> PendingCall {
-        PendingCall(Mutex::new(State { work: Some(Box::new(work)), first, waker: None, process: process_id() }))
+        let (work, process) = (Box::new(work), process_id());
+        PendingCall(Mutex::new(State { work: Some(work), first, waker: None, parker: None, process }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -92,7 +109,10 @@ impl PendingCall {
     fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         exit::protect_thread();
         let mut state = self.lock();
-        let State { work: Some(work), first, waker, .. } = &mut *state else { return Ok(py.None()) };
+        let State { work: Some(work), first, waker, parker, .. } = &mut *state else { return Ok(py.None()) };
+        let thread_waker = || {
+            Arc::new(ThreadWaker { parker: Arc::clone(parker.get_or_insert_default()), process: process_id() }).into()
+        };
         match first.take().map_or_else(|| work.poll(py, waker.get_or_insert_with(thread_waker)), Ok)? {
             Step::Done(result) => Ok(result),
             Step::Sleep(at_most_ms) => at_most_ms.map_or(f64::INFINITY, seconds).into_py_any(py),
@@ -104,7 +124,8 @@ impl PendingCall {
 
     /// Parks the polling thread until it is woken or `seconds` have passed.
     fn sleep(&self, py: Python<'_>, seconds: f64) {
-        py.detach(|| thread::park_timeout(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)));
+        let parker = Arc::clone(self.lock().parker.get_or_insert_default());
+        py.detach(|| parker.park(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)));
     }
 
     /// Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread.

@@ -86,14 +86,22 @@ mod linux {
     }
 }
 
-/// Other systems use one clock for both the coarse and the precise reading.
-#[cfg(not(target_os = "linux"))]
+/// Apple's `CLOCK_MONOTONIC` keeps running while the machine sleeps. `Instant` uses `CLOCK_UPTIME_RAW`, which stops.
+#[cfg(target_vendor = "apple")]
+fn boot_ms() -> u64 {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
+    // Time since boot, so neither is negative.
+    time.tv_sec.cast_unsigned() * 1_000 + time.tv_nsec.cast_unsigned() / 1_000_000
+}
+
+#[cfg(not(any(target_os = "linux", target_vendor = "apple")))]
 fn boot_ms() -> u64 {
     use std::{sync::OnceLock, time::Instant};
     static START: OnceLock<Instant> = OnceLock::new();
     u64::try_from(START.get_or_init(Instant::now).elapsed().as_millis()).unwrap_or(0)
 }
 
+/// Other systems use one clock for both the coarse and the precise reading.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn coarse_ms() -> u64 {
     precise_ms()

@@ -4,7 +4,7 @@ use super::backend::Task;
 use crate::increments::Hit;
 use crate::sync::Movable;
 #[cfg(feature = "std")]
-use crate::sync::{park, thread_waker};
+use crate::sync::Parker;
 use alloc::boxed::Box;
 use alloc::string::String;
 use core::future::poll_fn;
@@ -121,11 +121,11 @@ impl<T: 'static> Call<T> {
         if let State::Done(answer) = self.0 {
             return answer;
         }
-        let waker = thread_waker();
+        let (parker, waker) = Parker::with_waker();
         loop {
             match self.poll(&waker) {
                 Step::Done(answer) => return answer,
-                Step::Sleep(wait_ms) => park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
+                Step::Sleep(wait_ms) => parker.park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
                 Step::Count(hit, _) => self.counted(count(&hit)),
             }
         }

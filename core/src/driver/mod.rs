@@ -38,9 +38,9 @@ mod wait;
 mod warnings;
 
 pub use crate::quota::{parse_lockout, validate_lockout};
-pub use crate::sync::Shared;
 #[cfg(feature = "std")]
-pub use crate::sync::thread_waker;
+pub use crate::sync::Parker;
+pub use crate::sync::Shared;
 pub use all::{All, Decisions};
 pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, Transport, apply_in_memory};
 pub use call::{Call, Step};

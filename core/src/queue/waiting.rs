@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::validate_cost;
 #[cfg(feature = "std")]
-use crate::sync::{park, thread_waker};
+use crate::sync::Parker;
 use alloc::sync::Arc;
 use core::fmt;
 use core::future::{Future, poll_fn};
@@ -168,10 +168,10 @@ impl Waiting {
         if let Step::Done(decision) = self.poll(limiter, Waker::noop())? {
             return Ok(Some(decision));
         }
-        let waker = thread_waker();
+        let (parker, waker) = Parker::with_waker();
         let mut step = self.poll(limiter, &waker)?;
         if let Step::Sleep { wait_ms } = step {
-            park(wait_ms.map_or(at_most, |wait_ms| at_most.min(Duration::from_millis(wait_ms))));
+            parker.park(wait_ms.map_or(at_most, |wait_ms| at_most.min(Duration::from_millis(wait_ms))));
             step = self.poll(limiter, &waker)?;
         }
         Ok(if let Step::Done(decision) = step { Some(decision) } else { None })

@@ -4,11 +4,11 @@ use crate::config::ClusterConfig;
 use crate::net::{Hub, Service, Settings, lock};
 use crate::node::NodeId;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{OpenError, PerProcess};
+use ratelimit_shared::{OpenError, PerProcess, block_on};
 use ring::rand::{SecureRandom, SystemRandom};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Weak, mpsc};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -73,15 +73,10 @@ impl Drop for Joined {
 #[doc(hidden)]
 pub fn leave_all(deadline: Duration) -> bool {
     let services = std::mem::take(&mut *lock(&SERVICES.get(Mutex::default)));
-    let (sender, results) = mpsc::channel();
     let services: Vec<_> = services.iter().filter_map(Weak::upgrade).collect();
-    for service in &services {
-        let (sender, left) = (sender.clone(), service.clone().leave(deadline));
-        service.runtime.spawn(async move { sender.send(left.await) });
-    }
-    drop(sender);
-    let results = std::iter::from_fn(|| results.recv_timeout(deadline.saturating_add(CLOSING)).ok());
-    results.filter(|is_graceful| *is_graceful).count() == services.len()
+    let tasks: Vec<_> = services.iter().map(|service| service.runtime.spawn(service.clone().leave(deadline))).collect();
+    let results = tasks.into_iter().map_while(|task| block_on(task, deadline.saturating_add(CLOSING)));
+    results.filter(|result| matches!(result, Ok(true))).count() == services.len()
 }
 
 /// Listens on the address, or on a free port if it is taken. Also returns whether it was taken.

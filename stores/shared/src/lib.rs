@@ -31,7 +31,7 @@ mod validate;
 #[cfg(feature = "network")]
 pub use apply::{Applied, Apply, built_in};
 #[cfg(feature = "network")]
-pub use blocking::run_blocking;
+pub use blocking::{block_on, run_blocking};
 pub use clock::now_ms;
 #[cfg(feature = "network")]
 pub use context::BackendContext;
@@ -43,6 +43,8 @@ pub use increment::Increment;
 pub use limiter::Shared;
 #[cfg(feature = "network")]
 pub use options::SharedOptions;
+#[cfg(target_os = "macos")]
+pub use process::is_forked;
 pub use process::{PerProcess, process_id};
 #[doc(hidden)]
 pub use ratelimit_core::driver::Times;

@@ -76,6 +76,26 @@ fn read_process_id() -> u32 {
     process
 }
 
+/// Returns whether this process was forked and has not called `exec` since. Apple's frameworks can crash in such a
+/// process. The kernel is asked, because the fork may have happened before this library was loaded.
+#[cfg(target_os = "macos")]
+#[doc(hidden)]
+#[must_use]
+#[allow(unsafe_code, reason = "the standard library does not report a fork")]
+pub fn is_forked() -> bool {
+    /// From `sys/proc_info.h`.
+    const PROC_FLAG_EXEC: u32 = 0x4000;
+    let bytes = libc::c_int::try_from(size_of::<libc::proc_bsdinfo>()).unwrap_or(0);
+    // SAFETY: the structure holds only integers, and the function writes at most `bytes` to it.
+    let info = unsafe {
+        let mut info: libc::proc_bsdinfo = mem::zeroed();
+        libc::proc_pidinfo(libc::getpid(), libc::PROC_PIDTBSDINFO, 0, (&raw mut info).cast(), bytes);
+        info
+    };
+    // If the call has failed, the flags are still 0, which gives the cautious answer.
+    info.pbi_flags & PROC_FLAG_EXEC == 0
+}
+
 #[cfg(test)]
 mod tests {
     use super::PerProcess;

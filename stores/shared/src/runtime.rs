@@ -1,9 +1,12 @@
 //! Background runtime threads, for programs that have no tokio runtime of their own.
 
+use crate::blocking::block_on;
 use crate::process::PerProcess;
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 use std::{future, io, thread};
 use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
 
 /// Returns the runtime that does the I/O of all stores in this process.
 ///
@@ -47,7 +50,7 @@ impl RuntimeThread {
     }
 
     fn start(&self) -> io::Result<Handle> {
-        let (name, configure, (sender, receiver)) = (self.name, self.configure, mpsc::channel());
+        let (name, configure, (sender, receiver)) = (self.name, self.configure, oneshot::channel());
         // The new thread builds the runtime: an async caller could not drop it, and tokio's signal driver can panic.
         let run = move || match configure(Builder::new_current_thread().thread_name(name)).build() {
             Ok(runtime) => {
@@ -57,7 +60,8 @@ impl RuntimeThread {
             Err(error) => _ = sender.send(Err(error)),
         };
         thread::Builder::new().name(name.into()).spawn(run)?;
-        receiver.recv().map_err(|_| io::Error::other("tokio could not create its runtime"))?
+        let started = block_on(receiver, Duration::MAX).and_then(Result::ok);
+        started.ok_or_else(|| io::Error::other("tokio could not create its runtime"))?
     }
 }
 

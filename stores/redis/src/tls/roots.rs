@@ -30,10 +30,23 @@ pub(super) fn store<'a>(certificates: impl IntoIterator<Item = CertificateDer<'a
     roots
 }
 
+fn system_roots() -> Vec<CertificateDer<'static>> {
+    // The keychain is read through the Security framework, which can crash in a forked process. If one of these variables
+    // names a path, the crate reads that instead.
+    #[cfg(target_os = "macos")]
+    if ratelimit_shared::is_forked()
+        && std::env::var_os("SSL_CERT_FILE").is_none()
+        && std::env::var_os("SSL_CERT_DIR").is_none_or(|list| list.as_encoded_bytes().iter().all(|byte| *byte == b':'))
+    {
+        return rustls_native_certs::load_certs_from_paths(Some("/etc/ssl/cert.pem".as_ref()), None).certs;
+    }
+    rustls_native_certs::load_native_certs().certs
+}
+
 /// Returns the CAs of the system and the runtime, and the runtime's extra certificates, which a server may also present
 /// as its own. It reads files, so it blocks.
 pub(super) fn default_store() -> io::Result<(RootCertStore, Vec<CertificateDer<'static>>)> {
-    let (mut roots, mut pinned) = (store(rustls_native_certs::load_native_certs().certs), Vec::new());
+    let (mut roots, mut pinned) = (store(system_roots()), Vec::new());
     if let Some(RuntimeRoots { extra, bundled }) = RUNTIME.get() {
         let parse = |pem| CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
         if roots.is_empty() {
