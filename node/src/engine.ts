@@ -51,6 +51,8 @@ export const engine = {} as Engine;
 export const hot = {} as Hot;
 export const platform: {
   native?: Native;
+  /** Whether the addon is loaded, on a system that has the file store. */
+  hasFileStore?: boolean;
   /** How to get the addon, on a platform that can have it. */
   advice?: string;
   /** Loads a part of the WebAssembly module, unless it is already loaded. */

@@ -4,6 +4,8 @@ import { type Hot, type Native, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
 import { trustRootsOfNode } from "./roots.js";
 
+declare const process: { readonly platform: string };
+
 type WithEngine = "inFile" | "inCluster" | "leave" | "clusterStatus" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
@@ -39,6 +41,7 @@ export function useAddon(addon: Addon): void {
     checkMany: (keys: unknown[]) => Reflect.apply(checkMany, undefined, keys),
   });
   let listens = false;
+  platform.hasFileStore = process.platform === "linux";
   platform.native = {
     inFile: guard(addon.inFile.bind(addon, engine)),
     inCluster: guard(addon.inCluster.bind(addon, engine)),

@@ -14,6 +14,11 @@ export function native(field: string, what: string, instead = ""): Native {
   return native ?? fail("unsupported", field, `${what} needs the native addon, ${advice}${instead}`);
 }
 
+/** Returns whether a message may recommend the file store. */
+export function hasFileStore(): boolean {
+  return platform.hasFileStore === true;
+}
+
 /** Opens the limiter of `new Limiter`. */
 export function openLocal(policies: Policies, options: Options): Counts {
   const ofFileStore = options?.path === undefined ? [] : ["name", "deadlineMs", "onStoreError"];

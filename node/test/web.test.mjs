@@ -100,7 +100,7 @@ test("a worker of node:cluster reports once that each process counts for itself"
     import cluster from "node:cluster";
     import { onWarning } from "ratelimit-rs";
     import { rateLimit } from "ratelimit-rs/express";
-    onWarning(({ code }) => console.log(cluster.isWorker, code));
+    onWarning(({ code, message }) => code === "native_unavailable" || console.log(cluster.isWorker, code, message.includes("a path")));
     rateLimit("1/s");
     rateLimit("1/s");
     if (cluster.isPrimary) cluster.fork();
@@ -109,7 +109,11 @@ test("a worker of node:cluster reports once that each process counts for itself"
   const file = join(import.meta.dirname, "node_modules/.cluster.mjs");
   writeFileSync(file, program);
   try {
-    assert.equal(execFileSync(process.execPath, [file], { encoding: "utf8" }), "true split_over_workers\n");
+    // The file store needs the addon and Linux.
+    for (const [options, advisesPath] of [[[], process.platform === "linux"], [["--no-addons"], false]]) {
+      const said = execFileSync(process.execPath, [...options, file], { encoding: "utf8" });
+      assert.equal(said, `true split_over_workers ${advisesPath}\n`);
+    }
   } finally {
     rmSync(file);
   }

@@ -307,7 +307,8 @@ impl Handle {
     }
 
     fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
-        let advice = "Make it in each process, or use a folder or Redis";
+        let stores = if ratelimit_any::HAS_FILE_STORE { "a folder or Redis" } else { "Redis" };
+        let advice = format!("Make it in each process, or use {stores}");
         let reject = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
         Ok(((self.policies(py)?,), self.opening.get()?.portable.as_ref().map_err(reject)?.bind(py).copy()?))
     }

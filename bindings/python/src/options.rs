@@ -85,6 +85,9 @@ pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>
     }
     let has = |name: &&str| options.contains(name).unwrap_or(false);
     let rule = match (has(&"path"), ["name", "deadline_ms", "on_store_error"].into_iter().find(has)) {
+        (false, Some(name)) if !ratelimit_any::HAS_FILE_STORE => {
+            format!("{name} needs a store; write shared(..., store='redis://host:6379')")
+        }
         (false, Some(name)) => format!("{name} needs path, the folder that processes share"),
         (true, _) if has(&"clock") => {
             "clock cannot be given with path: processes that share a limit use one clock".into()

@@ -2,7 +2,7 @@ import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
-import { missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
+import { hasFileStore, missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
 import { type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
@@ -54,7 +54,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.#usage = usageOf(originalOf(limiter));
     if (platform.isWorker && options.enabled !== false && (isInMemory(limiter) || options.store === "memory://")) {
       const effect = "each worker process counts for itself, so a client can use a limit in each";
-      warnProcess("split_over_workers", `${effect}. Write store: "redis://…", or give the limiter a path`);
+      const orPath = hasFileStore() ? ", or give the limiter a path" : "";
+      warnProcess("split_over_workers", `${effect}. Write store: "redis://…"${orPath}`);
     }
   }
 

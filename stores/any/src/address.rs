@@ -5,7 +5,14 @@ use ratelimit_shared::{OpenError, Store};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-const EXAMPLES: &str = "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946";
+/// Whether this system can have a file store. No message recommends one elsewhere.
+#[doc(hidden)]
+pub const HAS_FILE_STORE: bool = cfg!(all(target_os = "linux", target_endian = "little"));
+
+const EXAMPLES: &str = match HAS_FILE_STORE {
+    true => "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946",
+    false => "write memory://, redis://host:6379 or cluster://host:7946",
+};
 
 /// The kind of store that a URL names.
 #[doc(hidden)]
@@ -29,6 +36,7 @@ impl StoreUrl {
         match scheme.to_ascii_lowercase().as_str() {
             "memory" if rest.is_empty() => Ok(StoreUrl::Memory),
             "memory" => invalid("has text after memory://"),
+            "file" if !HAS_FILE_STORE => Err(OpenError::UnsupportedSystem),
             "file" => match percent_decode_str(rest.strip_prefix("localhost").unwrap_or(rest)).decode_utf8() {
                 Ok(_) if rest.contains('?') => invalid(&format!("is {text:?}, but a folder has no options")),
                 Ok(path) if path.starts_with('/') => Ok(StoreUrl::Folder(PathBuf::from(&*path))),

@@ -57,7 +57,7 @@ use process as system;
 
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
-pub use address::StoreUrl;
+pub use address::{HAS_FILE_STORE, StoreUrl};
 pub use handle::Handle;
 pub use options::Options;
 #[cfg(feature = "cluster")]

@@ -3,7 +3,7 @@
 use super::DoctorArgs;
 use super::report::{Finding, Report};
 use crate::failure::Failure;
-use ratelimit_any::{Handle, Options, Policy, StoreUrl};
+use ratelimit_any::{HAS_FILE_STORE, Handle, Options, Policy, StoreUrl};
 use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use ratelimit_redis::inspect::{NAME, TIMEOUT};
 use std::time::Duration;
@@ -13,7 +13,8 @@ const SLOW: Duration = Duration::from_millis(20);
 
 pub(crate) fn examine(args: &DoctorArgs) -> Result<Report, Failure> {
     let url = args.url.trim();
-    let usage = |what: &str| Failure::Usage(format!("{what}; write redis://host:6379 or file:///run/app/limits"));
+    let or_file = if HAS_FILE_STORE { " or file:///run/app/limits" } else { "" };
+    let usage = |what: &str| Failure::Usage(format!("{what}; write redis://host:6379{or_file}"));
     // The parser's own examples include stores that cannot be checked.
     let invalid = |error: String| usage(error.rsplit_once("; ").map_or(&error, |(what, _)| what));
     match StoreUrl::parse(url).map_err(|error| invalid(error.to_string()))? {

@@ -21,7 +21,8 @@ use clap::Args;
 /// free space. Run it where the service runs, as its user. The exit status is 1 if a check fails.
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArgs {
-    /// The store, such as `redis://cache:6379` or `file:///run/app/limits`
+    /// The store, such as `redis://cache:6379`
+    #[cfg_attr(all(target_os = "linux", target_endian = "little"), doc = "or `file:///run/app/limits`")]
     #[arg(value_name = "URL", env = "RATELIMIT_STORE", hide_env_values = true)]
     url: String,
 

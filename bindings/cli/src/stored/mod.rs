@@ -55,7 +55,8 @@ pub(crate) struct KeyArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct LimiterArgs {
-    /// The store of the service, such as `redis://cache:6379` or `file:///run/app/limits`
+    /// The store of the service, such as `redis://cache:6379`
+    #[cfg_attr(all(target_os = "linux", target_endian = "little"), doc = "or `file:///run/app/limits`")]
     #[arg(long, value_name = "ADDRESS", env = "RATELIMIT_STORE", hide_env_values = true)]
     store: String,
 

@@ -5,7 +5,7 @@ use super::{KeyArgs, KeyCommand, LimiterArgs};
 use crate::address::write_key;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
-use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, OpenError, Options, Policy, Usage};
+use ratelimit_any::{AsKey, Decision, HAS_FILE_STORE, Handle, Key, KeyRef, Kind, OpenError, Options, Policy, Usage};
 use ratelimit_core::driver::{Operation, Reply};
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -83,7 +83,8 @@ fn usage_line((policy, usage): (&Policy, &Usage)) -> String {
 fn open(args: &LimiterArgs) -> Result<Handle, Failure> {
     let store = args.store.trim().to_ascii_lowercase();
     if let Some(scheme) = ["memory://", "cluster://"].into_iter().find(|scheme| store.starts_with(scheme)) {
-        return Err(usage(format!("--store is {scheme}, which only the service reaches; write redis:// or file://")));
+        let or_file = if HAS_FILE_STORE { " or file://" } else { "" };
+        return Err(usage(format!("--store is {scheme}, which only the service reaches; write redis://{or_file}")));
     }
     let options = Options::new()
         .name(&args.name)

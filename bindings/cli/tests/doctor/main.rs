@@ -74,12 +74,17 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
 
 #[test]
 fn a_url_that_cannot_be_checked_is_a_usage_error() {
+    let is_linux = cfg!(target_os = "linux");
+    for argument in ["--help", "memory://"] {
+        let (_, out, err) = run(command().arg(argument));
+        assert_eq!((out + &err).contains("file://"), is_linux, "{argument}");
+    }
     for (arguments, expected) in [
         (&["memory://"][..], "store is memory://, which exists only inside the service; write redis://"),
         (&["cluster://127.0.0.1:1?secret=hidden"], "store is cluster://, which exists only inside the service"),
-        (&["/run/app/limits"], "has no scheme; write redis://host:6379 or file://"),
+        (&["/run/app/limits"], "has no scheme; write redis://host:6379"),
         (&["postgres://ada:hidden@127.0.0.1"], "begins with postgres://, which is unknown"),
-        (&["file://limits"], "needs its whole path"),
+        (&["file://limits"], if is_linux { "needs its whole path" } else { "need Linux" }),
         (&["redis://:hidden/1@127.0.0.1"], "write / as %2F"),
         (&["redis://:a", "hidden@127.0.0.1"], "doctor takes one URL"),
         (&["--json=redis://:hidden@127.0.0.1"], "--json takes no value"),

@@ -38,7 +38,9 @@ fn a_wrong_address_says_what_to_write() {
         (":hunter2@localhost", "store has no scheme; "),
         ("postgres://ada:hunter2@localhost", "store begins with postgres://, which is unknown; "),
         ("memory://api", "store has text after memory://; "),
+        #[cfg(target_os = "linux")]
         ("file://limits", "store is \"file://limits\", but a folder needs its whole path"),
+        #[cfg(target_os = "linux")]
         ("file:///limits?a=1", "store is \"file:///limits?a=1\", but a folder has no options"),
     ] {
         let error = Handle::open("1/day", "api", address).unwrap_err().to_string();
