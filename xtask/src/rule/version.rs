@@ -5,7 +5,7 @@ use crate::tree::{SourceFile, Tree};
 
 const ROOT: &str = "Cargo.toml";
 const LOG: &str = "CHANGELOG.md";
-const PACKAGE: &str = "node/package.json";
+const PACKAGE: &str = "package.json";
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let Some(version) = tree.get(ROOT).and_then(|file| root_version(&file.text)) else {
