@@ -68,8 +68,10 @@ fix-node: ## Regenerate the constants that the npm package's JavaScript shares w
 ##@ Packages
 
 # Not built as a Rust library too: that would turn off optimization across crates, and a check would take 10 % longer.
+# On musl, Rust links statically by default, and then produces no shared library.
 library: ## Build the C library
-	$(CARGO) rustc --locked --release --package ratelimit-c --lib --crate-type cdylib,staticlib
+	$(CARGO) rustc --locked --release --package ratelimit-c --lib --crate-type cdylib,staticlib \
+		--config "target.'cfg(target_env = \"musl\")'.rustflags = ['-Ctarget-feature=-crt-static']"
 
 # Under sudo there is no cargo, as a rule. Then what `make library` has built is installed.
 install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) ## Install the C library under PREFIX (/usr/local). DESTDIR is prepended
@@ -122,6 +124,17 @@ test-postgres: ## A custom store in PostgreSQL
 test-cluster: ## The cluster store, with killed, paused and partitioned processes
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
+##@ Other systems, tested on x86-64 Linux before a release
+
+test-platforms: ## All of these. A missing tool is a failure
+	@CI=true $(RUN) $@
+test-windows-python: ## The wheel for Windows, under wine
+test-windows-node: ## The npm package for Windows, under wine
+test-arm-python: ## The wheel for arm64 Linux, under qemu
+test-free-threaded: ## The wheel for free-threaded Python 3.14, with contending threads
+test-musl: ## The installed C library on musl
+test-macos: ## Compile every crate for macOS, without linking
+
 test-%:
 	@$(RUN) $@
 check-%:
@@ -129,5 +142,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground docs test test-all check tools fix fix-node library install npm release-check
+.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm release-check
 include tests/rules.mk benches/rules.mk

@@ -162,8 +162,9 @@ class Run:
                 failed += result.count(FAILED)
             elif not self.known[name].is_build:
                 passed += result.count(PASSED)
-            # No package of a system has Rust for WASI, so a machine that reaches only package mirrors cannot get it.
-            failed += sum(is_strict and not part.endswith((OTHER_SYSTEM, "wasi")) for part in left_out)
+            # Only rustup has these Rust targets, so a machine that reaches only package mirrors cannot get them.
+            excused = (OTHER_SYSTEM, "wasi", "desktop-targets")
+            failed += sum(is_strict and not part.endswith(excused) for part in left_out)
         return lines, passed, failed
 
 

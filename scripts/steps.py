@@ -65,6 +65,12 @@ def over_c(script: str, needs: str, after: str = "") -> Step:
     return Step(script, f"build-c {after}", needs, linux_only=True)
 
 
+def on_platform(system: str, needs: str, after: str = "") -> Step:
+    """Returns a step that builds packages for another system and tests them."""
+    needs = f"cargo cc redis-server {needs}"
+    return Step(f"{OTHER_SYSTEMS} {system}", after, needs, linux_only=True, limit_s=12 * TEST_LIMIT_S)
+
+
 def venv(name: str, requirements: str) -> str:
     folder = f'"$CARGO_TARGET_DIR/python/{name}"'
     return f"""if ! cmp -s {requirements} {folder}/ready; then
@@ -104,6 +110,7 @@ def scripting(language: str, command: str, ending: str) -> Step:
 ALL = "--locked --workspace --all-features"
 NO_STD = "--locked --package ratelimit-core --no-default-features"
 RUST = '"$PYTHON" scripts/rust_tests.py'
+OTHER_SYSTEMS = '"$PYTHON" tests/platforms/run.py'
 XTASK = '"$RATELIMIT_BUILT/xtask"'
 RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
 PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
@@ -247,6 +254,15 @@ REST = {
     "test-postgres": Step(pytest("-m postgres"), "build-wheel", "postgresql"),
 }
 
+PLATFORMS = {
+    "test-windows-node": on_platform("windows-node", "wine mingw rust-windows micromamba", "build-javascript"),
+    "test-windows-python": on_platform("windows-python", "wine mingw rust-windows micromamba", "build-venv"),
+    "test-arm-python": on_platform("arm-python", "qemu gcc-arm64 rust-arm64 micromamba", "build-venv"),
+    "test-free-threaded": on_platform("free-threaded", "micromamba", "build-venv"),
+    "test-musl": on_platform("musl", "musl-gcc rust-musl"),
+    "test-macos": Step(f"{OTHER_SYSTEMS} macos", needs="cargo cc rust-macos", limit_s=12 * TEST_LIMIT_S),
+}
+
 CHECK = {
     "check-rust": Step(
         f"""cargo fmt --all --check
@@ -271,10 +287,13 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
+        "$BIN/ruff" check --quiet tests/platforms
+        MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
         "build-venv",
     ),
+    "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
     "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
     "check-project": Step(f"{XTASK} tidy; {XTASK} surface; {XTASK} header --check", "build-native"),
 }
@@ -302,10 +321,11 @@ FORMAT = build(
     "cargo rustfmt",
 )
 
-STEPS = {**BUILDS, **TEST, **REST, **CHECK, **PACKAGES, "format": FORMAT}
+STEPS = {**BUILDS, **TEST, **REST, **PLATFORMS, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
     "test-rest": list(REST),
+    "test-platforms": list(PLATFORMS),
     "check": list(CHECK),
     "release-check": [*PACKAGES, "test-c", "test-c-install", "test-command", "test-python", "test-javascript"],
 }

@@ -34,6 +34,12 @@ def with_libraries(probe: str, apt: str, brew: str = "") -> Tool:
     return Tool(apt, brew, f"{probe} && {{ ! command -v dpkg || ls -d {documented}; }}")
 
 
+def rust_targets(*targets: str) -> Tool:
+    """Describes Rust's standard library for other systems."""
+    probes = (f'ls "$(rustc --print target-libdir --target {target})"/libstd-*.rlib' for target in targets)
+    return Tool(probe=" && ".join(probes), rustup=f"target add {' '.join(targets)}")
+
+
 # Maven's plugins and the libraries of pom.xml. So the tests need no other registry.
 JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java junit5 libtomcat10-embed-java
     libtomcat10-java libsurefire-java libmaven-compiler-plugin-java libmaven-resources-plugin-java
@@ -49,11 +55,16 @@ TOOLS = {
     "clang": Tool("clang libclang-rt-dev", probe=SANITIZES),
     "clippy": Tool(probe="cargo clippy --version", rustup="component add clippy"),
     "cmake": Tool("cmake", "cmake"),
+    "desktop-targets": rust_targets("x86_64-pc-windows-msvc", "aarch64-apple-darwin"),
+    "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
     "javac": Tool("default-jdk-headless", "openjdk"),
     # OpenResty's LuaJIT is the one that nginx's module needs.
     "luajit": with_libraries("luajit -v && nginx -v", "luajit2 lua-cjson nginx libnginx-mod-http-lua"),
     "maven": with_libraries("command -v mvn", JAVA, "maven"),
+    "micromamba": Tool(advice="micromamba from https://mamba.readthedocs.io"),
+    "mingw": Tool("gcc-mingw-w64-x86-64-win32", probe="command -v x86_64-w64-mingw32-gcc"),
+    "musl-gcc": Tool("musl-tools"),
     "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
     "nutcracker": Tool("nutcracker", "nutcracker"),
     "openssl": Tool("openssl", "openssl"),
@@ -61,8 +72,13 @@ TOOLS = {
     "pkg-config": Tool("pkg-config", "pkgconf"),
     "postgresql": Tool("postgresql", "postgresql", "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"),
     "python3.11": Tool(probe='"$PYTHON" -c "import tomllib"', advice="Python 3.11 or later"),
+    "qemu": Tool("qemu-user", probe="command -v qemu-aarch64"),
     "redis-server": Tool("redis-server", "redis"),
     "ruby": Tool("ruby ruby-ffi ruby-rack puma", probe="command -v puma && ruby -rffi -rrack -e 1"),
+    "rust-arm64": rust_targets("aarch64-unknown-linux-gnu"),
+    "rust-macos": rust_targets("aarch64-apple-darwin"),
+    "rust-musl": rust_targets("x86_64-unknown-linux-musl"),
+    "rust-windows": rust_targets("x86_64-pc-windows-gnu"),
     "rustfmt": Tool(probe="cargo fmt --version", rustup="component add rustfmt"),
     "valgrind": Tool("valgrind"),
     "valkey-server": Tool("valkey-server", "valkey"),
@@ -70,6 +86,7 @@ TOOLS = {
     "wasi": Tool("", "", f"{NPM_BUILD} wasi --probe", "target add wasm32-wasip1"),
     "wasm": Tool(DEBIAN_RUST, "", f"{NPM_BUILD} wasm --probe", "target add wasm32-unknown-unknown"),
     "wasm-opt": Tool("binaryen", "binaryen"),
+    "wine": Tool("wine wine64"),
 }
 
 

@@ -6,12 +6,16 @@ import pytest
 from interpreter import said
 
 PROGRAM = """
-    import _thread, logging, sys, time, uuid, weakref
+    import _thread, logging, sys, threading, time, uuid, weakref
     import greenlet, ratelimit
     from ratelimit import *
 
     limiter = Limiter("5/day")
-    decisions, doomed = limiter.check_many(["ada"]), [Limiter("5/day")]
+    decisions, doomed = limiter.check_many(["ada"]), []
+    # Free-threaded Python leaves an object's destruction to the thread that created it, unless that has ended.
+    creator = threading.Thread(target=lambda: doomed.append(Limiter("5/day")))
+    creator.start()
+    creator.join()
     entered = _thread.allocate_lock()
     entered.acquire()
 
