@@ -60,9 +60,9 @@ def build(script: str, after: str = "", needs: str = "", wants: str = "") -> Ste
     return Step(script, after, needs, wants, is_build=True, limit_s=12 * TEST_LIMIT_S)
 
 
-def over_c(script: str, needs: str, after: str = "") -> Step:
-    """Returns a test that uses the installed C library, which is for Linux."""
-    return Step(script, f"build-c {after}", needs, linux_only=True)
+def over_c(script: str, needs: str, after: str = "", linux_only: bool = True) -> Step:
+    """Returns a test that uses the installed C library. Most also need the file store or other parts of Linux."""
+    return Step(script, f"build-c {after}", needs, linux_only=linux_only)
 
 
 def on_platform(system: str, needs: str, after: str = "") -> Step:
@@ -141,7 +141,7 @@ BUILDS = {
             >"$CARGO_TARGET_DIR/built.json" """,
         needs="cargo cc",
     ),
-    "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", linux_only=True, is_build=True),
+    "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", is_build=True),
     "build-venv": build(
         venv("venv", "python/requirements.txt") + venv("older", "python/tests/older/requirements.txt"), needs="venv"
     ),
@@ -210,8 +210,9 @@ TEST = {
         + unittest("tests/ffi", python="$BIN/python"),
         "cc",
         "build-venv",
+        linux_only=False,
     ),
-    "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake"),
+    "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
     "test-command": Step(
         unittest("tests/released", "test_command.py")
         + unittest("tests/docs", "test_console.py")
@@ -241,7 +242,7 @@ REST = {
         needs="cargo cc",
     ),
     "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server"),
-    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server"),
+    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server", linux_only=False),
     "test-web-languages": over_c(
         f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} {" ".join(OVER_C)}', "go pkg-config javac maven"
     ),
@@ -259,7 +260,7 @@ PLATFORMS = {
     "test-windows-python": on_platform("windows-python", "wine mingw rust-windows micromamba", "build-venv"),
     "test-arm-python": on_platform("arm-python", "qemu gcc-arm64 rust-arm64 micromamba", "build-venv"),
     "test-free-threaded": on_platform("free-threaded", "micromamba", "build-venv"),
-    "test-musl": on_platform("musl", "musl-gcc rust-musl"),
+    "test-musl": on_platform("musl", "musl-gcc rust-musl qemu"),
     "test-macos": Step(f"{OTHER_SYSTEMS} macos", needs="cargo cc rust-macos", limit_s=12 * TEST_LIMIT_S),
 }
 
