@@ -2,7 +2,7 @@
 import { drainEvents } from "./calls.js";
 import { type Hot, type Native, hot, install, platform } from "./engine.js";
 import { errorOf } from "./error.js";
-import { trustRootsOfNode } from "./roots.js";
+import { trustingRoots } from "./roots.js";
 
 declare const process: { readonly platform: string };
 
@@ -35,7 +35,7 @@ function guard<Values extends unknown[], T>(run: (...values: Values) => T): (...
 export function useAddon(addon: Addon): void {
   const engine = new addon.Engine();
   const { checkMany, weigh, ...calls } = addon.connect(engine);
-  install(engine, guard);
+  install(engine, (method, name) => guard(name === "atUrl" ? trustingRoots(addon, method) : method));
   Object.assign(hot, calls, {
     integers: new Int32Array(calls.slots.buffer),
     checkMany: (keys: unknown[]) => Reflect.apply(checkMany, undefined, keys),
@@ -54,7 +54,6 @@ export function useAddon(addon: Addon): void {
     listen() {
       if (listens) return;
       addon.listen(engine, drainEvents);
-      trustRootsOfNode(addon);
       listens = true;
     },
   };
