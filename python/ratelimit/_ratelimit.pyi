@@ -806,7 +806,7 @@ class _Clients:
     """Derives a request's key from the client's IP address."""
 
     def __new__(cls, trusted_proxies: int | Sequence[str], forwarding_field: str, ipv6_prefix: int) -> Self: ...
-    def key(self, peer: str | None, lines: Sequence[bytes]) -> tuple[str, bool]:
+    def key(self, peer: str | None, lines: list[bytes]) -> tuple[str, bool]:
         """Returns the client's key, and whether `lines` were ignored because the peer is not a trusted proxy.
 
         `peer` is the connection's remote address, if any. `lines` are the forwarding header's values, in order.
@@ -837,7 +837,7 @@ def _pause_ms(status: int, headers: Sequence[tuple[bytes, bytes]], now_ms: int, 
     """Returns how many milliseconds a response asks its client to pause, or 0. `now_ms` is the Unix time."""
 
 def _http_respond(
-    attached: Sequence[tuple[_Terms, Decision | None]], accept: Sequence[bytes]
+    attached: list[tuple[_Terms, Decision | None]], accept: list[bytes]
 ) -> tuple[list[tuple[bytes, bytes]], tuple[int, str, bytes] | None, str | None]:
     """Returns the rate limit headers, the denial if any, and a warning to log once.
 
