@@ -72,7 +72,9 @@ PARTS = {
         "Node.js Redis hono-rate-limiter rate-limiter-flexible ioredis limiter",
     ),
     "node-web": Part(
-        "node node/test/bench-web.mjs", "build-npm", "Node.js express express-rate-limit fastify @fastify/rate-limit"
+        "node node/test/bench-web.mjs; node node/test/bench-apps.mjs",
+        "build-npm",
+        "Node.js express express-rate-limit fastify @fastify/rate-limit hono",
     ),
     "shared": Part(f'{RUST} stores "$REDIS_URL" "$FOLDER"', "build-native", "Rust Redis"),
     "c": Part(
