@@ -108,6 +108,16 @@ pub fn events(state: &mut State, _: &[u8], slots: &mut Slots) -> Result<f64> {
 
 #[inline(never)]
 fn decide(state: &mut State, bytes: &[u8], slots: &mut Slots, take: bool) -> Result<f64> {
+    // `memory://` needs no driver. WebAssembly leaves this out, because it would inline a second check.
+    #[cfg(not(target_os = "unknown"))]
+    if take
+        && slots[IS_LIST] == 0.0
+        && slots[NOW].is_nan()
+        && let Some(limiter) = state.limiters.get(index(slots[LIMITER]))?.in_memory()
+    {
+        let made = limiter.check_cost(KeyRef::plain(bytes), checked(Field::Cost, slots[COST])?)?;
+        return Ok(decision::write(&made, 0, slots));
+    }
     with_key(bytes, slots, &mut |key, slots| {
         let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
         apply(state, Operation::decide(key, cost, take, at_ms)?, slots)
