@@ -35,9 +35,10 @@ def test_a_new_view_for_each_request_leaves_nothing_behind(api: Any, caplog: pyt
         sys._clear_type_cache() if sys.version_info < (3, 13) else sys._clear_internal_caches()
         return sys.getallocatedblocks()
 
-    before = blocks_after(range(1, 100))
-    assert blocks_after(range(100, 500)) - before < 200
-    assert (caplog.text, api.stats().allowed, api.remaining("ada")) == ("", 499, 0)
+    # The limiter caches up to 256 views and then starts again, so both readings see a full cache.
+    before = blocks_after(range(1, 257))
+    assert blocks_after(range(257, 769)) - before < 200
+    assert (caplog.text, api.stats().allowed, api.remaining("ada")) == ("", 768, 0)
     clear_limits()
     assert api.remaining("ada") == 1
 
