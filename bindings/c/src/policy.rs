@@ -113,7 +113,7 @@ pub(crate) unsafe fn stack(text: *const c_char, length: usize) -> Result<Vec<Pol
 
 /// Converts bytes to a string. Each invalid byte becomes `?`, which the grammar rejects, so core reports the right
 /// offset.
-fn as_text(bytes: &[u8]) -> String {
+pub(crate) fn as_text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         text.push_str(chunk.valid());

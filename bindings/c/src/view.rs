@@ -1,13 +1,12 @@
 //! Views: other limits on the same counters.
 
-use crate::failure::{Failure, guarded};
+use crate::failure::guarded;
 use crate::limiter::{live, make, ratelimit_limiter};
-use crate::memory::OutPtr;
+use crate::memory::{self, OutPtr};
 use crate::policy::{self, ratelimit_policy};
 use crate::status::ratelimit_status;
 use crate::store::Store;
 use core::ffi::c_char;
-use ratelimit_core::Policy;
 
 /// Creates a view: a limiter that applies other limits, such as those of a customer's plan, to the same counters. It
 /// shares the original's options, waiting calls and statistics. Creating a view does not query the store, so you can
@@ -30,8 +29,15 @@ pub unsafe extern "C" fn ratelimit_with_limits(
     length: usize,
     view: *mut *mut ratelimit_limiter,
 ) -> ratelimit_status {
-    // SAFETY: the header requires a limiter, `length` bytes, and memory for a pointer.
-    guarded(|| unsafe { put_view(live(limiter)?, &policy::stack(text, length)?, OutPtr::new(view, "view")?) })
+    guarded(|| {
+        // SAFETY: the header requires a limiter, `length` bytes, and memory for a pointer.
+        let (original, text, view) = unsafe {
+            (live(limiter)?, memory::bytes(text.cast(), length, ["text", "length"])?, OutPtr::new(view, "view")?)
+        };
+        let handle = original.handle.with_limits(&policy::as_text(text))?;
+        view.put(make(Store { handle, callbacks: original.callbacks }));
+        Ok(())
+    })
 }
 
 /// Creates a view from `count` policies: a limiter that applies them to the original's counters. They must have the
@@ -48,13 +54,12 @@ pub unsafe extern "C" fn ratelimit_with_policies(
     count: usize,
     view: *mut *mut ratelimit_limiter,
 ) -> ratelimit_status {
-    // SAFETY: the header requires a limiter, `count` policies, and memory for a pointer.
-    guarded(|| unsafe {
-        put_view(live(limiter)?, &policy::policies(policies, count, ["policies", "count"])?, OutPtr::new(view, "view")?)
+    guarded(|| {
+        // SAFETY: the header requires a limiter, `count` policies, and memory for a pointer.
+        let (original, policies, view) = unsafe {
+            (live(limiter)?, policy::policies(policies, count, ["policies", "count"])?, OutPtr::new(view, "view")?)
+        };
+        view.put(make(Store { handle: original.handle.with_policies(&policies)?, callbacks: original.callbacks }));
+        Ok(())
     })
-}
-
-fn put_view(original: &Store, policies: &[Policy], view: OutPtr<*mut ratelimit_limiter>) -> Result<(), Failure> {
-    view.put(make(Store { handle: original.handle.with_policies(policies)?, callbacks: original.callbacks }));
-    Ok(())
 }
