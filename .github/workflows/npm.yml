@@ -30,8 +30,8 @@ jobs:
   addon:
     needs: package
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
-    # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly.
+    # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly. Timeouts are on
+    # steps, because that of a job cancels it, which would stop the release.
     continue-on-error: ${{ matrix.optional }}
     strategy:
       fail-fast: false
@@ -40,9 +40,9 @@ jobs:
           - { name: linux-x64-gnu, runner: ubuntu-24.04, optional: false }
           - { name: linux-arm64-gnu, runner: ubuntu-24.04-arm, optional: false }
           - { name: linux-x64-musl, runner: ubuntu-24.04, optional: false }
+          - { name: linux-arm64-musl, runner: ubuntu-24.04-arm, optional: false }
           - { name: darwin-arm64, runner: macos-15, optional: false }
           - { name: win32-x64, runner: windows-2025, optional: false }
-          - { name: linux-arm64-musl, runner: ubuntu-24.04-arm, optional: true }
           - { name: darwin-x64, runner: macos-15-intel, optional: true }
           - { name: win32-arm64, runner: windows-11-arm, optional: true }
     env:
@@ -63,10 +63,12 @@ jobs:
       - if: runner.os == 'macOS'
         run: brew install redis
       - if: ${{ !endsWith(matrix.name, 'musl') }}
+        timeout-minutes: 45
         shell: bash
         run: eval "$BUILD_AND_TEST"
       # Jobs cannot run in an Alpine container on arm64: checkout finds no Node.js there.
       - if: endsWith(matrix.name, 'musl')
+        timeout-minutes: 45
         run: |
           docker run --rm --volume "$PWD:/src" --workdir /src rust:1.88-alpine \
             sh -c "apk add --no-cache musl-dev nodejs npm redis && $BUILD_AND_TEST"

@@ -17,6 +17,7 @@ env:
   CARGO_PROFILE_RELEASE_LTO: fat
 
 # Each job uploads its package as its last step, so a package that has failed its test is never published.
+# Timeouts are on steps: that of a job cancels it, which would stop the release in spite of `continue-on-error`.
 jobs:
   linux:
     runs-on: ${{ matrix.arch == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
@@ -64,7 +65,8 @@ jobs:
 
   desktop:
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    # If one of these fails, the release goes on without its wheel, as npm.yml does without its addon.
+    continue-on-error: ${{ matrix.runner == 'macos-15-intel' || matrix.runner == 'windows-11-arm' }}
     strategy:
       fail-fast: false
       matrix:
@@ -75,6 +77,7 @@ jobs:
       - uses: actions/setup-python@v7
         with: { python-version: "${{ matrix.python }}" }
       - uses: PyO3/maturin-action@v1
+        timeout-minutes: 45
         with:
           working-directory: python
           args: --release --locked --interpreter python --out dist ${{ matrix.python == '3.14t' && '--features pyo3/macros' || '' }}
@@ -82,6 +85,7 @@ jobs:
       - if: runner.os == 'macOS'
         run: brew install redis && redis-server --bind 127.0.0.1 --save "" --daemonize yes
       - name: Test the wheel
+        timeout-minutes: 20
         run: python tests/platforms/try_package.py python/dist ${{ runner.os == 'macOS' && 'redis://127.0.0.1:6379' || '' }}
       - uses: actions/upload-artifact@v7
         with: { name: "wheel-${{ matrix.runner }}-${{ matrix.python }}", path: python/dist }
