@@ -6,6 +6,8 @@ use core::fmt;
 
 /// The argument or option that an [`Error`] refers to. Numeric fields have a valid range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+// In WebAssembly, a byte here would make each move of an `Error` a sequence of small loads and stores.
+#[cfg_attr(target_os = "unknown", repr(u32))]
 pub enum Field {
     /// Permits in a window, `0 ..= 2^32-1`.
     Limit,
@@ -339,6 +341,17 @@ impl Error {
     }
 }
 
+impl Error {
+    /// Returns the message. Unlike `to_string`, it keeps `core::fmt` out of the WebAssembly module.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn message(&self) -> String {
+        let mut text = String::new();
+        let _ = self.write_to(&mut text);
+        text
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_to(f)
@@ -367,7 +380,7 @@ fn fill(f: &mut impl fmt::Write, template: &str, words: &[&str]) -> fmt::Result 
 }
 
 fn fill_numbers(f: &mut impl fmt::Write, template: &str, numbers: [u64; 2]) -> fmt::Result {
-    let [one, other] = numbers.map(Decimal::of);
+    let (one, other) = (Decimal::of(numbers[0]), Decimal::of(numbers[1]));
     fill(f, template, &[one.as_str(), other.as_str()])
 }
 

@@ -1,13 +1,13 @@
 //! Decisions over a custom store that can only increment counters.
 
+use crate::algorithm::{Action, Grants};
 use crate::decision::Decision;
 use crate::driver::hex;
-use crate::error::Error;
+use crate::error::{Error, MAX_NOW_MS};
 use crate::key::KeyRef;
 use crate::policy::{Policy, Window};
-use crate::records::Records;
+use crate::records::{Records, Unpacked};
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
@@ -67,14 +67,22 @@ pub enum IncrementsError {
     NotOneFixedWindow,
 }
 
-impl fmt::Display for IncrementsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl IncrementsError {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn message(&self) -> String {
         match self {
-            IncrementsError::Argument(error) => error.write_to(f),
+            IncrementsError::Argument(error) => error.message(),
             IncrementsError::NotOneFixedWindow => {
-                f.write_str("a store that only counts needs one fixed window, such as \"100/minute\"")
+                "a store that only counts needs one fixed window, such as \"100/minute\"".into()
             }
         }
+    }
+}
+
+impl fmt::Display for IncrementsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message())
     }
 }
 
@@ -139,12 +147,16 @@ impl Increments {
     /// Returns the decision for a call at `now_ms`, given the counter's value after the increment.
     #[must_use]
     pub fn decide(&self, count: u64, now_ms: u64) -> Decision {
-        let (mut record, before) = (Vec::new(), count.saturating_sub(1).min(self.limit));
-        if before > 0 {
-            let _ = self.records.decide(&mut record, now_ms, before, true);
+        // No real clock is past the year 100,000.
+        if now_ms > MAX_NOW_MS {
+            return Decision::default();
         }
-        // Cannot fail: the record is valid, and no real clock is past the year 100,000.
-        self.records.decide(&mut record, now_ms, 1, true).unwrap_or_default()
+        let mut state = Unpacked::<Grants>::default();
+        state.begin(&self.records);
+        if let Ok(before @ 1..) = count.saturating_sub(1).min(self.limit).try_into() {
+            state.act(Action::Take(before), now_ms, 0);
+        }
+        state.act(Action::Take(1), now_ms, 0)
     }
 
     /// Returns the policy as a one-element slice.

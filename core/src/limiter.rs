@@ -18,7 +18,7 @@ use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::record::Record;
 use crate::saved::RestoreError;
-use crate::table::{Request, SavedRow, Take};
+use crate::table::{Request, Take};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -333,13 +333,18 @@ impl Limiter {
     }
 
     /// Replaces all keys and returns the new count.
-    pub(crate) fn replace_records(&self, records: Vec<SavedRow>, now_ms: u64) -> Result<u64, RestoreError> {
-        let replaced = with_table!(self, table => table.replace_records(records, now_ms));
+    pub(crate) fn replace_records(
+        &self,
+        records: &[(SavedKey, Record)],
+        sources: &[Option<usize>],
+        now_ms: u64,
+    ) -> Result<u64, RestoreError> {
+        let replaced = with_table!(self, table => table.replace_records(records, sources, now_ms));
         self.queue.wake_all();
         replaced.map_err(|keys| RestoreError::TooManyKeys { keys, max_identities: self.max_identities })
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn decide(&self, key: impl AsKey, time: Time, cost: u32, take: bool) -> Decision {
         let take = if take { Take::Counted } else { Take::Nothing };
         with_table!(self, table => table.decide(key.as_key(), time, Request { cost, take }))
@@ -383,7 +388,7 @@ impl Permits for Limiter {
     }
 }
 
-#[inline(always)]
+#[cfg_attr(feature = "std", inline(always))]
 pub(crate) fn validate_cost(cost: u64) -> Result<u32, Error> {
     Field::Cost.judge(cost).map(|cost| u32::try_from(cost).unwrap_or(u32::MAX))
 }

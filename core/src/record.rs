@@ -104,15 +104,25 @@ impl Record {
     /// Reads a key's state under these policies, or returns `None` if it is corrupt.
     pub(crate) fn read(from: &mut Reader<'_>, policies: &[Policy], version: Version) -> Option<Record> {
         let clock = version.read_clock(from)?;
-        let states = policies.iter().map(|policy| {
+        let mut states = Vec::with_capacity(policies.len());
+        for policy in policies {
             let (mut grants, step_ms) = (Vec::new(), policy.window().step_ms());
             let used = version.read_state(from, policy, clock.ms, |time, permits| grants.push((time, permits)))?;
             if grants.iter().any(|(time, _)| !time.is_multiple_of(step_ms)) {
                 return None;
             }
-            Some(if let Policy::SlidingWindow { .. } = policy { Saved::Grants(grants) } else { Saved::Used(used) })
-        });
-        Some(Record { clock, states: states.collect::<Option<_>>()? })
+            states.push(if let Policy::SlidingWindow { .. } = policy {
+                Saved::Grants(grants)
+            } else {
+                Saved::Used(used)
+            });
+        }
+        Some(Record { clock, states })
+    }
+
+    /// Returns the state at each index.
+    pub(crate) fn states_at(&self, indexes: &[Option<usize>]) -> impl Iterator<Item = Option<&Saved>> {
+        indexes.iter().map(|index| self.states.get((*index)?))
     }
 }
 

@@ -5,13 +5,14 @@ mod unpacked;
 pub use crate::algorithm::{Action, Back, Grant, GrantList, Log, grant_to_merge};
 pub use unpacked::{Unpacked, clamp_grant, latest_time};
 
-use crate::algorithm::{Algorithm, Grants, Stack, Upto4, validate};
+use crate::algorithm::{Algorithm, Grants, Stack, Upto4, exceeds_limit, validate};
 use crate::decision::Decision;
 use crate::driver::{Operation, Reply};
 use crate::error::{Error, Field};
 use crate::policy::Policy;
 use crate::quota::validate_view;
 use crate::usage::Usage;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -50,12 +51,20 @@ pub enum RecordError {
     Argument(Error),
 }
 
+impl RecordError {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn message(&self) -> String {
+        match self {
+            RecordError::Damaged => "the record is damaged, or belongs to other policies".into(),
+            RecordError::Argument(error) => error.message(),
+        }
+    }
+}
+
 impl fmt::Display for RecordError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RecordError::Damaged => f.write_str("the record is damaged, or belongs to other policies"),
-            RecordError::Argument(error) => error.write_to(f),
-        }
+        f.write_str(&self.message())
     }
 }
 
@@ -238,6 +247,11 @@ impl Records {
     #[must_use]
     pub fn policies(&self) -> &[Policy] {
         &self.policies
+    }
+
+    /// Returns the denial of an action that exceeds a limit, which is the same for every record.
+    pub(crate) fn exceeds_limit(&self, action: Action, now_ms: u64) -> Decision {
+        exceeds_limit(&self.algorithm, action, now_ms)
     }
 
     fn act(&self, record: &mut Vec<u8>, action: Action, now_ms: u64, sweep_ms: u64) -> Result<Decision, RecordError> {

@@ -179,11 +179,7 @@ impl Limiter {
         let saved = read(bytes)?;
         let sources = match_policies(&self.original, &saved.policies);
         let changed_policies = sources.iter().filter(|source| source.is_none()).count();
-        let records = saved.records.into_iter().map(|(key, Record { clock, states })| {
-            let states = sources.iter().map(|source| source.and_then(|index| states.get(index).cloned()));
-            (key, clock, states.collect())
-        });
-        let keys = self.replace_records(records.collect(), now_ms)?;
+        let keys = self.replace_records(&saved.records, &sources, now_ms)?;
         Ok(Restored { keys, changed_policies })
     }
 }
@@ -216,8 +212,10 @@ fn has_checksum(bytes: &[u8]) -> bool {
 
 fn read_content(from: &mut Reader<'_>, version: Version) -> Option<SavedLimiter> {
     let count = from.number().filter(|count| (1..=4).contains(count))?;
-    let policies = (0..count).map(|_| read_policy(from)).collect::<Option<Vec<_>>>()?;
-    let mut records = Vec::new();
+    let (mut policies, mut records) = (Vec::new(), Vec::new());
+    for _ in 0..count {
+        policies.push(read_policy(from)?);
+    }
     for _ in 0..from.number()? {
         let kind = from.byte()?;
         let length = usize::try_from(from.number()?).ok()?;

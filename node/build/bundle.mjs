@@ -14,25 +14,45 @@ const define = { VERSION: JSON.stringify(manifest.version) };
 /** Imports the bundle that was just written, to list its exports. On Windows `import()` rejects a path. */
 const importBuilt = () => import(pathToFileURL(join(dist, "wasm.mjs")).href);
 
-/** Bundles one entry point. It contains the WebAssembly, unless a plugin imports that. */
-const bundle = (entry, file, format, ...plugins) =>
+const COMMON = { bundle: true, target: "es2022", platform: "neutral", charset: "utf8", logLevel: "warning", define };
+
+/** Bundles one entry point, which contains the WebAssembly. */
+const bundle = (entry, file, format) =>
   build({
-    entryPoints: [join(node, "src", entry)],
-    outfile: join(dist, file),
-    bundle: true,
-    format,
-    target: "es2022",
-    // Keeps the second argument of the `import()` in entry-workerd.ts.
+    ...COMMON, entryPoints: [join(node, "src", entry)], outfile: join(dist, file), format,
+    loader: { ".wasm": "base64" }, external: ["#addon"], plugins: [containedOnce],
+  });
+
+/**
+ * Bundles the package for workers, and beside it the smaller entry point `#internal` for the middlewares. Wrangler then
+ * finds, and uploads, only the WebAssembly that a middleware can use. Both entry points run `setup` in their common chunk.
+ */
+function bundleForWorkers(runtime, setup, query) {
+  const sources = {
+    [runtime]: 'export * from "./index.js"; export { default } from "./index.js";',
+    [`${runtime}-internal`]: 'export * from "./internal.js";',
+  };
+  const entries = {
+    name: "entries",
+    setup(build) {
+      build.onResolve({ filter: /^entry:/ }, ({ path }) => ({ path: path.slice("entry:".length), namespace: "entry" }));
+      build.onLoad({ filter: /./, namespace: "entry" }, ({ path }) => ({
+        contents: `${sources[path]} import "./${setup}.js";`, resolveDir: join(node, "src"),
+      }));
+      build.onResolve({ filter: /\/setup-\w+\.js$/ }, ({ path }) => ({
+        path: join(node, "src", path.replace(/js$/, "ts")), sideEffects: true,
+      }));
+    },
+  };
+  return build({
+    ...COMMON, entryPoints: Object.keys(sources).map((name) => ({ in: `entry:${name}`, out: name })),
+    outdir: dist, outExtension: { ".js": ".mjs" }, format: "esm", splitting: true, chunkNames: `${runtime}-common`,
+    // Keeps the second argument of the `import()` in setup-workerd.ts.
     supported: { "import-attributes": true },
     logOverride: { "unsupported-dynamic-import": "silent" },
-    platform: "neutral",
-    charset: "utf8",
-    logLevel: "warning",
-    loader: { ".wasm": "base64" },
-    external: ["#addon"],
-    define,
-    plugins: [...plugins, containedOnce],
+    plugins: [entries, imported(runtime, query)],
   });
+}
 
 const containedOnce = {
   name: "contained once",
@@ -50,9 +70,17 @@ const imported = (runtime, query) => ({
       const file = `${runtime}-${basename(name, ".wasm")}.mjs`;
       writeFileSync(join(dist, file), `import part from "./${name}${query}";\nexport default part;\n`);
       // Under the condition `ratelimit-memory` a worker has no code of stores, whatever it imports.
-      return { path: `${/stores|redis/.test(path) ? "#stores" : "."}/${file}`, external: true };
+      return { path: `${/stores|records|redis/.test(path) ? "#stores" : "."}/${file}`, external: true };
     });
   },
+});
+
+/** Resolves `internal.ts` for the middlewares and the exporters, which use the program's own engine through it. */
+const internalFor = (format) => ({
+  name: "internal",
+  setup: (build) => build.onResolve({ filter: /\/internal\.js$/ }, () => ({
+    path: format === "esm" ? "#internal" : "../web/internal.cjs", external: true,
+  })),
 });
 
 /** Builds the middlewares. Their modules stay separate, so that all frameworks share them. */
@@ -67,11 +95,12 @@ async function middlewares(format) {
       }));
     },
   };
-  const options = { bundle: true, format, target: "es2022", platform: "neutral", charset: "utf8", logLevel: "warning" };
+  const options = { ...COMMON, format };
   await build({
     ...options, entryPoints: readdirSync(folder).filter((name) => name.endsWith(".ts")).map((name) => join(folder, name)),
-    outdir: join(dist, "web"), outExtension: { ".js": extension }, external: ["@nestjs/*", "node:*"], plugins: [siblings],
+    outdir: join(dist, "web"), outExtension: { ".js": extension }, external: ["@nestjs/*", "node:*"], plugins: [internalFor(format), siblings],
   });
+  for (const name of readdirSync(join(dist, "web"))) removeComments(join("web", name));
   const { internal } = await importBuilt();
   const names = Object.keys(internal).join(", ");
   await build({
@@ -80,17 +109,13 @@ async function middlewares(format) {
   });
 }
 
-/** Builds the metrics exporters. They use the program's own engine, through the middlewares' `internal`. */
+/** Builds the metrics exporters. */
 function exporters(format) {
   const extension = format === "esm" ? ".mjs" : ".cjs";
-  const internal = {
-    name: "internal",
-    setup: (build) => build.onResolve({ filter: /\/internal\.js$/ }, () => ({ path: `../web/internal${extension}`, external: true })),
-  };
   return build({
     entryPoints: ["prometheus", "opentelemetry"].map((name) => join(node, "src/metrics", `${name}.ts`)),
-    outdir: join(dist, "metrics"), outExtension: { ".js": extension }, packages: "external", plugins: [internal], define,
-    bundle: true, format, target: "es2022", platform: "neutral", charset: "utf8", logLevel: "warning",
+    outdir: join(dist, "metrics"), outExtension: { ".js": extension }, packages: "external", plugins: [internalFor(format)],
+    ...COMMON, format,
   });
 }
 
@@ -116,16 +141,19 @@ function addonFiles() {
   }
 }
 
-/**
- * esbuild fills the namespace `internal` by a statement, for which a user's bundler would keep all that it names. It also
- * keeps the comments of methods, which Wrangler would upload.
- */
+/** esbuild fills the namespace `internal` by a statement, for which a user's bundler would keep all that it names. */
 function slimForBundlers(file) {
   const statements = /^var internal_exports = {};\n__export\(internal_exports, ({[^}]*})\);/m;
   const expression = "var internal_exports = /* @__PURE__ */ ((all) => (__export(all, $1), all))({});";
   const text = readFileSync(join(dist, file), "utf8");
   if (!statements.test(text)) throw new Error(`${file} has its namespace in another form`);
-  writeFileSync(join(dist, file), text.replace(statements, expression).replace(/^ *\/\*\*[^]*?\*\/\n/gm, ""));
+  writeFileSync(join(dist, file), text.replace(statements, expression));
+  removeComments(file);
+}
+
+/** esbuild keeps the comments of methods, which Wrangler would upload. */
+function removeComments(file) {
+  writeFileSync(join(dist, file), readFileSync(join(dist, file), "utf8").replace(/^ *\/\*\*[^]*?\*\/\n/gm, ""));
 }
 
 async function code() {
@@ -133,10 +161,11 @@ async function code() {
   await bundle("entry-node.ts", "node.cjs", "cjs");
   await bundle("entry-wasm.ts", "wasm.mjs", "esm");
   await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
-  await bundle("entry-workerd.ts", "workerd.mjs", "esm", imported("workerd", ""));
+  await bundleForWorkers("workerd", "setup-workerd", "");
   // Vercel's edge runtime compiles a module if its path ends so.
-  await bundle("entry-worker.ts", "edge.mjs", "esm", imported("edge", "?module"));
-  ["wasm.mjs", "workerd.mjs", "edge.mjs"].forEach(slimForBundlers);
+  await bundleForWorkers("edge", "setup-worker", "?module");
+  ["wasm.mjs", "workerd-common.mjs", "edge-common.mjs"].forEach(slimForBundlers);
+  ["workerd.mjs", "edge.mjs"].forEach(removeComments);
   const names = Object.keys(await importBuilt());
   const named = names.filter((name) => name !== "default").join(", ");
   // Both import and require use the same file, so that there is only one class Limiter.

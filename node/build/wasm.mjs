@@ -64,12 +64,18 @@ export function buildModule() {
   // These flags make the module smaller. SHA-256, which only long keys need, is a loop: 3 kB less. Loops have no extra
   // pointers. The glue needs a module with one table, and its relocations.
   const flags = ['--cfg sha2_backend_soft="compact"', "-C llvm-args=-disable-lsr", "-C target-feature=-reference-types"];
+  // A copy of more than 16 bytes is one instruction: 2 kB less. A lower bound would slow down sliding windows.
+  args.push(...["memcpy", "memmove", "memset"].map((kind) => `-Cllvm-args=-max-store-${kind}=2`));
+  // Nothing recurses. Constants follow the stack, so a small one shortens their addresses.
+  args.push("-Clink-arg=-zstack-size=131072");
   const built = join(compile(toolchain, MODULE_TARGET, "wasm", args, flags), "ratelimit_wasm.wasm");
   const glue = ["--manifest-path", join(root, "bindings/wasm/glue/Cargo.toml"), "--target-dir", join(target, "wasm-glue")];
-  run("cargo", ["run", "--quiet", "--locked", ...glue, "--", built, out], { env: { RUSTFLAGS: "" } });
-  for (const part of readdirSync(join(out, "parts"))) {
-    optimize(join(out, "parts", part), join(out, part), ["--flatten", "--rereloop", "-Oz", "-Oz"]);
-  }
+  /** @type {(...args: string[]) => void} */
+  const runGlue = (...args) => run("cargo", ["run", "--quiet", "--locked", ...glue, "--", ...args], { env: { RUSTFLAGS: "" } });
+  runGlue("split", built, out);
+  const parts = readdirSync(join(out, "parts"));
+  for (const part of parts) optimize(join(out, "parts", part), join(out, part), ["--always-inline-max-function-size", "6", "--flatten", "--rereloop", "-Oz", "-Oz"]);
+  runGlue("align", ...parts.map((part) => join(out, part)));
 }
 
 /** @type {(profile: "dev" | "wasm") => void} Writes command.wasm, the CLI for WASI. */

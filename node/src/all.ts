@@ -1,4 +1,6 @@
 // Checks across several limiters: either all permits are taken, or none.
+import allPart from "../dist/all.wasm";
+import waitingPart from "../dist/waiting.wasm";
 import { type CallTarget, callAsync, poll, result, wait } from "./calls.js";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
@@ -7,7 +9,7 @@ import { type Held, type PackedPart, hold } from "./held.js";
 import { type KeyLike, ownKey, pack, packKey } from "./key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
-import { withAll } from "./parts.js";
+import { load } from "./parts.js";
 import type { SharedLimiter } from "./shared.js";
 
 /**
@@ -135,7 +137,8 @@ function readParts(given: readonly Part[]): CallTarget & { readonly parts: Packe
     start(timeoutMs) {
       const nowMs = this.now();
       const numbers = Float64Array.from(parts.flatMap(({ counts, cost, isList }) => [counts.number, cost, Number(isList)]));
-      poll(withAll().checkAll(numbers, pack(parts.map(({ packed }) => packed)), nowMs, timeoutMs), nowMs);
+      load(waitingPart);
+      poll(load(allPart).checkAll(numbers, pack(parts.map(({ packed }) => packed)), nowMs, timeoutMs), nowMs);
     },
   };
 }

@@ -16,7 +16,8 @@ export {
 } from "./policy.js";
 /** @internal */
 export * as internal from "./internal.js";
+export { redisThrough, type RedisThroughOptions } from "./redis-through.js";
 export { shared, type SharedLimiter, type SharedOptions } from "./shared.js";
-export { redisThrough, type ClientStore, type Increment, type RedisThroughOptions } from "./stores.js";
+export type { ClientStore, Increment } from "./stores.js";
 export type { Usage } from "./usage.js";
 export { onWarning, type Warning } from "./warning.js";

@@ -1,11 +1,12 @@
 // A `fetch` that waits for permits, and pauses when the server asks.
+import pausePart from "../dist/pause.wasm";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { type Details, checkOptions, integer, invalid, show, wrongType } from "./error.js";
 import { type KeyLike, checkKey, pack, readKey } from "./key.js";
 import type { Limiter } from "./limiter.js";
 import { checkWait } from "./options.js";
-import { withPause } from "./parts.js";
+import { load } from "./parts.js";
 import type { SharedLimiter } from "./shared.js";
 import { report } from "./warning.js";
 
@@ -80,7 +81,7 @@ export function pacedFetch(limiter: Limiter | SharedLimiter, options: PacedFetch
   const { timeoutMs, key: givenKey, cost: givenCost = 1, maxPauseMs = DEFAULT_MAX_PAUSE_MS } = options;
   // Captured now, so that the result can replace the global.
   const { fetch: send = globalThis.fetch } = options;
-  const engine = withPause();
+  const engine = load(pausePart);
   let hasWarned = false;
 
   /** Blocks the key if the response asks for a pause. A failure is only reported: the response must not be lost. */

@@ -1,24 +1,23 @@
 // The parts of the WebAssembly module. Each is loaded on first use, and bundlers drop those that are unreachable.
-// `bindings/wasm/glue/src/reach.rs` lists the methods of each.
-import all from "../dist/all.wasm";
-// Stores share code with this part. A bundle without stores gets nothing here.
-import allForStores from "../dist/all.wasm?stores";
+// `bindings/wasm/glue/src/reach.rs` lists the methods and the parent of each.
+//
+// Wrangler uploads every part that an imported file names. A part that no middleware needs is therefore imported by the
+// file that uses it, and not here.
 import http from "../dist/http.wasm";
-import pause from "../dist/pause.wasm";
-import redis from "../dist/redis.wasm";
+import records from "../dist/records.wasm";
 import stores from "../dist/stores.wasm";
+// A bundle without stores gets nothing here.
+import waiting from "../dist/waiting.wasm?stores";
 import { type Engine, engine, platform } from "./engine.js";
 import { fail } from "./error.js";
 
-function load(part: WebAssembly.Module | string | undefined): Engine {
+/** Returns the engine with a part loaded. Its parent must be loaded before the engine is used. */
+export function load(part: WebAssembly.Module | string | undefined): Engine {
   if (part === undefined) fail("unsupported", "store", "this bundle has no stores. Build it without the condition ratelimit-memory");
   platform.loadPart?.(part);
   return engine;
 }
 
-// Each returns the engine with that part loaded, and those that it needs.
-export const withAll = (): Engine => load(all);
 export const withHttp = (): Engine => load(http);
-export const withPause = (): Engine => load(pause);
-export const withStores = (): Engine => (load(allForStores), withHttp(), load(stores));
-export const withRedis = (): Engine => (withStores(), load(redis));
+export const withStores = (): Engine => (load(waiting), load(stores));
+export const withRecords = (): Engine => (withStores(), load(records));

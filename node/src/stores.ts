@@ -1,7 +1,7 @@
 // Stores that are reached through a user-supplied function. Their logic is in the engine.
-import { checkOptions, integer, show, wrongType } from "./error.js";
-import { bytesOf, isBytes } from "./key.js";
-import { withRedis, withStores } from "./parts.js";
+import { integer, show, wrongType } from "./error.js";
+import { bytesOf } from "./key.js";
+import { withRecords, withStores } from "./parts.js";
 import { type Sender, register } from "./senders.js";
 import { report } from "./warning.js";
 
@@ -45,7 +45,7 @@ export class ClientStore {
 /** One store per function and kind, even if the program opens its limiter on every request. */
 const stores = new WeakMap<object, Record<string, ClientStore>>();
 
-function storeOf(given: object, kind: string, open: Open, sender: Sender): ClientStore {
+export function storeOf(given: object, kind: string, open: Open, sender: Sender): ClientStore {
   const byKind = stores.get(given) ?? {};
   stores.set(given, byKind);
   return (byKind[kind] ??= new ClientStore(open, watched(String(given), sender)));
@@ -83,46 +83,6 @@ export function counterStore(increment: Increment): ClientStore {
     const isCount = typeof count === "bigint" || Number.isSafeInteger(count);
     if (!isCount || count < 1) throw new Error(`store returned ${show(count)}, must return the new count`);
     return String(count);
-  });
-}
-
-/** Options of `redisThrough`. */
-export interface RedisThroughOptions {
-  /**
-   * Sets Upstash's script flag `allow-key-locking`, so that a call locks only its own key instead of the whole database.
-   * Other Redis servers reject the flag, and then every call fails. Defaults to false.
-   */
-  readonly allowKeyLocking?: boolean | undefined;
-}
-
-/**
- * Creates a Redis store that sends commands through your own client, so it needs no native addon. It shares its keys
- * and counters with `redis://` stores.
- *
- * Call it once, outside any request handler: the store holds the local fallback and the circuit breaker.
- *
- * With node-redis, write `redisThrough((args) => client.sendCommand(args))`. With ioredis, write
- * `redisThrough((args) => client.call(...args))`.
- *
- * @param send - Sends a command, given as an array of strings, and returns the client's reply or a promise of it. The
- *   only Redis key of each command is `args[3]`.
- * @param options - Settings for a particular server.
- * @returns The value to pass as the `store` option.
- */
-export function redisThrough(
-  send: (args: [command: string, ...args: string[]]) => unknown,
-  options: RedisThroughOptions = {},
-): ClientStore {
-  if (typeof send !== "function") wrongType("send", send, "a function such as (args) => client.sendCommand(args)");
-  checkOptions(options, "allowKeyLocking");
-  const { allowKeyLocking = false } = options;
-  if (typeof allowKeyLocking !== "boolean") wrongType("allowKeyLocking", allowKeyLocking, "true or false");
-  const { inRedis } = withRedis();
-  return storeOf(send, `redis ${allowKeyLocking}`, (...all) => inRedis(...all, allowKeyLocking), async (args) => {
-    const reply = await send(args as [string]);
-    if (typeof reply === "string") return reply;
-    if (isBytes(reply)) return new TextDecoder().decode(reply as Uint8Array);
-    throw new Error(`the function returned ${show(reply)}, must return the client's answer`);
   });
 }
 
@@ -165,7 +125,7 @@ export function recordStore(description: string, send: (request: RecordRequest) 
 export function applyToRecord(message: string, record: Uint8Array | undefined, nowMs: number) {
   if (typeof message !== "string") wrongType("message", message, "a string");
   const before = record ?? new Uint8Array();
-  const [reply = "", endsAtMs, bytes = ""] = withStores().applyToRecord(message, before, integer("now_ms", nowMs));
+  const [reply = "", endsAtMs, bytes = ""] = withRecords().applyToRecord(message, before, integer("now_ms", nowMs));
   const after: Uint8Array = bytesOf(bytes);
   const isChanged = after.length !== before.length || after.some((byte, index) => byte !== before[index]);
   return { reply, record: bytes === "" ? undefined : after, isChanged, endsAtMs: Number(endsAtMs) };

@@ -10,7 +10,7 @@ for (const [name, api] of builds) {
   const { Limiter, ManualClock, checkAll, consumeAll, internal, shared, slidingWindow } = api;
 
   test(`${name}: every result equals the vectors of quotas`, () => {
-    for (const [hasParts, loaded] of [[false, 1], [true, 2]]) {
+    for (const [hasParts, loaded] of [[false, 1], [true, 3]]) {
       const cases = quotaCases.filter(({ steps }) => steps.some(({ op }) => op === "check_all") === hasParts);
       const { failures, steps } = replayQuotas(api, cases);
       assert.equal(failures.length, 0, failures.slice(0, 10).join("\n"));
@@ -50,7 +50,7 @@ for (const [name, api] of builds) {
     const woken = consumeAll(parts, { timeoutMs: Infinity });
     tokens.settle("ada", held.decisions[1], 0);
     assert.equal(internal.undo(tokens, "ada", (await woken).decisions[1]), 60);
-    if (name === "wasm") assertParts(2);
+    if (name === "wasm") assertParts(3);
   });
 
   test(`${name}: the first checkAll of a limiter does not disturb the calls that wait for it`, async () => {

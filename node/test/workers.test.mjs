@@ -14,12 +14,14 @@ import { bundleWorker, startWorker } from "./workerd.mjs";
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
+// The bounds are 2 % above the sizes from rustup's compiler. Debian's makes each worker 4 % smaller.
 for (const [name, mostBytes, program, conditions] of [
-  ["one limit", 83_000, `import { Limiter } from "ratelimit-rs";
+  ["one limit", 74_400, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 110_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware in Durable Objects", 181_000, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 99_800, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware", 149_200, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 153_700, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
@@ -28,6 +30,42 @@ for (const [name, mostBytes, program, conditions] of [
     const bytes = modules.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0);
     context.diagnostic(`${bytes} bytes`);
     assert.ok(bytes <= mostBytes, `${bytes} bytes`);
+  });
+}
+
+// A function in the wrong file traps, but only in a program that does not load that file for another reason.
+for (const [names, files, work] of [
+  ["Limiter", "ratelimit", `const limiter = new Limiter("sliding 1/50ms", { lockoutMs: 1 });
+    limiter.settle("ada", limiter.check("ada"), 2), limiter.usage("ada"), limiter.restore(limiter.save());
+    await Promise.all([limiter.consume("ada", { timeoutMs: 9000 }), limiter.consume("ada", { timeoutMs: 1 })]);
+    limiter[Symbol.dispose]();`],
+  ["Limiter, checkAll, consumeAll", "all ratelimit waiting", `
+    const parts = ["sliding 2/50ms", "sliding 1/50ms"].map((text) => [new Limiter(text), "ada"]);
+    await checkAll(parts), await checkAll(parts);
+    await Promise.all([9000, 9000, 1].map((timeoutMs) => consumeAll(parts, { timeoutMs })));`],
+  ["shared", "ratelimit stores waiting", `let count = 0;
+    await shared("1/day", { name: "own", store: () => ++count }).consume("ada", { timeoutMs: 1 });
+    const limiter = shared("sliding 1/50ms", { name: "api", store: "memory://" });
+    await limiter.ready(9000), await limiter.check("ada", 2), await limiter.usage("ada");`],
+]) {
+  test(`a worker that imports ${names} works with only the files ${files}`, async (context) => {
+    const program = `import { ${names} } from "ratelimit-rs";
+      export default { async fetch() { ${work} return Response.json("done"); } };`;
+    const bundled = (await bundleWorker(program)).slice(1).map(({ path }) => path.split("-")[0]);
+    assert.equal(bundled.toSorted().join(" "), files);
+    assert.equal(await (await startWorker(context, program)).json("/"), "done");
+  });
+}
+
+for (const [conditions, files] of [[[], "http ratelimit records stores waiting"], [["ratelimit-memory"], "http ratelimit"]]) {
+  test(`for a middleware with the conditions [${conditions}], Wrangler finds only the files ${files}`, async () => {
+    // Wrangler uploads each file that esbuild resolves, whether the bundle uses it or not.
+    const { metafile } = await build({
+      stdin: { contents: withMiddleware("{}"), resolveDir: import.meta.dirname }, outdir: "unused", write: false, metafile: true,
+      bundle: true, format: "esm", conditions: ["workerd", ...conditions], loader: { ".wasm": "copy" },
+    });
+    const found = Object.keys(metafile.inputs).flatMap((path) => /(\w+)\.wasm$/.exec(path)?.[1] ?? []);
+    assert.equal(found.toSorted().join(" "), files);
   });
 }
 

@@ -18,7 +18,8 @@ type CallResult<T> = core::result::Result<T, CallError>;
 pub(crate) enum Work {
     Reply(Call<CallResult<Reply>>),
     Decision(Call<CallResult<Decision>>),
-    Change(Call<CallResult<i64>>),
+    /// A settlement, whose result is [`Reply::change`].
+    Change(Call<CallResult<Reply>>),
     Parts(Call<CallResult<Decisions>>),
     Usage(Call<CallResult<Vec<Usage>>>),
     /// A wait on an in-memory limiter. Each poll brings its own time, because each thread may have its own clock.
@@ -51,10 +52,15 @@ impl State {
 
 impl Work {
     fn poll(&mut self, waker: &Waker, at_ms: Option<u64>, slots: &mut Slots) -> Result<f64> {
+        let is_change = matches!(self, Work::Change(_));
         match self {
-            Work::Reply(call) => write_step(call.poll(waker), slots, write_reply),
+            Work::Reply(call) | Work::Change(call) => {
+                write_step(call.poll(waker), slots, |reply, slots| match is_change {
+                    true => write_number(reply.change(), slots),
+                    false => write_reply(reply, slots),
+                })
+            }
             Work::Decision(call) => write_step(call.poll(waker), slots, |made, slots| decision::write(&made, 0, slots)),
-            Work::Change(call) => write_step(call.poll(waker), slots, write_number),
             Work::Parts(call) => write_step(call.poll(waker), slots, |parts, slots| write_parts(parts, call, slots)),
             Work::Usage(call) => write_step(call.poll(waker), slots, |all, slots| write_usage(&all, slots)),
             Work::Wait(handle, waiting) => {

@@ -37,7 +37,7 @@ pub struct State {
     pub(crate) limiters: Registry<Handle>,
     pub(crate) clients: Registry<Box<ByIp>>,
     pub(crate) terms: Registry<Box<Terms>>,
-    pub(crate) stores: Option<Stores>,
+    pub(crate) stores: Option<Rc<Stores>>,
     pub(crate) mailbox: Arc<Mailbox>,
     /// Why the last hot call failed.
     pub(crate) failure: Option<Failure>,

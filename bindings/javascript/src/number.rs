@@ -3,6 +3,7 @@
 use crate::failure::{Failure, Result};
 use alloc::string::String;
 use core::time::Duration;
+pub(crate) use ratelimit_core::driver::decimal;
 use ratelimit_core::{Error, Field};
 
 const NS_PER_MS: f64 = 1_000_000.0;
@@ -53,18 +54,6 @@ pub(crate) fn whole(field: Field, value: f64) -> Result<u64> {
 pub(crate) fn to_f64(value: u64) -> f64 {
     // Signed, because that conversion is one instruction.
     value.cast_signed() as f64
-}
-
-/// Formats a number without `core::fmt`, which would add several kilobytes to the WebAssembly module.
-pub(crate) fn decimal(mut value: u64) -> String {
-    let mut text = String::new();
-    loop {
-        text.insert(0, char::from(b'0' + u8::try_from(value % 10).unwrap_or_default()));
-        value /= 10;
-        if value == 0 {
-            return text;
-        }
-    }
 }
 
 fn signed(value: i64) -> String {

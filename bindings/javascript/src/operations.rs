@@ -14,22 +14,25 @@ use ratelimit_core::{AsKey, Field, KeyRef};
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
 
+type Start<'a> = dyn Fn(&Handle, KeyRef<'_>, Option<u64>) -> Result<Work> + 'a;
+
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
     /// Refunds the permits of a decision.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn refund(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, decision: &[f64]) -> Result<u32> {
-        let (key, decision) = (pack::key(key, is_list)?, decision::read(decision)?);
-        self.apply(limiter, Operation::Refund { key: key.as_key(), decision }, now_ms)
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            Ok(Work::Reply(handle.start(Operation::Refund { key, decision: decision::read(decision)? }, at_ms)))
+        })
     }
 
     /// Rolls a decision back as completely as the store can.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn undo(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, decision: &[f64]) -> Result<u32> {
-        let (key, decision) = (pack::key(key, is_list)?, decision::read(decision)?);
-        let call = self.handle(limiter)?.start_undo(key.as_key(), &decision, time(now_ms)?);
-        self.begin(Work::Change(call.map(|permits| permits.map(i64::from))))
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            Ok(Work::Reply(handle.start_roll_back(key, &decision::read(decision)?, at_ms)))
+        })
     }
 
     /// Replaces the estimated cost of a decision with the actual cost.
@@ -43,35 +46,42 @@ impl Engine {
         decision: &[f64],
         cost: f64,
     ) -> Result<u32> {
-        let (key, at_ms, decision) = (pack::key(key, is_list)?, time(now_ms)?, decision::read(decision)?);
-        self.begin(Work::Change(self.handle(limiter)?.start_settle(key.as_key(), &decision, unsigned(cost), at_ms)))
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            let settle = Operation::settle(key, &decision::read(decision)?, unsigned(cost), at_ms)?;
+            Ok(Work::Change(handle.start(settle, at_ms)))
+        })
     }
 
     /// Records a cost, even above the limit.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn charge(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, cost: f64) -> Result<u32> {
-        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
-        self.begin(Work::Decision(self.handle(limiter)?.start_charge(key.as_key(), whole(Field::Cost, cost)?, at_ms)))
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            Ok(Work::Reply(handle.start(Operation::charge(key, whole(Field::Cost, cost)?, at_ms)?, at_ms)))
+        })
     }
 
     /// Blocks a key.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn block(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, ms: f64) -> Result<u32> {
-        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
-        self.begin(Work::Decision(self.handle(limiter)?.start_block(key.as_key(), unsigned(ms), at_ms)))
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            Ok(Work::Reply(handle.start(Operation::block(key, unsigned(ms), at_ms)?, at_ms)))
+        })
     }
 
     /// Reads a key's usage of each policy.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn usage(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64) -> Result<u32> {
-        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
-        self.begin(Work::Usage(self.handle(limiter)?.start_usage(key.as_key(), at_ms)))
+        self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
+            Ok(Work::Usage(handle.start_usage(key, at_ms)))
+        })
     }
 
     /// Removes a key.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn reset(&self, limiter: u32, key: &[u8], is_list: bool) -> Result<u32> {
-        self.apply(limiter, Operation::Reset(pack::key(key, is_list)?.as_key()), f64::NAN)
+        self.on_key(limiter, key, is_list, f64::NAN, &|handle, key, _| {
+            Ok(Work::Reply(handle.start(Operation::Reset(key), None)))
+        })
     }
 
     /// Removes all keys.
@@ -96,7 +106,7 @@ impl Engine {
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn ready(&self, limiter: u32, timeout_ms: f64) -> Result<u32> {
         let call = self.handle(limiter)?.start_ready(timeout(timeout_ms));
-        self.begin(Work::Change(call.map(|ready| ready.map(|()| 0))))
+        self.begin(Work::Reply(call.map(|ready| ready.map(|()| Reply::Done))))
     }
 
     /// Checks all parts or, given a timeout, waits for them. Each part has a packed key and three numbers: its limiter,
@@ -125,6 +135,12 @@ impl Engine {
     /// Starts a call that returns the result of a task as 1 or 0.
     pub fn wait_for(&self, task: Task<bool>) -> Result<u32> {
         self.begin(Work::Reply(Call::of_task(task).map(|result| Ok(Reply::Count(result.into())))))
+    }
+
+    /// Begins a call on a packed key. `start` is not generic, so that the WebAssembly module has this code once.
+    fn on_key(&self, limiter: u32, key: &[u8], is_list: bool, now_ms: f64, start: &Start<'_>) -> Result<u32> {
+        let (key, at_ms) = (pack::key(key, is_list)?, time(now_ms)?);
+        self.begin(start(&self.handle(limiter)?, key.as_key(), at_ms)?)
     }
 
     fn apply(&self, limiter: u32, operation: Operation<KeyRef<'_>>, now_ms: f64) -> Result<u32> {

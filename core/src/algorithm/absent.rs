@@ -74,7 +74,7 @@ impl<A: Algorithm> Algorithm for Option<A> {
         }
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Self::State {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, now: u64) -> Self::State {
         self.as_ref().map(|policy| policy.restore(saved, now))
     }
 }

@@ -139,9 +139,9 @@ impl Algorithm for FixedWindow {
         to.push(Saved::Used(*count));
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, _: u64) -> u64 {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, _: u64) -> u64 {
         match saved.next() {
-            Some(Some(Saved::Used(count))) => count,
+            Some(Some(&Saved::Used(count))) => count,
             _ => self.new_state(),
         }
     }

@@ -81,12 +81,12 @@ impl Grants {
 }
 
 impl GrantList for Grants {
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn get(&self, index: usize) -> Option<Grant> {
         with_grants!(self, grants => grants.get(index).copied())
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn newest(&self) -> Option<Grant> {
         with_grants!(self, grants => grants.get(grants.len().wrapping_sub(1)).copied())
     }
@@ -95,7 +95,7 @@ impl GrantList for Grants {
         with_grants!(self, grants => grants.partition_point(holds))
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn remove_oldest(&mut self, count: usize) {
         match self {
             _ if count == 0 => (),
@@ -110,7 +110,7 @@ impl GrantList for Grants {
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn push(&mut self, grant: Grant) {
         match self {
             Grants::None => *self = Grants::One([grant]),

@@ -168,7 +168,7 @@ pub(crate) trait Algorithm {
     fn save(&self, state: &Self::State, to: &mut Vec<Saved>);
 
     /// Rebuilds saved state, clamping its timestamps to `now`. A policy without saved state gets a new one.
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Self::State;
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, now: u64) -> Self::State;
 }
 
 /// Marks a branch as unlikely, so that the compiler saves registers there and not on the path of plain windows.

@@ -46,7 +46,7 @@ pub struct Log<G> {
 
 impl<G: GrantList> Log<G> {
     /// Returns the permits of the grant at `index` and all later ones.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn permits_from(&self, index: usize) -> u32 {
         self.grants.get(index).map_or(0, |grant| self.total.wrapping_sub(grant.before))
     }
@@ -66,7 +66,7 @@ impl<G: GrantList> Log<G> {
     }
 
     /// Adds permits at `time`, which is not before the newest grant's.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     pub(crate) fn add(&mut self, time: u64, permits: u32) {
         if self.grants.newest().is_none_or(|newest| newest.time != time) {
             self.grants.push(Grant { time, before: self.total });
@@ -89,7 +89,7 @@ impl SlidingWindow {
 
 impl<G: GrantList> SlidingWindow<G> {
     /// Returns the time under which a grant is logged.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn round_down(&self, time: u64) -> u64 {
         if self.step_ms <= 1 {
             return time;
@@ -107,7 +107,7 @@ impl<G: GrantList> SlidingWindow<G> {
     }
 
     /// Returns how many of the oldest grants have expired at `now`.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn expired(&self, log: &Log<G>, now: u64) -> usize {
         let is_expired = |grant: &Grant| grant.time + self.window_ms <= now;
         match (log.grants.get(0), log.grants.get(1)) {
@@ -219,10 +219,10 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         to.push(Saved::Grants(log.in_record().collect()));
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Log<G> {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, now: u64) -> Log<G> {
         let mut log = Log::default();
         if let Some(Some(Saved::Grants(grants))) = saved.next() {
-            for (time, permits) in grants {
+            for &(time, permits) in grants {
                 log.add(self.round_down(time.min(now)), permits);
             }
         }

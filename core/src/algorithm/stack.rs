@@ -125,7 +125,7 @@ impl<A: Algorithm, const N: usize> Algorithm for Stack<A, N> {
         self.each(states).for_each(|(_, policy, state)| policy.save(state, to));
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> Self::State {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, now: u64) -> Self::State {
         array::from_fn(|index| self.policies[index].restore(saved, now))
     }
 }
@@ -257,7 +257,7 @@ macro_rules! delegate {
                 match self { $($name::$variant(policy) => policy.save(&state.$part, to)),* }
             }
 
-            fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, now: u64) -> $state {
+            fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, now: u64) -> $state {
                 let mut state = <$state>::default();
                 match self { $($name::$variant(policy) => state.$part = policy.restore(saved, now)),* }
                 state

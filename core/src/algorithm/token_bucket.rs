@@ -115,9 +115,9 @@ impl Algorithm for TokenBucket {
         to.push(Saved::Used(*missing));
     }
 
-    fn restore(&self, saved: &mut dyn Iterator<Item = Option<Saved>>, _: u64) -> u64 {
+    fn restore(&self, saved: &mut dyn Iterator<Item = Option<&Saved>>, _: u64) -> u64 {
         match saved.next() {
-            Some(Some(Saved::Used(missing))) => missing,
+            Some(Some(&Saved::Used(missing))) => missing,
             _ => self.new_state(),
         }
     }

@@ -12,7 +12,7 @@ use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::sync::Shared;
 use alloc::boxed::Box;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
 use core::pin::Pin;
@@ -61,19 +61,29 @@ pub enum Transport {
 
 impl Transport {
     pub(super) fn reports_health(self) -> bool {
-        self == Transport::Connections
+        self.has_connections()
     }
 
     pub(super) fn keeps_order(self) -> bool {
-        self == Transport::Connections
+        self.has_connections()
     }
 
     pub(super) fn ends_requests(self) -> bool {
-        self == Transport::Connections
+        self.has_connections()
     }
 
     pub(super) fn has_timers(self) -> bool {
-        self == Transport::Connections
+        self.has_connections()
+    }
+
+    /// Returns whether a store that replies at once can fail. Without an operating system, only memory replies at once.
+    pub(super) fn can_fail_directly(self) -> bool {
+        cfg!(feature = "std") && self != Transport::Memory
+    }
+
+    /// Connections need an operating system. Without one, the compiler drops the code for them.
+    fn has_connections(self) -> bool {
+        cfg!(feature = "std") && self == Transport::Connections
     }
 }
 
@@ -227,7 +237,7 @@ impl Backend for Limiter {
     }
 
     fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.to_string())))
+        Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.message())))
     }
 
     fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {

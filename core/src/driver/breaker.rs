@@ -9,14 +9,13 @@
 //! cannot take.
 
 use super::backend::{Backend, Sent, Times, Transport};
-use super::health::{Health, Probing};
+use super::health::{Health, Probing, no_answer};
 use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::LATE_MS;
 use super::supervisor::Supervisor;
 use crate::clock::Clock;
 use crate::key::{AsKey, KeyRef};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::sync::{Arc, Weak};
 use core::future::poll_fn;
 use core::task::Poll;
@@ -39,7 +38,7 @@ impl Supervisor {
     /// Returns the breaker of the server that has a key.
     pub(super) fn breaker(&self, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
         let health = match (self.transport, key) {
-            (Transport::Connections, _) => self.backend.health(key),
+            _ if self.transport.reports_health() => self.backend.health(key),
             (Transport::Shards(2..), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
             _ => Arc::clone(&self.limit.health),
         };
@@ -96,7 +95,7 @@ impl Breaker {
                 self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
                 // Requests that were in flight together count as one failure, like those on one lost connection.
                 if self.health.epoch() == self.sent_epoch {
-                    self.health.failed(now_ms, cause);
+                    self.health.failed_with(now_ms, cause.clone());
                 }
             }
             _ => self.observe_late(result, now_ms),
@@ -140,7 +139,7 @@ impl Breaker {
     /// fail open and the breaker stays closed. The local fallback paces waiting calls, in case the store is dead.
     pub(super) fn assume_slow(&self, deadline_ms: u64, now_ms: u64) -> Failure {
         self.health.answered(now_ms, false);
-        Failure::Exhausted(format!("no answer after {deadline_ms} ms"))
+        Failure::Exhausted(no_answer(deadline_ms))
     }
 
     /// Returns why there is no reply for a caller that stops waiting before the deadline.

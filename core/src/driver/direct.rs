@@ -3,7 +3,7 @@
 //! It follows the rules of `request.rs`, but a check must not allocate. So no denial is cached, and the deny cache only
 //! holds the blocks that this process has made. Only making one, by `block` or a lockout, can allocate.
 
-use super::backend::{Sent, Times, Transport};
+use super::backend::{Sent, Times};
 use super::mode::Mode;
 use super::operation::{Failure, Operation, Reply};
 use super::request::Outcome;
@@ -23,7 +23,7 @@ impl Supervisor {
         if let Some(reply) = self.answer_in_process(operation, at_ms) {
             return reply.into();
         }
-        if self.limit.deny_cache.concerns_blocks(operation) && self.transport != Transport::Memory {
+        if self.limit.deny_cache.concerns_blocks(operation) && self.transport.can_fail_directly() {
             return self.request_with_blocks(operation, at_ms, has_own_time, mode);
         }
         let result = self.send_directly(operation, at_ms, mode);
@@ -71,7 +71,7 @@ impl Supervisor {
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
                 health.answered(now_ms(), false)
             }
-            Err(Failure::Error(cause) | Failure::Stuck(cause)) => health.failed(now_ms(), cause),
+            Err(Failure::Error(cause) | Failure::Stuck(cause)) => health.failed_with(now_ms(), cause.clone()),
             Err(Failure::Silence(_)) => health.missed(now_ms(), deadline_ms),
         }
         result

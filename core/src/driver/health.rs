@@ -1,8 +1,8 @@
 //! The evidence about one server: its replies, failures and timeouts. It tells a busy server from a failed one.
 
+use super::names::decimal;
 use super::operation::Failure;
 use crate::sync::{AtomicU64, Lock, Ordering};
-use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -100,7 +100,11 @@ impl Health {
 
     /// Reports one failure: a connect that failed, or a lost connection, however many calls it carried.
     pub fn failed(&self, now_ms: u64, cause: &dyn fmt::Display) {
-        let cause = cause.to_string();
+        self.failed_with(now_ms, cause.to_string());
+    }
+
+    /// Takes the cause as a string, which keeps `core::fmt` out of the WebAssembly module.
+    pub(super) fn failed_with(&self, now_ms: u64, cause: String) {
         let mut state = self.state.lock();
         (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
         (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
@@ -154,7 +158,7 @@ impl Health {
             self.missed(now_ms, deadline_ms);
             return failure;
         };
-        Failure::Busy(format!("no answer after {deadline_ms} ms; {busy}"))
+        Failure::Busy([&no_answer(deadline_ms), "; ", busy].concat())
     }
 
     /// Returns the failure, if the circuit breaker is open for a limiter with this deadline.
@@ -241,8 +245,13 @@ impl State {
     }
 
     fn cause(&self, deadline_ms: u64) -> String {
-        self.last_error.clone().unwrap_or_else(|| format!("no answer after {deadline_ms} ms"))
+        self.last_error.clone().unwrap_or_else(|| no_answer(deadline_ms))
     }
+}
+
+/// Describes a timeout.
+pub(super) fn no_answer(deadline_ms: u64) -> String {
+    ["no answer after ", &decimal(deadline_ms), " ms"].concat()
 }
 
 impl fmt::Debug for Health {

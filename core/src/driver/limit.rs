@@ -7,6 +7,7 @@ use super::late_grants::LateGrants;
 use super::operation::{Failure, Operation, Reply};
 use super::resend::Backoff;
 use super::warnings::Warnings;
+use crate::algorithm::Action;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::decision::Decision;
@@ -106,9 +107,15 @@ impl ViewRules {
         ViewRules { max_cost: limits.into_iter().take(records.policies().len()).min().unwrap_or(0), limits, records }
     }
 
-    /// Returns the reply for a key that has taken nothing.
-    pub(super) fn for_new_key(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Reply> {
-        self.records.apply(&mut Vec::new(), operation.map(|_| ()), now_ms).ok()
+    /// Returns the reply to an operation that needs more than [`max_cost`](ViewRules::max_cost) permits.
+    pub(super) fn above_limit(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Reply {
+        let action = match operation {
+            Operation::Decide { cost, .. } => Action::Peek(cost),
+            Operation::Charge { cost, .. } => Action::Charge(cost),
+            Operation::Block { for_ms, .. } => Action::Block(for_ms),
+            _ => return Reply::Count(0),
+        };
+        Reply::Decision(self.records.exceeds_limit(action, now_ms))
     }
 
     /// Returns an allowed decision that refers to the first policy and has nothing left.

@@ -5,6 +5,7 @@ use super::call::Call;
 use super::error::CallError;
 use super::mode::Mode;
 use super::operation::{Operation, Reply};
+use super::store_only::store_only;
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::KeyRef;
@@ -71,8 +72,8 @@ impl<L: Deref<Target = Limiter>> Member<L> {
     pub(super) fn decide(&self, key: KeyRef<'_>, cost: u32, take: bool, at_ms: Option<u64>, mode: Mode) -> ReplyCall {
         let operation = Operation::Decide { key, cost, take };
         match self {
-            Member::Stored(supervisor) if mode == Mode::Immediate => supervisor.start(operation, at_ms),
-            Member::Stored(supervisor) => supervisor.call(operation, at_ms, mode, Ok),
+            Member::Stored(supervisor) if mode == Mode::Immediate => store_only(|| supervisor.start(operation, at_ms)),
+            Member::Stored(supervisor) => store_only(|| supervisor.call(operation, at_ms, mode, Ok)),
             Member::Memory(limiter) => {
                 let lockout_ms = limiter.lockout_ms().filter(|_| mode == Mode::Immediate);
                 let deferred_ms = lockout_ms.filter(|_| take && self.queue().is_in_doubt(key, None));
@@ -98,7 +99,7 @@ impl<L: Deref<Target = Limiter>> Member<L> {
         let block = Operation::Block { key, for_ms };
         match self {
             Member::Memory(limiter) => drop(apply_in_memory(limiter, block, at_ms)),
-            Member::Stored(supervisor) => drop(supervisor.request(block, at_ms, Mode::Immediate)),
+            Member::Stored(supervisor) => store_only(|| drop(supervisor.request(block, at_ms, Mode::Immediate))),
         }
     }
 
@@ -110,7 +111,7 @@ impl<L: Deref<Target = Limiter>> Member<L> {
             Member::Memory(limiter) => Call::done(
                 apply_in_memory(limiter, Operation::Release { key, decision }, at_ms).map_err(CallError::from),
             ),
-            Member::Stored(supervisor) => supervisor.roll_back(key, decision, at_ms, left_ms),
+            Member::Stored(supervisor) => store_only(|| supervisor.roll_back(key, decision, at_ms, left_ms)),
         }
     }
 }

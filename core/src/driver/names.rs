@@ -1,5 +1,6 @@
 //! What files and servers call a limiter. The names are part of stored data, so they never change.
 
+use crate::decimal::Decimal;
 use crate::policy::Policy;
 use alloc::string::String;
 use sha2::{Digest, Sha256};
@@ -24,6 +25,12 @@ pub fn identity(name: &str, policies: &[Policy]) -> [u8; 32] {
 pub fn plain_letters(name: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '_' || letter == '-';
     name.chars().take(40).map(|letter| if is_plain(letter) { letter } else { '_' }).collect()
+}
+
+/// Writes a number in decimal digits. Unlike `to_string`, it keeps `core::fmt` out of the WebAssembly module.
+#[must_use]
+pub fn decimal(number: u64) -> String {
+    Decimal::of(number).as_str().into()
 }
 
 /// Writes bytes as hexadecimal digits. For stores.

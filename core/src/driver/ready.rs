@@ -5,13 +5,13 @@ use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::fallback::PAUSE_MS;
 use super::mode::Mode;
+use super::names::hex;
 use super::operation::{Failure, Operation, Reply};
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef};
 use crate::queue::timeout_ms;
-use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -34,7 +34,7 @@ impl Supervisor {
     pub fn start_strict(self: &Arc<Self>, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
         let call = self.request(operation, None, Mode::Strict { timeout_ms: self.settings.deadline_ms });
         call.map(|outcome| match outcome.failure {
-            Some(failure) => Err(CallError::NotReady(format!("the store cannot be used: {}", failure.cause()))),
+            Some(failure) => Err(CallError::NotReady(["the store cannot be used: ", failure.cause()].concat())),
             None => Ok(outcome.reply),
         })
     }
@@ -45,9 +45,11 @@ impl Supervisor {
         // A denial writes nothing, so each test has its own key. But a function counts all calls, and forgets no key.
         let number =
             if self.capabilities() == Capabilities::OnlyCounts { 0 } else { Seed::default().hash(&[now_ms, 0]) };
+        let digits = hex(&number.to_be_bytes());
+        let zeros = (number | 1).leading_zeros() as usize / 4;
         Call::running(Ready {
             supervisor: Arc::clone(self),
-            key: format!("ratelimit-ready-{number:x}"),
+            key: ["ratelimit-ready-", &digits[zeros..]].concat(),
             has_taken: false,
             call: None,
             failure: None,
@@ -63,7 +65,7 @@ impl Work<ReadyResult> for Ready {
         loop {
             let now_ms = supervisor.limit.clock.now_ms();
             if let (Some(failure), None, true) = (&self.failure, &self.call, now_ms >= self.ends_ms) {
-                let state = format!("is not ready: {}", failure.cause());
+                let state = ["is not ready: ", failure.cause()].concat();
                 return Ok(Err(CallError::NotReady(supervisor.message(&state))));
             }
             if now_ms < self.try_at_ms {

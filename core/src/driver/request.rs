@@ -27,6 +27,8 @@ use core::task::Waker;
 
 /// How long a background task waits for a reply.
 pub(super) const LATE_MS: u64 = 10_000;
+/// Whether a store can return [`Sent::ToCount`]. In WebAssembly the binding runs a function store itself.
+const RUNS_FUNCTIONS: bool = cfg!(feature = "std");
 const TIMED_OUT: &str = "no answer before the timeout";
 
 /// A reply, and the failure that made it degraded.
@@ -158,7 +160,7 @@ impl Supervisor {
         let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
         let locally = || self.apply_locally(self.limit.used_local()?, operation, now_ms());
         let rules = self.rules();
-        let if_above_limit = |cost| (cost > rules.max_cost).then(|| rules.for_new_key(operation, now_ms()))?;
+        let if_above_limit = |cost| (cost > rules.max_cost).then(|| rules.above_limit(operation, now_ms()));
         match operation {
             Operation::Decide { cost, .. } => if_above_limit(cost),
             // It may start a sweep in a table, whatever the limit.
@@ -225,7 +227,9 @@ impl Work<Outcome> for Request {
         let result = match (&mut self.sent, in_flight.operation.key()) {
             (Some(Sent::Done(result)), _) => Some(result.clone()),
             (Some(Sent::Later(reply)), _) => Work::poll(reply, waker).ok(),
-            (Some(Sent::ToCount(increments, at_ms)), Some(key)) if !mem::replace(&mut self.is_counting, true) => {
+            (Some(Sent::ToCount(increments, at_ms)), Some(key))
+                if RUNS_FUNCTIONS && !mem::replace(&mut self.is_counting, true) =>
+            {
                 let until_ms = self.ends_ms.min(self.began_ms + deadline_ms);
                 return Err(Step::Count(increments.hit(key.as_key(), *at_ms), until_ms.saturating_sub(now_ms)));
             }
@@ -277,7 +281,7 @@ impl Work<Outcome> for Request {
     }
 
     fn counted(&mut self, count: Result<u64, String>) {
-        if let Some(Sent::ToCount(increments, at_ms)) = &self.sent {
+        if RUNS_FUNCTIONS && let Some(Sent::ToCount(increments, at_ms)) = &self.sent {
             let decide = |count| Reply::Decision(increments.decide(count, *at_ms));
             self.sent = Some(Sent::Done(count.map(decide).map_err(Failure::Error)));
         }

@@ -7,6 +7,7 @@ use super::limit::{Limit, ViewRules};
 use super::mode::Mode;
 use super::operation::{Operation, Reply, validate_time};
 use super::settings::Settings;
+use super::store_only::mark_store_only;
 use crate::clock::Clock;
 use crate::decision::Decision;
 use crate::error::Field;
@@ -243,7 +244,10 @@ impl Supervisor {
 }
 
 impl Drop for Supervisor {
+    // Inlined, so that the mark covers the code that drops the fields.
+    #[inline(always)]
     fn drop(&mut self) {
+        mark_store_only();
         self.on_drop.inspect(|ended| ended());
     }
 }

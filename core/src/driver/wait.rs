@@ -7,6 +7,7 @@ use super::mode::Mode;
 use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::Outcome;
 use super::settings::OnFailure;
+use super::store_only::store_only;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
@@ -46,12 +47,12 @@ impl Wait {
     }
 
     /// Advances the wait. `joint` has the keys of a call over several limiters, and the index of this one.
-    pub(super) fn advance<L: Deref<Target = Limiter>, T>(
+    pub(super) fn advance<L: Deref<Target = Limiter>>(
         &mut self,
         member: &Member<L>,
         joint: Option<(&Joint, usize)>,
         waker: &Waker,
-    ) -> Result<WaitEnd, Step<T>> {
+    ) -> Result<WaitEnd, Step<WaitEnd>> {
         // A decision in memory counts from the time of its try. A later reading would delay the next try.
         let mut tried_ms = None;
         loop {
@@ -96,12 +97,10 @@ impl Wait {
                     tried_ms = Some(now_ms);
                     Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into())
                 }
-                Member::Stored(supervisor) if line.is_remote && !take => {
-                    Call::done(supervisor.peek_cached(key, cost, now_ms))
-                }
-                Member::Stored(supervisor) => {
-                    supervisor.request(Operation::Decide { key, cost, take }, None, Mode::of_try(left_ms))
-                }
+                Member::Stored(supervisor) => store_only(|| match line.is_remote && !take {
+                    true => Call::done(supervisor.peek_cached(key, cost, now_ms)),
+                    false => supervisor.request(Operation::Decide { key, cost, take }, None, Mode::of_try(left_ms)),
+                }),
             });
         }
     }
@@ -127,7 +126,7 @@ impl Wait {
         if let Some(supervisor) = member.remote()
             && let Some(grant) = self.caller.take_kept_grant()
         {
-            supervisor.discard(self.caller.key.as_key(), grant, None);
+            store_only(|| supervisor.discard(self.caller.key.as_key(), grant, None));
         }
         self.caller.take_place();
     }
@@ -166,8 +165,6 @@ impl Member {
 }
 
 impl Consume {
-    // Not inlined, so that the WebAssembly file that every worker loads does not have it.
-    #[inline(never)]
     fn start(
         member: Member,
         key: KeyRef<'_>,
@@ -186,7 +183,7 @@ impl Consume {
     }
 
     fn advance(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
-        match self.wait.advance(&self.member, None, waker)? {
+        match self.wait.advance(&self.member, None, waker).or_else(Step::answer)? {
             WaitEnd::Done(result) => Ok(result),
             WaitEnd::YieldsTo(_) => unreachable!("there is no other part"),
         }

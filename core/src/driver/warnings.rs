@@ -4,11 +4,11 @@
 
 use super::deny_cache::MAX_BLOCKS;
 use super::health::Health;
+use super::names::decimal;
 use super::operation::{Failure, Operation};
 use super::supervisor::Supervisor;
 use crate::error::write_quoted;
 use crate::sync::{AtomicU64, Lock, Ordering};
-use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -84,7 +84,7 @@ impl Supervisor {
             _ => "cannot be used",
         };
         let failed = Some(health).filter(|_| !failure.is_busy());
-        self.queue_text(topic, failed, &|| format!("{state}, so {effect}: {}", failure.cause()));
+        self.queue_text(topic, failed, &|| [state, ", so ", effect, ": ", failure.cause()].concat());
         if was_write && failed.is_some() {
             let mut state = self.limit.warnings.state.lock();
             state.needs_write = state.failed.is_some();
@@ -92,7 +92,8 @@ impl Supervisor {
     }
 
     pub(super) fn queue_overflow_warning(&self) {
-        let text = || format!("has not confirmed {MAX_BLOCKS} blocks, so further blocks hold only in this process");
+        let effect = " blocks, so further blocks hold only in this process";
+        let text = || ["has not confirmed ", &decimal(MAX_BLOCKS as u64), effect].concat();
         self.queue_text(Topic::TooManyBlocks, None, &text);
     }
 
@@ -133,7 +134,7 @@ impl Supervisor {
     pub(super) fn message(&self, state: &str) -> String {
         let mut name = String::new();
         let _ = write_quoted(&mut name, &self.limit.name);
-        format!("the store of the limit {name} ({}) {state}", self.backend.describe())
+        ["the store of the limit ", &name, " (", &self.backend.describe(), ") ", state].concat()
     }
 
     fn queue_text(&self, topic: Topic, failed: Option<&Arc<Health>>, text: &dyn Fn() -> String) {

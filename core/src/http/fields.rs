@@ -308,7 +308,7 @@ fn write_others<'a>(
 fn joined<'a>(list: Option<Cow<'a, [u8]>>, next: Cow<'a, [u8]>) -> Cow<'a, [u8]> {
     match list {
         None => next,
-        Some(list) => Cow::Owned([&*list, &*next].join(&b", "[..])),
+        Some(list) => Cow::Owned([&*list, b", ", &*next].concat()),
     }
 }
 

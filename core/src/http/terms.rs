@@ -92,7 +92,10 @@ impl Terms {
             return Err(Error::PolicyCount { count: 0, offset: None });
         }
         let names = quoted_names(&options.names, policies.len())?;
-        let quotas = policies.iter().map(quota).collect::<Result<Vec<_>, _>>()?;
+        let mut quotas = Vec::with_capacity(policies.len());
+        for policy in policies {
+            quotas.push(quota(policy)?);
+        }
         let saturated_status = match options.saturated_status {
             429 => 429,
             503 => 503,
@@ -109,8 +112,11 @@ impl Terms {
 
 /// Writes the items of `RateLimit-Policy`.
 pub(super) fn policy_items(names: &[String], quotas: &[String]) -> String {
-    let items: Vec<String> = names.iter().zip(quotas).map(|(name, quota)| [&**name, quota].concat()).collect();
-    items.join(", ")
+    let mut items = String::new();
+    for (name, quota) in names.iter().zip(quotas) {
+        items.extend([if items.is_empty() { "" } else { ", " }, name, quota]);
+    }
+    items
 }
 
 /// Picks the name of the policy that a decision refers to.
@@ -164,7 +170,6 @@ fn quota(policy: &Policy) -> Result<String, Error> {
         // A bucket's capacity is not needed: it gains `refill` permits in each period.
         true => [1000 * refill.unwrap_or(limit) / window_ms, 1],
         false => [limit, window.div_ceil(parts).div_ceil(1000)],
-    }
-    .map(Decimal::of);
-    Ok([";q=", permits.as_str(), ";w=", seconds.as_str()].concat())
+    };
+    Ok([";q=", Decimal::of(permits).as_str(), ";w=", Decimal::of(seconds).as_str()].concat())
 }

@@ -7,7 +7,7 @@ use super::provisional::Watch;
 use super::remote::Terms;
 use super::waiting::{retry_at, timed_out};
 use crate::decision::{Decision, Kind};
-use crate::driver::OwnedKey;
+use crate::driver::{OwnedKey, store_only};
 use crate::key::AsKey;
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -69,14 +69,14 @@ pub(crate) struct Line<'a> {
 
 impl<'a> Line<'a> {
     /// Returns the line of a limiter in memory.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     pub(crate) fn new(queue: &'a Arc<Queue>) -> Line<'a> {
         let (max_waiters, terms) = (queue.max_waiters, Terms::default());
         Line { queue, max_waiters, is_closed: false, is_remote: false, terms, joint: None, watch: None }
     }
 
     /// Returns whether a caller can have its place before it is known to wait, and so before it counts for `max_waiters`.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn joins_early(&self) -> bool {
         self.is_remote || self.joint.is_some()
     }
@@ -102,8 +102,7 @@ impl Caller {
     }
 
     /// Moves the caller on. After [`Next::Try`] and [`Next::Peek`] it needs their decision.
-    // Inlined, so that a program with only limiters in memory has no code for remote ones.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     pub(crate) fn next(&mut self, line: &Line<'_>, decided: Option<Decision>, now_ms: u64, waker: &Waker) -> Next {
         let ended = match (self.stage, decided) {
             (Stage::New, _) => self.begin(line, now_ms),
@@ -135,7 +134,7 @@ impl Caller {
         self.place.as_ref()?.take_kept_grant()
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn begin(&mut self, line: &Line<'_>, now_ms: u64) -> Option<Next> {
         self.deadline_ms = self.deadline_ms.min(now_ms.saturating_add(self.timeout_ms));
         if self.timeout_ms == 0 {
@@ -147,7 +146,7 @@ impl Caller {
         }
         if line.is_remote {
             // The place comes before the first try, or a later caller could pass this one meanwhile.
-            self.join_early(line);
+            store_only(|| self.join_early(line));
             return matches!(self.stage, Stage::Joins { .. }).then_some(Next::Peek);
         }
         let is_alone = !line.queue.has_waiters(&self.key);
@@ -162,7 +161,7 @@ impl Caller {
     }
 
     /// Returns when to try again after a denial. That is before the deadline as long as the denial is in doubt.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn retry_at(&self, line: &Line<'_>, decision: &Decision, now_ms: u64) -> Option<u64> {
         let retry_at_ms = retry_at(decision, now_ms)?;
         let ends_early = (now_ms + 1..retry_at_ms).contains(&self.deadline_ms) && !decision.blocked;
@@ -171,7 +170,7 @@ impl Caller {
     }
 
     /// Starts waiting, unless the result is known at once.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
         match self.retry_at(line, &decision, now_ms) {
             Some(retry_at_ms) if retry_at_ms > self.deadline_ms => return Some(Ok(timed_out(decision))),
@@ -189,17 +188,17 @@ impl Caller {
     }
 
     /// Returns the result, if this try ends the wait.
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<WaitResult> {
         let place = self.place.as_ref()?;
         let Some(retry_at_ms) = self.retry_at(line, &decision, now_ms) else {
             if line.is_remote && decision.is_allowed() {
-                place.keep_grant(decision);
+                store_only(|| place.keep_grant(decision));
                 return None;
             }
             return Some(Ok(decision));
         };
-        let is_in_time = match line.is_remote && !place.end_try() {
+        let is_in_time = match line.is_remote && !store_only(|| place.end_try()) {
             true => retry_at_ms <= self.deadline_ms,
             false => place.record_denial(retry_at_ms, decision.kind == Kind::Saturated),
         };
@@ -209,10 +208,10 @@ impl Caller {
         if line.joins_early() { place.count_as_waiter(line.max_waiters).err().map(Err) } else { None }
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "std", inline(always))]
     fn turn(&mut self, line: &Line<'_>, now_ms: u64, waker: &Waker) -> Next {
         let turn = match &self.place {
-            Some(place) if !line.is_closed && line.is_remote => match place.remote_turn(now_ms, waker) {
+            Some(place) if !line.is_closed && line.is_remote => match store_only(|| place.remote_turn(now_ms, waker)) {
                 Ok(grant) => return Next::Done(Ok(grant)),
                 Err(turn) => turn,
             },

@@ -139,14 +139,14 @@ impl Hold {
     /// Declares that the permits will be rolled back. Drop the hold once that is done.
     pub(crate) fn will_return(&mut self) {
         if !core::mem::replace(&mut self.is_returning, true) {
-            self.update(|entry, _| (entry.returning, entry.deferred) = (entry.returning + 1, None));
+            self.update(&mut |entry, _| (entry.returning, entry.deferred) = (entry.returning + 1, None));
         }
     }
 
     /// Declares that the permits stay taken. Returns the length of a deferred lockout that the caller must start now.
     pub(crate) fn keep(self) -> Option<u64> {
         let mut due = None;
-        self.update(|entry, _| {
+        self.update(&mut |entry, _| {
             if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until)) {
                 due = entry.deferred.take();
             }
@@ -155,7 +155,7 @@ impl Hold {
     }
 
     /// Closes the hold if it is open, applies `change`, and wakes the watches that no longer need to wait.
-    fn update(&self, change: impl FnOnce(&mut Entry, u64)) {
+    fn update(&self, change: &mut dyn FnMut(&mut Entry, u64)) {
         let due = self.key.queue.update(|state| {
             let provisional = state.provisional.as_mut()?.unless_forgotten(self.number)?;
             provisional.sequence += 1;
@@ -175,7 +175,7 @@ impl Hold {
 impl Drop for Hold {
     fn drop(&mut self) {
         let is_returning = self.is_returning;
-        self.update(|entry, now| {
+        self.update(&mut |entry, now| {
             if is_returning {
                 (entry.returning, entry.returned) = (entry.returning - 1, now);
             }

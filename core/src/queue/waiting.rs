@@ -106,7 +106,7 @@ impl Waiting {
     /// As for [`poll`](Waiting::poll).
     pub fn poll_at(&mut self, limiter: &impl Permits, now_ms: u64, waker: &Waker) -> Result<Step, WaitError> {
         if let Some(answer) = &self.answer {
-            return answer.clone().map(Step::Done);
+            return repeat(answer);
         }
         let (line, caller, mut decided) = (Line::new(limiter.queue()), &mut self.caller, None);
         let answer = loop {
@@ -123,7 +123,7 @@ impl Waiting {
             limiter.count(decision);
         }
         caller.take_place();
-        self.answer.insert(answer).clone().map(Step::Done)
+        repeat(self.answer.insert(answer))
     }
 
     /// Rolls back a grant that the caller can no longer receive. Returns the number of permits.
@@ -216,6 +216,16 @@ pub fn timed_out(mut decision: Decision) -> Decision {
     }
     decision.timed_out = true;
     decision
+}
+
+/// Copies the result of a wait. It is never an invalid argument, so this needs less code than `clone`.
+fn repeat(answer: &Result<Decision, WaitError>) -> Result<Step, WaitError> {
+    match *answer {
+        Ok(decision) => Ok(Step::Done(decision)),
+        Err(WaitError::TooManyWaiters { max_waiters }) => Err(WaitError::TooManyWaiters { max_waiters }),
+        Err(WaitError::Closed) => Err(WaitError::Closed),
+        Err(WaitError::Argument(_)) => unreachable!(),
+    }
 }
 
 impl fmt::Debug for Waiting {

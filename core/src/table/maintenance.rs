@@ -2,10 +2,10 @@
 
 use super::rows::{Row, Rows, Stripe};
 use super::{Request, Table, Take, for_each_size, in_rows, in_size};
-use crate::algorithm::{Algorithm, Back, KeyClock, Saved};
+use crate::algorithm::{Algorithm, Back, KeyClock};
 use crate::clock::Time;
 use crate::decision::{Decision, Kind};
-use crate::key::{AsKey, KeyRef, RowKey, SavedKey, StoredKey};
+use crate::key::{AsKey, KeyRef, RowKey, SavedKey};
 use crate::record::Record;
 use crate::sync::{Lock, Ordering, fence};
 use alloc::vec::Vec;
@@ -15,9 +15,6 @@ use core::hint::black_box;
 const BATCH: usize = 32;
 /// Up to this many rows stay cached anyway, so prefetching does not help.
 const ROWS_IN_CACHE: u64 = 1 << 14;
-
-/// A saved key, its clock, and the state of each policy that was saved.
-pub(crate) type SavedRow = (SavedKey, KeyClock, Vec<Option<Saved>>);
 
 impl<A: Algorithm> Table<A> {
     /// Checks each key in order, at a single timestamp.
@@ -36,8 +33,7 @@ impl<A: Algorithm> Table<A> {
     /// Prefetches a row.
     #[inline(always)]
     fn fetch_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>) {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         black_box(rows.stripe(hash).lock().find(hash, &key).is_some());
     }
 
@@ -55,8 +51,7 @@ impl<A: Algorithm> Table<A> {
         decision: &Decision,
         back: Back,
     ) -> u32 {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         let mut stripe = rows.stripe(hash).lock();
         self.sweep_stripe(&mut stripe);
         stripe.find(hash, &key).map_or(0, |row| {
@@ -71,8 +66,7 @@ impl<A: Algorithm> Table<A> {
     }
 
     fn usage_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>, now_ms: u64, policy: u8) -> Decision {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         let (mut stripe, mut unused) = (rows.stripe(hash).lock(), self.algorithm.new_state());
         let found = stripe.find(hash, &key).map(|row| (row.clock(), &mut row.state));
         let (mut clock, state) = found.unwrap_or((KeyClock::default(), &mut unused));
@@ -86,11 +80,10 @@ impl<A: Algorithm> Table<A> {
     }
 
     fn reset_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>) -> bool {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         let mut stripe = rows.stripe(hash).lock();
         self.sweep_stripe(&mut stripe);
-        let had_row = stripe.remove(hash, &key).is_some();
+        let had_row = stripe.remove(hash, &key);
         self.row_count.release(had_row.into());
         had_row
     }
@@ -231,15 +224,22 @@ impl<A: Algorithm> Table<A> {
         }
     }
 
-    /// Replaces all rows with saved ones and returns their number. A policy without saved state starts fresh. If the
-    /// rows exceed the cap, nothing changes and the error is their number.
-    pub(crate) fn replace_records(&self, records: Vec<SavedRow>, now_ms: u64) -> Result<u64, u64> {
-        let rows = records.into_iter().map(|(key, clock, states)| {
-            let clock = clock.restored_at(now_ms);
-            (key, clock, self.algorithm.restore(&mut states.into_iter(), clock.ms))
-        });
-        let ends_at = |clock: &KeyClock, state: &A::State| self.algorithm.ends_at(state, clock.ms).max(clock.ms);
-        let rows: Vec<_> = rows.filter(|(_, clock, state)| ends_at(clock, state) > now_ms).collect();
+    /// Replaces all rows with saved ones and returns their number. `sources` has the index of each policy's saved state;
+    /// a policy without one starts fresh. If the rows exceed the cap, nothing changes and the error is their number.
+    pub(crate) fn replace_records(
+        &self,
+        records: &[(SavedKey, Record)],
+        sources: &[Option<usize>],
+        now_ms: u64,
+    ) -> Result<u64, u64> {
+        let mut rows = Vec::new();
+        for (key, record) in records {
+            let clock = record.clock.restored_at(now_ms);
+            let state = self.algorithm.restore(&mut record.states_at(sources), clock.ms);
+            if self.algorithm.ends_at(&state, clock.ms).max(clock.ms) > now_ms {
+                rows.push((key, clock, state));
+            }
+        }
         if rows.len() as u64 > self.row_count.max() {
             return Err(rows.len() as u64);
         }
@@ -252,8 +252,7 @@ impl<A: Algorithm> Table<A> {
 
     /// Adds a row, unless the key has one.
     fn add_in<const N: usize>(&self, rows: &Rows<A::State, N>, key: RowKey<'_>, clock: KeyClock, state: A::State) {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         let mut stripe = rows.stripe(hash).lock();
         if stripe.find(hash, &key).is_none() && self.row_count.reserve() {
             stripe.insert(hash, Row::new(&key, clock, state), &self.seed);

@@ -20,8 +20,6 @@ use row_count::RowCount;
 use rows::{Row, Rows, Stripe};
 use sweeper::Sweeper;
 
-pub(crate) use maintenance::SavedRow;
-
 /// The cost and mode of a check.
 #[derive(Clone, Copy)]
 pub(crate) struct Request {
@@ -88,6 +86,15 @@ pub(crate) struct Contents<A: Algorithm> {
     sleepers: Arc<dyn Sleepers>,
 }
 
+impl Seed {
+    /// Returns a key in the form of a row, and its hash.
+    #[cfg_attr(feature = "std", inline(always))]
+    fn hashed<const N: usize>(&self, key: RowKey<'_>) -> (StoredKey<N>, u64) {
+        let key = StoredKey::new(key);
+        (key, self.hash(key.used_words()))
+    }
+}
+
 impl<A: Algorithm> Deref for Table<A> {
     type Target = Contents<A>;
 
@@ -101,11 +108,15 @@ impl<A: Algorithm> Deref for Table<A> {
 /// digest.
 macro_rules! in_rows {
     ($table:ident.$call:ident($key:expr $(, $argument:expr)*)) => {{
-        let key = RowKey::new($key);
-        if key.len() <= crate::key::MAX_INLINE_BYTES {
+        let (mut key, digest) = (RowKey::new($key), &mut None);
+        // With `std` a short key has a call of its own, which is faster. Without it there is one call, for code size.
+        if cfg!(feature = "std") && key.len() <= crate::key::MAX_INLINE_BYTES {
             in_size!($table.$call(key $(, $argument)*))
         } else {
-            in_size!($table.$call(key.digest().key() $(, $argument)*))
+            if key.len() > crate::key::MAX_INLINE_BYTES {
+                key = digest.insert(key.digest()).key();
+            }
+            in_size!($table.$call(key $(, $argument)*))
         }
     }};
 }
@@ -265,8 +276,7 @@ impl<A: Algorithm> Table<A> {
         request: Request,
         action: Action,
     ) -> Decision {
-        let key = StoredKey::new(key);
-        let hash = self.seed.hash(key.used_words());
+        let (key, hash) = self.seed.hashed(key);
         let (now_ms, mut may_have_room) = (time.precise_ms(), true);
         loop {
             let mut stripe = rows.stripe(hash).lock();

@@ -213,8 +213,8 @@ impl<S, const N: usize> Stripe<S, N> {
         is_full
     }
 
-    pub(super) fn remove(&mut self, hash: u64, key: &StoredKey<N>) -> Option<Row<S, N>> {
-        self.table.find_entry(hash, |row| row.has(key)).ok().map(|entry| entry.remove().0)
+    pub(super) fn remove(&mut self, hash: u64, key: &StoredKey<N>) -> bool {
+        self.table.find_entry(hash, |row| row.has(key)).map(|entry| drop(entry.remove())).is_ok()
     }
 
     /// Removes all rows; returns how many there were. No sweep is left to do.

@@ -3,13 +3,13 @@
 use crate::options::Options;
 use crate::source::{OpenBackend, OpenRequest, Source};
 use alloc::rc::Rc;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cell::{Cell, RefCell};
 use core::fmt;
 use core::str::FromStr;
-use ratelimit_core::driver::{Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity};
+use ratelimit_core::driver::{Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity, store_only};
 use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock, Policy, Records};
 
 /// The state that is process-wide on other targets: the clock, and the open limits, sorted by identity.
@@ -112,10 +112,8 @@ impl Stored {
         self.with(|supervisor| Ok(Stored { supervisor: Arc::new(supervisor.with_policies(policies)?) }))
     }
 
-    // Not inlined, so that the code of stores can be split from the module here.
-    #[inline(never)]
     pub(crate) fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
-        run(&self.supervisor)
+        store_only(|| run(&self.supervisor))
     }
 }
 
@@ -179,15 +177,17 @@ pub enum OpenError {
     Option(String),
 }
 
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl OpenError {
+    /// Returns the message. `Display` would bring `core::fmt` into the module.
+    #[must_use]
+    pub fn into_message(self) -> String {
         match self {
-            OpenError::Config(error) => error.fmt(f),
-            OpenError::EmptyName => f.write_str("name is empty; each shared limit needs a name of its own"),
+            OpenError::Config(error) => error.message(),
+            OpenError::EmptyName => "name is empty; each shared limit needs a name of its own".into(),
             OpenError::UnknownOnStoreError { value } => {
-                write!(f, "on_store_error is \"{value}\", must be allow, deny or local")
+                ["on_store_error is \"", &value, "\", must be allow, deny or local"].concat()
             }
-            OpenError::Unsupported(text) | OpenError::Option(text) => f.write_str(text),
+            OpenError::Unsupported(text) | OpenError::Option(text) => text,
         }
     }
 }
@@ -200,6 +200,6 @@ impl From<Error> for OpenError {
 
 impl From<IncrementsError> for OpenError {
     fn from(error: IncrementsError) -> OpenError {
-        OpenError::Unsupported(error.to_string())
+        OpenError::Unsupported(error.message())
     }
 }

@@ -4,12 +4,10 @@ use crate::handle::Handle;
 use crate::source::{OpenRequest, Source};
 use crate::system::{Host, OnStoreError, OpenError, Stored, default_settings, validate};
 use alloc::borrow::ToOwned;
-use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::time::Duration;
-use ratelimit_core::driver::{Backend, Settings, Shared, parse_lockout, validate_lockout};
+use ratelimit_core::driver::{Backend, Settings, Shared, decimal, parse_lockout, validate_lockout};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_core::{Clock, Error, Field, Policy};
 #[cfg(not(target_os = "unknown"))]
@@ -23,21 +21,28 @@ const MAX_MS: u64 = (1 << 52) - 1;
 enum Setter {
     /// An integer from 0 to the given maximum.
     Integer(u64, fn(&mut Settings, u64)),
-    Text(fn(Options, &str) -> Result<Options, OpenError>),
+    Text(fn(&mut Options, &str) -> Result<(), OpenError>),
 }
 
+#[allow(clippy::unit_arg, reason = "each setter is one assignment")]
 const OPTIONS: &[(&str, Setter)] = &[
-    ("name", Setter::Text(|options, text| Ok(options.name(text)))),
-    ("store", Setter::Text(|options, text| Ok(options.address(text)))),
+    ("name", Setter::Text(|options, text| Ok(options.name = text.to_owned()))),
+    ("store", Setter::Text(|options, text| Ok(options.source = Some(Source::url(text))))),
     ("deadline_ms", Setter::Integer(MAX_MS, |settings, ms| settings.deadline_ms = ms)),
-    ("on_store_error", Setter::Text(|options, text| Ok(options.on_store_error(text.parse()?)))),
+    (
+        "on_store_error",
+        Setter::Text(|options, text| Ok(options.settings.on_failure = text.parse::<OnStoreError>()?.into())),
+    ),
     ("refusal_memory_ms", Setter::Integer(MAX_MS, |settings, ms| settings.refusal_memory_ms = ms)),
-    ("max_identities", Setter::Text(|options, text| Ok(options.max_identities(integer(Field::MaxIdentities, text)?)))),
+    (
+        "max_identities",
+        Setter::Text(|options, text| Ok(options.settings.max_identities = integer(Field::MaxIdentities, text)?)),
+    ),
     (
         "max_waiters",
         Setter::Integer(u32::MAX as u64, |settings, most| settings.max_waiters = most.try_into().unwrap_or(0)),
     ),
-    ("lockout_ms", Setter::Text(|options, text| Ok(options.lockout_ms(parse_lockout(text)?)))),
+    ("lockout_ms", Setter::Text(|options, text| Ok(options.settings.lockout_ms = Some(parse_lockout(text)?)))),
 ];
 
 /// A builder for a [`Handle`]. Every store accepts every option, so switching stores only takes a different URL.
@@ -79,7 +84,7 @@ impl Options {
 
     /// Selects the store by URL: `memory://`, `file://`, `redis://` or `cluster://`.
     pub fn address(self, address: &str) -> Options {
-        self.source(Source::Url(address.trim().to_owned()))
+        self.source(Source::url(address))
     }
 
     /// Selects the file store in the directory `path`. Unlike with `file://`, the file is closed as soon as the handle
@@ -184,17 +189,17 @@ impl Options {
     /// If the option is unknown or its value is invalid.
     pub fn set(mut self, name: &str, value: &str) -> Result<Options, OpenError> {
         match setter(name)? {
-            Setter::Text(set) => set(self, value),
+            Setter::Text(set) => set(&mut self, value)?,
             Setter::Integer(greatest, set) => {
-                let invalid =
-                    || OpenError::Option(format!("{name} is {value}, must be an integer from 0 to {greatest}"));
+                let rule = ", must be an integer from 0 to ";
+                let invalid = || OpenError::Option([name, " is ", value, rule, &decimal(greatest)].concat());
                 set(
                     &mut self.settings,
                     value.trim().parse().ok().filter(|number| *number <= greatest).ok_or_else(invalid)?,
                 );
-                Ok(self)
             }
         }
+        Ok(self)
     }
 
     /// Returns the maximum of an integer option whose range starts at 0, and `None` for any other option.
@@ -249,13 +254,17 @@ pub(crate) fn warn_of_misplaced_options(address: &str, request: &OpenRequest<'_>
 
 fn setter(name: &str) -> Result<Setter, OpenError> {
     OPTIONS.iter().find(|(known, _)| *known == name).map(|(_, setter)| *setter).ok_or_else(|| {
-        let names: Vec<_> = OPTIONS.iter().map(|(name, _)| *name).collect();
-        OpenError::Option(format!("unknown option {name}; expected one of {}", names.join(", ")))
+        let names = OPTIONS[1..].iter().fold(String::from(OPTIONS[0].0), |names, (name, _)| names + ", " + name);
+        OpenError::Option(["unknown option ", name, "; expected one of ", &names].concat())
     })
 }
 
 /// Parses an integer. Core validates its range later.
 fn integer(field: Field, text: &str) -> Result<u64, Error> {
-    let number: i128 = text.trim().parse().map_err(|_| Error::not_an_integer(field, text.to_owned()))?;
-    u64::try_from(number).map_err(|_| Error::out_of_range(field, text.to_owned()))
+    // Parsing an `i128` would take more code in the WebAssembly module, which has the parser of `u128` anyway.
+    let trimmed = text.trim();
+    let negated = trimmed.strip_prefix('-').filter(|digits| !digits.starts_with('+'));
+    let magnitude: u128 = negated.unwrap_or(trimmed).parse().map_err(|_| Error::not_an_integer(field, text))?;
+    let number = u64::try_from(magnitude).ok().filter(|number| negated.is_none() || *number == 0);
+    number.ok_or_else(|| Error::out_of_range(field, text))
 }

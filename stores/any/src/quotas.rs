@@ -33,7 +33,17 @@ impl Handle {
 
     /// Starts rolling back everything that a decision took, because another limit denied the request.
     pub fn start_undo(&self, key: KeyRef<'_>, decision: &Decision, at_ms: Option<u64>) -> Call<Result<u32, CallError>> {
-        self.member().roll_back(key, *decision, at_ms, i64::MAX).map(|reply| reply.map(Reply::permits))
+        self.start_roll_back(key, decision, at_ms).map(|reply| reply.map(Reply::permits))
+    }
+
+    /// Starts the call of [`start_undo`](Handle::start_undo), and leaves its reply as it is.
+    pub fn start_roll_back(
+        &self,
+        key: KeyRef<'_>,
+        decision: &Decision,
+        at_ms: Option<u64>,
+    ) -> Call<Result<Reply, CallError>> {
+        self.member().roll_back(key, *decision, at_ms, i64::MAX)
     }
 
     pub fn start_check_all(parts: &[Part<'_>], at_ms: Option<u64>) -> Call<Result<Decisions, CallError>> {

@@ -45,6 +45,10 @@ pub(crate) struct OpenRequest<'a> {
 }
 
 impl Source {
+    pub(crate) fn url(text: &str) -> Source {
+        Source::Url(text.trim().into())
+    }
+
     pub(crate) fn open(&self, request: &OpenRequest<'_>) -> Result<Supervisor, OpenError> {
         match self {
             Source::Url(address) => open_url(address, None, request),

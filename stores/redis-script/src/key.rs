@@ -1,9 +1,8 @@
 //! Redis key names, such as `rl1:login:627ce3045dd7:{ada}`.
 
-use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
-use ratelimit_core::driver::{StoredKey, hex, identity, plain_letters};
+use ratelimit_core::driver::{StoredKey, decimal, hex, identity, plain_letters};
 use ratelimit_core::{KeyRef, Policy};
 
 /// The polynomial of the CRC-16 that gives a key its slot.
@@ -14,7 +13,7 @@ const KINDS: [&str; 4] = ["{", "parts{", "sha256{", "parts-sha256{"];
 /// Returns the prefix of all keys of a limiter: the format version, the plain letters of the limiter's name, and a part
 /// of the SHA-256 of its name and policies.
 pub(crate) fn prefix(name: &str, policies: &[Policy]) -> String {
-    format!("rl1:{}:{}:", plain_letters(name), hex(&identity(name, policies)[..6]))
+    ["rl1:", &plain_letters(name), ":", &hex(&identity(name, policies)[..6]), ":"].concat()
 }
 
 /// Returns the Redis key for an identity. The hash tag makes a Redis Cluster choose the node by the identity alone.
@@ -36,7 +35,7 @@ pub fn parse<'a>(prefix: &str, name: &'a [u8]) -> Option<(u8, &'a [u8])> {
 pub(crate) fn plain_name(prefix: &str, key: KeyRef<'_>) -> String {
     String::from_utf8(name(prefix, key)).unwrap_or_else(|error| {
         let name = error.as_bytes();
-        format!("{prefix}hex{{{}}}{}", tag_of(slot(name)), hex(&name[prefix.len()..]))
+        [prefix, "hex{", &tag_of(slot(name)), "}", &hex(&name[prefix.len()..])].concat()
     })
 }
 
@@ -56,7 +55,7 @@ fn crc(bytes: &[u8]) -> u16 {
 pub fn tag_of(slot: u16) -> String {
     let before_shifts = (0..16).fold(slot, |crc, _| ((crc ^ ((crc & 1) * POLYNOMIAL)) >> 1) | (crc << 15));
     let complete = |number: u64| {
-        let mut tag = number.to_string();
+        let mut tag = decimal(number);
         let end = (crc(tag.as_bytes()) ^ before_shifts).to_be_bytes();
         tag.extend(end.map(char::from));
         end.iter().all(u8::is_ascii_alphanumeric).then_some(tag)

@@ -5,8 +5,7 @@ use crate::source::{BINARY, Form, PLAIN, Source, parts_of};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt::Write;
-use ratelimit_core::driver::{Operation, Reply};
+use ratelimit_core::driver::{Operation, Reply, decimal};
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
 /// Bytes of a number in binary form.
@@ -179,11 +178,8 @@ impl Script {
     }
 
     pub(crate) fn plain_argument(&self, request: ScriptRequest) -> String {
-        let mut argument = String::from(char::from(request.verb as u8));
-        for number in self.numbers(request, 1) {
-            let _ = write!(argument, " {number}");
-        }
-        argument
+        let verb = String::from(char::from(request.verb as u8));
+        self.numbers(request, 1).fold(verb, |argument, number| argument + " " + &*decimal(number))
     }
 
     fn numbers(

@@ -10,6 +10,8 @@ use crate::failure::Result;
 use crate::number::{decimal, saturated};
 use crate::pack::{text, unpack};
 use crate::policy;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -19,12 +21,11 @@ use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use napi_derive::napi;
 use ratelimit_any::{OpenError, Options};
 use ratelimit_core::Policy;
-use ratelimit_core::driver::Backend;
+use ratelimit_core::driver::{Backend, mark_store_only};
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
 
 /// What the stores of an engine share.
-#[derive(Clone)]
 pub(crate) struct Stores {
     /// Distinguishes this engine's callbacks from those of other engines in the process.
     number: u64,
@@ -38,9 +39,18 @@ impl Stores {
     }
 }
 
+impl Drop for Stores {
+    // Inlined, so that the mark covers the code that drops the fields.
+    #[inline(always)]
+    fn drop(&mut self) {
+        mark_store_only();
+    }
+}
+
 static ENGINES: AtomicU64 = AtomicU64::new(0);
 
 type Opened = core::result::Result<Arc<dyn Backend>, OpenError>;
+type OpenBehind = dyn Fn(Channel, &str, &[Policy]) -> Opened + Send + Sync;
 
 /// Options are a packed list of names and values, as `ratelimit-any` parses them. `sender` is the ID of the JavaScript
 /// callback that receives the store's requests.
@@ -56,24 +66,32 @@ impl Engine {
     /// Opens a limiter whose callback increments a counter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_counter(&self, policies: &[f64], options: &[u8], sender: f64) -> Result<u32> {
-        self.behind(policies, options, sender, counter::open)
+        self.behind(policies, options, sender, Box::new(counter::open))
     }
 
     /// Opens a limiter whose callback sends commands to Redis.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_redis(&self, policies: &[f64], options: &[u8], sender: f64, allows_key_locking: bool) -> Result<u32> {
-        self.behind(policies, options, sender, move |mut channel, name, policies| {
-            channel.allows_key_locking = allows_key_locking;
-            Ok(ratelimit_redis_script::through(Arc::new(channel), name, policies)?)
-        })
+        self.behind(
+            policies,
+            options,
+            sender,
+            Box::new(move |mut channel, name, policies| {
+                channel.allows_key_locking = allows_key_locking;
+                Ok(ratelimit_redis_script::through(Arc::new(channel), name, policies)?)
+            }),
+        )
     }
 
     /// Opens a limiter whose callback delivers messages to remote records, such as those of a Durable Object.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn in_records(&self, policies: &[f64], options: &[u8], sender: f64, description: String) -> Result<u32> {
-        self.behind(policies, options, sender, move |channel, name, policies| {
-            Ok(records::open(channel, &description, name, policies))
-        })
+        self.behind(
+            policies,
+            options,
+            sender,
+            Box::new(move |channel, name, policies| Ok(records::open(channel, &description, name, policies))),
+        )
     }
 
     /// Applies a message from `in_records` to a record, which is empty for a new key. Returns the reply, the record's
@@ -111,8 +129,11 @@ impl Engine {
 impl Engine {
     /// Parses packed options.
     pub fn options(&self, packed: &[u8]) -> Result<Options> {
-        let set = |options: Options, [name, value]: &[&[u8]; 2]| options.set(text(name), text(value));
-        Ok(unpack(packed)?.as_chunks().0.iter().try_fold(self.stores().defaults, set)?)
+        let mut options = self.stores().defaults.clone();
+        for [name, value] in unpack(packed)?.as_chunks().0 {
+            options = options.set(text(name), text(value))?;
+        }
+        Ok(options)
     }
 
     /// Opens a limiter and returns its ID.
@@ -127,13 +148,7 @@ impl Engine {
         Ok(self.add(opened.map_err(|error| crate::Failure::of_opening(error, ["folder", "path"]))?))
     }
 
-    fn behind(
-        &self,
-        policies: &[f64],
-        options: &[u8],
-        sender: f64,
-        open: impl Fn(Channel, &str, &[Policy]) -> Opened + Send + Sync + 'static,
-    ) -> Result<u32> {
+    fn behind(&self, policies: &[f64], options: &[u8], sender: f64, open: Box<OpenBehind>) -> Result<u32> {
         let (stores, sender) = (self.stores(), saturated(sender));
         let (channel, identity) =
             (Channel::new(&stores.exchange, sender), decimal(stores.number) + "/" + &*decimal(sender));
@@ -141,13 +156,13 @@ impl Engine {
         self.open(policies, &self.options(options)?.backend(&identity, open))
     }
 
-    fn stores(&self) -> Stores {
+    fn stores(&self) -> Rc<Stores> {
         let mailbox = self.mailbox();
         let new = || {
             let defaults = Options::new().on_warning(move |text| mailbox.warn(text));
             #[cfg(target_os = "unknown")]
             let defaults = defaults.host(crate::clock::system());
-            Stores { number: ENGINES.fetch_add(1, Relaxed), defaults, exchange: Arc::default() }
+            Rc::new(Stores { number: ENGINES.fetch_add(1, Relaxed), defaults, exchange: Arc::default() })
         };
         self.state().stores.get_or_insert_with(new).clone()
     }

@@ -10,7 +10,7 @@ use crate::failure::{Failure, Result};
 use crate::number::{checked, decimal};
 use crate::policy;
 use alloc::boxed::Box;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent, Task, Times, Transport};
@@ -42,11 +42,13 @@ pub(super) fn open(channel: Channel, description: &str, name: &str, policies: &[
 impl RemoteRecords {
     fn request(&self, name: &'static str, numbers: &str, key: Option<KeyRef<'_>>, times: Times) -> Sent {
         let at_ms = times.at_ms.map(decimal).unwrap_or_default();
-        let message = [name, numbers, &at_ms, &self.policies, &self.view].join("\n");
+        let message = [name, "\n", numbers, "\n", &at_ms, "\n", &self.policies, "\n", &self.view].concat();
         let key = key.map(name_of);
         // Without a key, the request is for this many shards.
         let shard = decimal(key.as_deref().map_or(SHARDS, shard_of) as u64);
-        let response = self.channel.send([message, self.limit.clone(), shard].into_iter().chain(key).collect());
+        let mut args = Vec::from([message, self.limit.clone(), shard]);
+        args.extend(key);
+        let response = self.channel.send(args);
         Sent::Later(Box::pin(async move {
             let response = response.await.map_err(driver::Failure::Error)?;
             if let Some(cause) = response.strip_prefix("busy: ") {
@@ -119,7 +121,7 @@ impl Backend for RemoteRecords {
 
 /// Names a key as in Redis, with escapes for the bytes that are not printable.
 fn name_of(key: KeyRef<'_>) -> String {
-    ratelimit_redis_script::key::name("", key).escape_ascii().to_string()
+    ratelimit_redis_script::key::name("", key).into_iter().flat_map(u8::escape_ascii).map(char::from).collect()
 }
 
 /// Picks the shard by FNV-1a, with the halves of the hash folded.
@@ -130,7 +132,7 @@ fn shard_of(name: &str) -> usize {
 
 pub(super) fn apply(message: &str, mut record: Vec<u8>, now_ms: f64) -> Result<Vec<String>> {
     let unknown = || Failure::new("malformed", "message", "the message is unknown; update ratelimit-rs on both sides");
-    let damaged = |error: RecordError| Failure::new("damaged", "record", &error.to_string());
+    let damaged = |error: RecordError| Failure::new("damaged", "record", &error.message());
     let [name, numbers, at_ms, policies, view] = message.split('\n').collect::<Vec<_>>()[..] else {
         return Err(unknown());
     };
@@ -166,9 +168,15 @@ fn read_operation(name: &str, numbers: &str) -> Option<Operation<()>> {
 
 /// Encodes a decision for a message. `retry_after_ms` is last, and omitted if waiting never helps.
 fn write_decision(made: &Decision) -> String {
-    let small = [made.kind as u32, made.blocked.into(), made.policy.into(), made.limit, made.remaining, made.cost];
-    let numbers = small.into_iter().map(u64::from).chain([made.at_ms, made.reset_after_ms]).chain(made.retry_after_ms);
-    numbers.map(decimal).collect::<Vec<_>>().join(" ")
+    let mut text = decimal(made.kind as u64);
+    let mut add = |number| text.extend([" ", &decimal(number)]);
+    [made.blocked.into(), made.policy.into(), made.limit, made.remaining, made.cost]
+        .iter()
+        .for_each(|number| add((*number).into()));
+    add(made.at_ms);
+    add(made.reset_after_ms);
+    made.retry_after_ms.map(add);
+    text
 }
 
 fn read_decision(text: &str) -> Option<Decision> {

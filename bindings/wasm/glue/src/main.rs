@@ -1,8 +1,10 @@
 //! Runs wasm-bindgen, and splits the module into parts, so that a bundle contains only those that its program can use.
 //!
-//! It writes `bindings.js`, `bindings.d.ts`, and a file in `parts` for each part.
+//! `split MODULE FOLDER` writes `bindings.js`, `bindings.d.ts`, and a file in `parts` for each part.
+//! `align FILE...` rewrites optimized parts so that they compress better.
 
 mod cut;
+mod locals;
 mod reach;
 
 use std::fs;
@@ -13,12 +15,21 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [input, folder] = &arguments[..] else { return Err("usage: MODULE FOLDER".into()) };
+    match &arguments[..] {
+        [command, input, folder] if command == "split" => split(input, folder),
+        [command, files @ ..] if command == "align" => {
+            files.iter().try_for_each(|file| Ok(fs::write(file, locals::align(&fs::read(file)?)?)?))
+        }
+        _ => Err("usage: split MODULE FOLDER, or align FILE...".into()),
+    }
+}
+
+fn split(input: &str, folder: &str) -> Result<()> {
     let bytes = fs::read(input)?;
     let owners = reach::owners(&bytes, &Module::from_buffer(&bytes)?)?;
     fs::create_dir_all(format!("{folder}/parts"))?;
     // A module cannot be cloned, so each part parses the file again.
-    for (part, (name, _)) in reach::PARTS.iter().enumerate() {
+    for (part, reach::Part { name, .. }) in reach::PARTS.iter().enumerate() {
         let mut module = Module::from_buffer(&bytes)?;
         // With the list of features wasm-bindgen would add a second table, which wasm-opt before version 110 damages.
         for section in ["target_features", "linking", "reloc.CODE", "reloc.DATA"] {

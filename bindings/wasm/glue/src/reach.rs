@@ -1,4 +1,4 @@
-//! Finds the part that each function and each constant belongs to: the first one from whose exports it can be reached.
+//! Finds the part that each function and each constant belongs to: the nearest common ancestor of the parts that reach it.
 //!
 //! The linker's relocations name every reference, also those through pointers and vtables.
 
@@ -8,25 +8,41 @@ use std::ops::Range;
 use walrus::{ExportItem, Module};
 use wasmparser::{KnownCustom, Linking, Parser, Payload, RelocationType, SymbolInfo};
 
-/// The files, each with the methods of `Engine` that need it. The first has all other exports. Each needs those before it,
-/// except that those in [`STANDALONE`] need only the first.
-pub const PARTS: [(&str, &str); 6] = [
-    ("ratelimit", ""),
-    ("all", "check_all"),
-    ("http", "make_client client header_key make_terms free_terms respond missing_key refunds"),
-    ("stores", "at_url in_counter in_records apply_to_record next_request expect_late_replies reply warnings ready"),
-    // The engine is never freed.
-    ("redis", "in_redis __wbg_engine_free"),
-    ("pause", "pause_ms"),
-];
-const STORES: usize = 3;
-/// What these share with an earlier part moves to the first.
-const STANDALONE: [usize; 2] = [2, 5];
+/// One file of the module. `node/src/parts.ts` loads it after its parent.
+pub struct Part {
+    pub name: &'static str,
+    /// An index into [`PARTS`], lower than its own.
+    parent: usize,
+    /// The methods of `Engine` that need it.
+    methods: &'static str,
+}
 
-/// Functions with these words in their mangled names run only after a store was opened, whoever calls them.
-const NEED_A_STORE: [&str; 5] = ["Supervisor", "4bare", "5limit5Limit", "8Exchange", "7Consume5start"];
-/// The compiler may have merged a shorter function with an identical one of another name.
-const DISTINCT_BYTES: usize = 80;
+const ROOT: usize = 0;
+const WAITING: usize = 1;
+const STORES: usize = 2;
+
+/// The root has all exports that no other part names.
+pub const PARTS: [Part; 8] = [
+    Part { name: "ratelimit", parent: ROOT, methods: "" },
+    Part { name: "waiting", parent: ROOT, methods: "" },
+    Part {
+        name: "stores",
+        parent: WAITING,
+        methods: "at_url in_counter in_records next_request expect_late_replies reply warnings ready",
+    },
+    Part { name: "records", parent: STORES, methods: "apply_to_record" },
+    Part { name: "redis", parent: STORES, methods: "in_redis" },
+    Part { name: "all", parent: WAITING, methods: "check_all" },
+    Part {
+        name: "http",
+        parent: ROOT,
+        methods: "make_client client header_key make_terms free_terms respond missing_key refunds",
+    },
+    Part { name: "pause", parent: ROOT, methods: "pause_ms" },
+];
+
+/// The constant of `core/src/driver/store_only.rs`. A function that refers to it runs only after a store was opened.
+const STORE_ONLY: &[u8] = b"store only";
 
 /// A function by its index, or a constant by its byte range in the file.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -45,62 +61,56 @@ pub struct Owners {
 
 pub fn owners(bytes: &[u8], module: &Module) -> Result<Owners> {
     let file = Linked::read(bytes)?;
-    let functions: Vec<_> = module.funcs.iter().collect();
-    let imports = functions.len() - file.bodies.len();
-    let mut pending = PARTS.map(|_| Vec::new());
+    let imports = module.funcs.iter().count() - file.bodies.len();
+    let read_only = file.segments.first().ok_or("the module has no data")?;
+    let is_marker = |item: &Item| matches!(item, Item::Constant(place) if bytes[place.clone()] == *STORE_ONLY);
+    if !file.symbols.iter().flatten().any(is_marker) {
+        return Err("no function is marked with store_only".into());
+    }
+    let mut owners = Owners { functions: HashMap::new(), constants: vec![None; read_only.len()] };
+    let (mut pending, mut seen) = (exports(module)?, HashSet::new());
+    while let Some((item, part)) = pending.pop() {
+        let place = match &item {
+            Item::Function(index) if *index < imports => continue,
+            Item::Function(index) => file.bodies[index - imports].clone(),
+            Item::Constant(place) => place.clone(),
+        };
+        let references = file.references.range(place.clone()).filter_map(|(_, symbol)| file.symbols[*symbol].clone());
+        let part = if references.clone().any(|item| is_marker(&item)) { STORES } else { part };
+        if !seen.insert((item.clone(), part)) {
+            continue;
+        }
+        let add = |owner: &mut usize| *owner = common_ancestor(*owner, part);
+        match item {
+            Item::Function(index) => add(owners.functions.entry(index).or_insert(part)),
+            Item::Constant(_) => place
+                .filter(|at| read_only.contains(at))
+                .for_each(|at| add(owners.constants[at - read_only.start].get_or_insert(part))),
+        }
+        pending.extend(references.map(|item| (item, part)));
+    }
+    Ok(owners)
+}
+
+/// Returns each exported function with its part.
+fn exports(module: &Module) -> Result<Vec<(Item, usize)>> {
+    let mut found = Vec::new();
     for export in module.exports.iter().filter(|export| !export.name.starts_with("__wbindgen_describe")) {
         let ExportItem::Function(id) = export.item else { continue };
         // wasm-bindgen has not yet removed the hash at the end.
         let method = export.name.rsplit_once('_').map(|(name, _)| name.trim_start_matches("engine_"));
-        let part = PARTS.iter().position(|(_, methods)| methods.split(' ').any(|own| Some(own) == method));
-        pending[part.unwrap_or(0)].push(Item::Function(id.index()));
+        let part = PARTS.iter().position(|part| part.methods.split_whitespace().any(|own| Some(own) == method));
+        found.push((Item::Function(id.index()), part.unwrap_or(ROOT)));
     }
-    if PARTS.iter().zip(&pending).skip(1).any(|((_, methods), found)| methods.split(' ').count() != found.len()) {
+    let named: usize = PARTS.iter().map(|part| part.methods.split_whitespace().count()).sum();
+    if found.iter().filter(|(_, part)| *part != ROOT).count() != named {
         return Err("PARTS names a method that the module does not have".into());
     }
-    let read_only = file.segments.first().ok_or("the module has no data")?;
-    let mut owners = Owners { functions: HashMap::new(), constants: vec![None; read_only.len()] };
-    let (mut seen_earlier, mut seen_in_first) = (HashSet::new(), HashSet::new());
-    for part in 0..PARTS.len() {
-        let is_standalone = STANDALONE.contains(&part);
-        let mut seen = if is_standalone { &seen_in_first } else { &seen_earlier }.clone();
-        let owner = |earlier: Option<usize>| match earlier {
-            Some(earlier) if is_standalone && earlier != part => 0,
-            _ => earlier.unwrap_or(part),
-        };
-        while let Some(item) = pending[part].pop() {
-            let place = match &item {
-                _ if seen.contains(&item) => continue,
-                Item::Function(index) if *index < imports => continue,
-                Item::Function(index) => {
-                    let (body, name) = (&file.bodies[index - imports], functions[*index].name.as_deref().unwrap_or(""));
-                    if part < STORES
-                        && body.len() > DISTINCT_BYTES
-                        && NEED_A_STORE.iter().any(|word| name.contains(word))
-                    {
-                        pending[STORES].push(item);
-                        continue;
-                    }
-                    owners.functions.insert(*index, owner(owners.functions.get(index).copied()));
-                    body.clone()
-                }
-                Item::Constant(place) => {
-                    for at in place.clone().filter(|at| read_only.contains(at)) {
-                        let byte = &mut owners.constants[at - read_only.start];
-                        *byte = Some(owner(*byte));
-                    }
-                    place.clone()
-                }
-            };
-            pending[part].extend(file.references.range(place).filter_map(|(_, symbol)| file.symbols[*symbol].clone()));
-            seen.insert(item);
-        }
-        if part == 0 {
-            seen_in_first.clone_from(&seen);
-        }
-        seen_earlier.extend(seen);
-    }
-    Ok(owners)
+    Ok(found)
+}
+
+fn common_ancestor(one: usize, other: usize) -> usize {
+    if one == other { one } else { common_ancestor(PARTS[one.max(other)].parent, one.min(other)) }
 }
 
 /// The linker's output. All positions are file offsets.

@@ -6,6 +6,7 @@ use super::{All, AllResult};
 use crate::decision::Decision;
 use crate::driver::call::Step;
 use crate::driver::error::CallError;
+use crate::driver::store_only;
 use crate::driver::wait::{Wait, WaitEnd};
 use crate::hash::HashSeed;
 use crate::key::{AsKey, KeyRef};
@@ -82,7 +83,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
         waiter.denials += 1;
         if let Some(supervisor) = part.member.remote() {
             // Another process may be about to roll back the permits that caused this denial, so the retry skips the cache.
-            supervisor.limit.deny_cache.stop_repeating(part.key.as_key());
+            store_only(|| supervisor.limit.deny_cache.stop_repeating(part.key.as_key()));
             if waiter.denials > 1 {
                 let took_ms = 1 + self.parts[0].member.time_ms().saturating_sub(waiter.granted_ms);
                 let seed = HashSeed::new(denial.at_ms, waiter.denials);
@@ -97,7 +98,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
         let Some((index, wait)) = &mut self.wait else { return Ok(Ok(())) };
         let (index, joint) = (*index, self.waiter.as_ref().map(|waiter| &waiter.joint));
         let part = &mut self.parts[index];
-        let end = wait.advance(&part.member, joint.map(|joint| (joint, index)), waker)?;
+        let end = wait.advance(&part.member, joint.map(|joint| (joint, index)), waker).or_else(Step::answer)?;
         let (place, parked) = (wait.caller.take_place(), self.waiter.as_mut().and_then(|it| it.parked.take()));
         drop(parked);
         match end {

@@ -1,11 +1,8 @@
-// The entry point for edge workers. They cannot compile WebAssembly, so they import a precompiled module.
+// Starts the package in edge workers. They cannot compile WebAssembly, so they import a precompiled module.
 import module from "../dist/ratelimit.wasm";
 import { type RequestContext, platform } from "./engine.js";
 import { useRequestCalls } from "./request-calls.js";
 import { useWasm } from "./wasm.js";
-
-export * from "./index.js";
-export { default } from "./index.js";
 
 // Next compiles the module in another realm, and wasm-bindgen would mistake it for bytes.
 useWasm(Object.setPrototypeOf(module, WebAssembly.Module.prototype));

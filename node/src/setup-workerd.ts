@@ -1,8 +1,6 @@
-// The entry point for Cloudflare Workers.
+// Starts the package in Cloudflare Workers.
 import { type RequestContext, platform } from "./engine.js";
-
-export * from "./entry-worker.js";
-export { default } from "./entry-worker.js";
+import "./setup-worker.js";
 
 // Miniflare's `modules: true` requires a literal name. The second argument keeps esbuild from resolving that name, which
 // Wrangler would reject in a service worker. The import settles before the first request.
