@@ -185,9 +185,10 @@ impl Settings {
             (false, true) => "refund_if",
             (false, false) => return,
         };
+        let file_store = if cfg!(all(target_os = "linux", target_endian = "little")) { "a folder, " } else { "" };
         self.warned_of_option.warn(&format!(
             "ignored_option: the store of this limit only counts requests, so each takes one permit and keeps it; \
-             leave out {ignored}, or use a folder, Redis or a cluster"
+             leave out {ignored}, or use {file_store}Redis or a cluster"
         ));
     }
 
