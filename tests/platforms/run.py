@@ -116,11 +116,10 @@ def musl() -> None:
     run("qemu-x86_64", out / "stuck_lock", out / "limits")
 
 
-def without_c(*targets: str) -> list[str]:
-    """Returns cargo's options for these targets. They skip ring's build script, which needs the system's SDK."""
+def without_c(target: str) -> list[str]:
+    """Returns cargo's options for a target. They skip ring's build script, which needs the system's SDK."""
     [version] = re.findall(r'name = "ring"\nversion = "(.*)"', (ROOT / "Cargo.lock").read_text())
-    links = f"ring_core_{version.replace('.', '_')}_"
-    return [word for each in targets for word in ("--target", each, "--config", f"target.{each}.{links}.rustc-cfg=[]")]
+    return ["--target", target, "--config", f"target.{target}.ring_core_{version.replace('.', '_')}_.rustc-cfg=[]"]
 
 
 def macos() -> None:
@@ -133,10 +132,14 @@ def macos() -> None:
 
 
 def types() -> None:
-    """Type-checks and lints the crates that have code for Windows or macOS, with the stores that they use."""
-    packages = [f"--package=ratelimit-{name}" for name in ("c", "cli", "python")]
-    options = ["--locked", "--features=ratelimit-python/abi3", *packages, *without_c("x86_64-pc-windows-msvc", MACOS)]
-    run("cargo", "clippy", *options, "--keep-going", "--", "--deny", "warnings", env=NO_PYTHON)
+    """Type-checks and lints the crates that have code for Windows or macOS, with the stores that they use.
+
+    Dependencies take most of the time. macOS skips those of Python and the CLI, which have no code for it alone.
+    """
+    python = ["--package=ratelimit-python", "--features=ratelimit-python/abi3", "--package=ratelimit-cli"]
+    for options in ([*without_c("x86_64-pc-windows-msvc"), *python], without_c(MACOS)):
+        clippy = ["cargo", "clippy", "--locked", "--keep-going", "--package=ratelimit-c", *options]
+        run(*clippy, "--", "--deny", "warnings", env=NO_PYTHON)
 
 
 SYSTEMS = (windows_python, windows_node, arm_python, free_threaded, musl, macos, types)
