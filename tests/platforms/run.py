@@ -111,7 +111,7 @@ def musl() -> None:
                     run(program, url)
             else:
                 run(program)
-    stuck_lock = [HERE / "stuck_lock.c", *linkings["static"], "-o", out / "stuck_lock"]
+    stuck_lock: list[str | Path] = [HERE / "stuck_lock.c", *linkings["static"], "-o", out / "stuck_lock"]
     run("musl-gcc", "-std=c11", f"-I{out}/include", "-Itests", *stuck_lock)
     run("qemu-x86_64", out / "stuck_lock", out / "limits")
 
