@@ -80,7 +80,7 @@ class Handle(_Handle):
         return (self._original.with_limits, (self.policies,)) if self._original else super().__reduce_ex__(protocol)
 
     def _check_remotely(self, key: Key, cost: int = 1) -> Decision:
-        """Does the work of the native `check` and `allow` if the store's reply must be waited for."""
+        """Does the work of the native `check` if the store's reply must be waited for."""
         if self._function is not None:
             self._function.require_sync("check", "acheck(key)")
         return finish(self._check(key, cost), self)

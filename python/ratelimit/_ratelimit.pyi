@@ -337,13 +337,6 @@ class _Handle:
             ValueError: An argument is out of range. A store failure does not raise; see `on_store_error`.
             TypeError: An argument has the wrong type, or the store is async and needs `acheck`.
         """
-    def allow(self, key: Key, cost: int = 1) -> bool:
-        """Takes `cost` permits if they are available, and returns whether the call is allowed.
-
-        Args:
-            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
-            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
-        """
     def _check(self, key: Key, cost: int) -> Decision | _Call[Decision]: ...
     def _check_many(self, keys: Iterable[Key], cost: int) -> Decisions | _Call[Decisions]: ...
     def _consume(self, key: Key, cost: int, timeout: float | None) -> Decision | _Call[Decision]: ...

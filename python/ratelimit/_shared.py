@@ -51,12 +51,6 @@ class SharedLimiter(Handle):
 
         def __init__(self, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> None: ...
 
-    def __init_subclass__(cls, **options: Any) -> None:
-        super().__init_subclass__(**options)
-        # The native `allow` would bypass the subclass's `check`.
-        if cls.check is not _Handle.check and cls.allow is _Handle.allow:
-            cls.allow = allow_by_check  # type: ignore[method-assign, assignment]
-
     def _open_handle(self, *args: Any, **options: Any) -> _Handle:
         self._keep_user_store(args, options)
         return open_store(*args, **options)
@@ -98,6 +92,15 @@ class SharedLimiter(Handle):
         view = Handle.__new__(SharedLimiter, self._view(policies), {})
         view._function, view._clients, view._original = self._function, self._clients, self._original or self
         return view
+
+    def allow(self, key: Key, cost: int = 1) -> bool:
+        """Takes `cost` permits if they are available, and returns whether the call is allowed.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
+        """
+        return bool(self.check(key, cost))
 
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Checks several keys in order.
@@ -173,11 +176,6 @@ class SharedLimiter(Handle):
         if self._original:
             return f"{self._original!r}.with_limits('{text}')"
         return f"SharedLimiter('{text}', name={self.name!r})"
-
-
-def allow_by_check(self: SharedLimiter, key: Key, cost: int = 1) -> bool:
-    """Takes `cost` permits if they are available, and returns whether the call is allowed."""
-    return bool(self.check(key, cost))
 
 
 def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:

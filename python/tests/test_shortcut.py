@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ratelimit import Decision, Limiter, ManualClock, SharedLimiter, shared
+from ratelimit import Decision, Limiter, ManualClock, shared
 
 pytestmark = pytest.mark.parametrize("name", ["allow", "check"])
 
@@ -38,18 +38,8 @@ def test_a_handle_on_memory_keeps_its_stats_and_lockout(name: str, lockout_ms: i
     assert other.check("ada").blocked == (lockout_ms is not None)
 
 
-def test_a_subclass_of_a_shared_limiter_can_override_check(name: str) -> None:
-    class Grouped(SharedLimiter):
-        def check(self, key: Any, cost: int = 1) -> Decision:
-            return super().check(key.lower(), cost)
-
-    call = getattr(Grouped("sliding 1/day", uuid.uuid4().hex, "memory://"), name)
-    assert [bool(call("ada")), bool(call("ADA"))] == [True, False]
-
-
-@pytest.mark.parametrize("cls", [Limiter, SharedLimiter])
-def test_it_is_a_method_like_the_others(name: str, cls: type) -> None:
-    method = getattr(cls, name)
+def test_it_is_a_method_like_the_others(name: str) -> None:
+    method = getattr(Limiter, name)
     assert inspect.signature(method) == inspect.signature(Limiter.peek)
     for arguments in ((object(), "ada"), (Limiter("1/day"),)):
         with pytest.raises(TypeError, match=name):

@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 from conftest import Redis
 
-from ratelimit import Limiter, RateLimited, SharedLimiter, check_all, shared
+from ratelimit import Decision, Limiter, RateLimited, SharedLimiter, check_all, shared
 
 
 @pytest.mark.parametrize("autospec", [None, True])
@@ -25,6 +25,25 @@ def test_a_method_can_be_patched(is_shared: bool, on_class: bool, autospec: bool
             limited(1)
         view = limiter.with_limits("9/day")
     assert (limited(1), limiter.check("ada").allowed, view.check("ada").allowed) == (1, True, True)
+
+
+@pytest.mark.parametrize("on_class", [False, True])
+def test_allow_of_a_shared_limiter_calls_a_patched_check(on_class: bool) -> None:
+    limiter = shared("5/day", name=uuid.uuid4().hex, store="memory://")
+    with mock.patch.object(SharedLimiter if on_class else limiter, "check", return_value=limiter.peek("ada", 6)):
+        assert limiter.allow("ada") is False
+
+
+def test_allow_of_a_shared_limiter_calls_an_overridden_check() -> None:
+    class Grouped(SharedLimiter):
+        def check(self, key: Any, cost: int = 1) -> Decision:
+            return super().check(key.lower(), cost)
+
+        def allow(self, key: Any, cost: int = 1) -> bool:
+            return key == "admin" or super().allow(key, cost)
+
+    limiter = Grouped("sliding 1/day", uuid.uuid4().hex, "memory://")
+    assert [limiter.allow(key) for key in ("ada", "ADA", "admin")] == [True, False, True]
 
 
 class Daily(Limiter):
@@ -108,3 +127,9 @@ def test_a_missing_or_second_call_of_init_is_an_error() -> None:
         Forgetful().check("ada")
     with pytest.raises(TypeError, match="in use already"):
         Daily(1).__init__(2)
+
+
+def test_the_native_check_of_a_shared_limiter_rejects_another_object() -> None:
+    other: Any = object()
+    with pytest.raises(TypeError, match="check"):
+        SharedLimiter.check(other, "ada")

@@ -125,24 +125,16 @@ impl Handle {
         key: &Bound<'py, PyAny>,
         cost: Cost<'_, 'py>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        match slf.get().opening.get()? {
-            opened if opened.is_direct() => {
-                opened.check(key, &cost, |made| Decision::object(key.py(), made)).map(Bound::into_any)
-            }
-            _ => Handle::check_remotely(slf, key, &cost),
+        let opened = slf.get().opening.get()?;
+        if opened.is_direct() {
+            return opened.check(key, &cost, |made| Decision::object(key.py(), made)).map(Bound::into_any);
         }
-    }
-
-    /// Takes `cost` permits if they are available, and returns whether the call is allowed.
-    ///
-    /// Args:
-    ///     key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
-    ///     cost: The number of permits, 1 to 2**32 - 1. Defaults to 1.
-    #[pyo3(signature = (key, cost = Cost(None)), text_signature = "($self, key, cost=1)")]
-    fn allow<'py>(slf: &Bound<'py, Handle>, key: &Bound<'py, PyAny>, cost: Cost<'_, 'py>) -> PyResult<bool> {
-        match slf.get().opening.get()? {
-            opened if opened.is_direct() => opened.check(key, &cost, |made| Ok(made.is_allowed())),
-            _ => Handle::check_remotely(slf, key, &cost)?.is_truthy(),
+        // Python waits for the reply, because it handles signals, greenlets and the user's own store code.
+        exit::protect_thread();
+        let name = intern!(slf.py(), "_check_remotely");
+        match cost.0 {
+            Some(cost) => slf.call_method1(name, (key, cost)),
+            None => slf.call_method1(name, (key,)),
         }
     }
 
@@ -324,20 +316,6 @@ impl Handle {
     fn of(py: Python<'_>, opening: Arc<Opening>) -> Handle {
         exit::protect_thread();
         Handle { opening, views: PyDict::new(py).unbind() }
-    }
-
-    /// Waits for the reply in Python, which handles signals, greenlets and the user's own store code.
-    fn check_remotely<'py>(
-        slf: &Bound<'py, Handle>,
-        key: &Bound<'py, PyAny>,
-        cost: &Cost<'_, 'py>,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        exit::protect_thread();
-        let name = intern!(slf.py(), "_check_remotely");
-        match cost.0 {
-            Some(cost) => slf.call_method1(name, (key, cost)),
-            None => slf.call_method1(name, (key,)),
-        }
     }
 
     fn handle(&self) -> PyResult<&ratelimit_any::Handle> {

@@ -21,38 +21,32 @@ use std::{mem, ptr, slice};
 const FLAGS: c_int = ffi::METH_FASTCALL | ffi::METH_KEYWORDS;
 const ALLOW: usize = 0;
 const CHECK: usize = 1;
-const HANDLE: usize = 0;
-const LIMITER: usize = 1;
+const SHARED_CHECK: usize = 2;
 
-/// The methods that pyo3 generated, indexed by class and method.
-static GENERAL: [[OnceLock<Method>; 2]; 2] = [const { [OnceLock::new(), OnceLock::new()] }; 2];
+/// The methods that pyo3 generated, indexed by those constants.
+static GENERAL: [OnceLock<Method>; 3] = [const { OnceLock::new() }; 3];
 
-/// Replaces the two methods in both classes.
+/// Replaces `allow` and `check` of `Limiter`, and the `check` that a shared limiter inherits.
 pub(crate) fn install(py: Python<'_>) -> PyResult<()> {
     // The stable ABI exposes a method's function pointer only when the method is bound.
     let (base, class) = (py.get_type::<Handle>(), py.get_type::<Limiter>());
     let limiter = class.call1(("1/day",))?;
-    replace::<HANDLE, ALLOW>(&base, "allow", &limiter)?;
-    replace::<HANDLE, CHECK>(&base, "check", &limiter)?;
-    replace::<LIMITER, ALLOW>(&class, "allow", &limiter)?;
-    replace::<LIMITER, CHECK>(&class, "check", &limiter)
+    replace::<ALLOW>(&class, "allow", &limiter)?;
+    replace::<CHECK>(&class, "check", &limiter)?;
+    replace::<SHARED_CHECK>(&base, "check", &limiter)
 }
 
-fn replace<const CLASS: usize, const WHICH: usize>(
-    class: &Bound<'_, PyType>,
-    name: &str,
-    limiter: &Bound<'_, PyAny>,
-) -> PyResult<()> {
+fn replace<const WHICH: usize>(class: &Bound<'_, PyType>, name: &str, limiter: &Bound<'_, PyAny>) -> PyResult<()> {
     let bound = class.getattr(name)?.call_method1("__get__", (limiter, class))?.cast_into::<PyCFunction>()?;
     // SAFETY: it is a function written in C, and this thread is attached.
     let found = unsafe { (ffi::PyCFunction_GetFlags(bound.as_ptr()), ffi::PyCFunction_GetFunction(bound.as_ptr())) };
     let (FLAGS, Some(general)) = found else { return Ok(()) };
     // SAFETY: the flags say that this is its true type.
-    GENERAL[CLASS][WHICH].get_or_init(|| unsafe { mem::transmute::<ffi::PyCFunction, Method>(general) });
+    GENERAL[WHICH].get_or_init(|| unsafe { mem::transmute::<ffi::PyCFunction, Method>(general) });
     let text = format!("{name}{}\n--\n\n{}", bound.getattr("__text_signature__")?, bound.getattr("__doc__")?);
     let definition = Box::leak(Box::new(ffi::PyMethodDef {
         ml_name: CString::new(name)?.into_raw(),
-        ml_meth: ffi::PyMethodDefPointer { PyCFunctionFastWithKeywords: call::<CLASS, WHICH> },
+        ml_meth: ffi::PyMethodDefPointer { PyCFunctionFastWithKeywords: call::<WHICH> },
         ml_flags: FLAGS,
         ml_doc: CString::new(text)?.into_raw(),
     }));
@@ -63,7 +57,7 @@ fn replace<const CLASS: usize, const WHICH: usize>(
 }
 
 /// pyo3 does not know here that the thread is attached, so a `Py` or `PyErr` that is dropped would not be freed.
-unsafe extern "C" fn call<const CLASS: usize, const WHICH: usize>(
+unsafe extern "C" fn call<const WHICH: usize>(
     this: *mut PyObject,
     arguments: *const *mut PyObject,
     count: Py_ssize_t,
@@ -81,7 +75,7 @@ unsafe extern "C" fn call<const CLASS: usize, const WHICH: usize>(
         {
             return decide::<WHICH>(py, limiter, key);
         }
-        GENERAL[CLASS][WHICH].wait()(this, arguments, count, keywords)
+        GENERAL[WHICH].wait()(this, arguments, count, keywords)
     }
 }
 
