@@ -13,6 +13,8 @@ import { finalizer } from "./weak.js";
 
 /** How many views per limiter the engine caches. An evicted view is recreated on its next use. */
 const MAX_VIEWS = 1024;
+/** A longer policy string is parsed on each call, and its view is cached by its numbers. */
+const MAX_CACHED_LENGTH = 256;
 
 /** A limiter or a view in the engine. It references no user object, so it does not keep its limiter alive. */
 class Entry {
@@ -124,7 +126,7 @@ export class Counts implements CallTarget {
   withLimits(policies: Policies): Counts {
     this.checkAlive();
     const view = new Counts(this.original, this.traits);
-    view.#limits = typeof policies === "string" ? policies : numbersOf(policies);
+    view.#limits = typeof policies === "string" && policies.length <= MAX_CACHED_LENGTH ? policies : numbersOf(policies);
     const original = this.original.#entry;
     if (original.views !== undefined && original.views.size > MAX_VIEWS) original.freeViews();
     view.#openView();

@@ -138,3 +138,19 @@ test("native: keys are stored outside of JavaScript's heap and are freed with th
   assert.ok(held > 20 << 20, `${held} bytes held, so little cannot be all`);
   assert.ok(left < held / 2, `${left} bytes left of ${held}`);
 });
+
+test("the cache of views does not keep a long policy string", async () => {
+  const program = `
+    import { Limiter } from "ratelimit-rs";
+    const limiter = new Limiter("1/day");
+    const heap = () => (gc(), process.memoryUsage().heapUsed);
+    const before = heap();
+    for (let limit = 1; limit <= 64; limit++) limiter.withLimits((limit + "/day").padEnd(1 << 16));
+    console.log(JSON.stringify([heap() - before, limiter.withLimits("9/day".padEnd(1 << 16)).remaining("ada")]));
+  `;
+  const flags = ["--expose-gc", "--input-type=module", "--eval", program];
+  const { stdout } = await run(process.execPath, flags, { cwd: import.meta.dirname });
+  const [bytes, remaining] = JSON.parse(stdout);
+  assert.ok(bytes < 1 << 20, `${bytes} bytes of the heap`);
+  assert.equal(remaining, 9);
+});

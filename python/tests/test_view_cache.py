@@ -36,6 +36,11 @@ def test_each_string_gets_its_own_limit_and_the_cache_is_bounded(kind: str) -> N
         assert list(pool.map(lambda n: api.with_limits(f"sliding {n}/day").check("ada").limit, limits)) == limits
 
 
+def test_a_long_string_is_not_kept(kind: str) -> None:
+    api, texts = create(kind), ["sliding 9/day".ljust(length) for length in (256, 257)]
+    assert [api.with_limits(text) is api.with_limits(text) for text in texts] == [True, False]
+
+
 def test_views_do_not_keep_their_limiter_alive(kind: str) -> None:
     closed, dropped = create(kind), create(kind)
     assert [api.with_limits("sliding 9/day").check("ada").remaining for api in (closed, dropped)] == [8, 8]

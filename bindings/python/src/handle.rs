@@ -14,6 +14,7 @@ use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PySuper, PyTuple};
 use pyo3::{PyTraverseError, PyVisit, intern};
+use ratelimit_any::MAX_CACHED_POLICY_BYTES;
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef, Usage};
 use std::convert::identity;
@@ -94,7 +95,7 @@ impl Handle {
         }
         exit::protect_thread();
         let view = slf.call_method1(intern!(slf.py(), "_create_view"), (policies,))?;
-        if is_text {
+        if is_text && policies.len()? <= MAX_CACHED_POLICY_BYTES {
             if views.len() >= MAX_VIEWS {
                 views.clear();
             }

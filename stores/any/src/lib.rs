@@ -76,6 +76,9 @@ pub use ratelimit_redis::set_runtime_roots;
 pub use ratelimit_shared::{PerProcess, RuntimeThread, process_id, run_blocking, runtime};
 pub use system::{OnStoreError, OpenError};
 #[cfg(not(target_os = "unknown"))]
+#[doc(hidden)]
+pub use views::MAX_CACHED_POLICY_BYTES;
+#[cfg(not(target_os = "unknown"))]
 pub use {
     methods::{check_all, consume_all},
     pending::Pending,

@@ -1,7 +1,7 @@
 //! A handle's cache of views by policy string, so that a view per request costs no parsing and no allocation.
 //!
-//! Entries are written once and never evicted, so a lookup takes no lock and writes nothing. A string that finds no
-//! free slot gets a new view on each call.
+//! Entries are written once and never evicted, so a lookup takes no lock and writes nothing. A string that is too
+//! long or finds no free slot gets a new view on each call.
 
 use crate::handle::Kind;
 use std::hash::{DefaultHasher, Hasher};
@@ -11,6 +11,8 @@ use std::sync::{Arc, OnceLock};
 const SLOTS: usize = 128;
 /// How many slots a string can be in.
 const PROBES: usize = 8;
+/// The longest policy string that is cached, in bytes. Only padding makes a valid one longer.
+pub const MAX_CACHED_POLICY_BYTES: usize = 256;
 
 type Table = Box<[Slot<(Box<str>, Kind)>]>;
 
@@ -31,7 +33,7 @@ impl Views {
     }
 
     pub(crate) fn insert(&self, text: &str, view: &Kind) {
-        let Some(table) = &self.0 else { return };
+        let Some(table) = self.0.as_ref().filter(|_| text.len() <= MAX_CACHED_POLICY_BYTES) else { return };
         table.fill(|| (0..SLOTS).map(|_| Slot::new()).collect());
         let Some(table) = table.value.get() else { return };
         slots_of(table, text).any(|slot| slot.fill(|| (text.into(), view.clone())));

@@ -29,6 +29,12 @@ fn each_string_gets_its_own_limit_and_the_cache_is_bounded() {
 }
 
 #[test]
+fn a_long_string_is_not_kept() {
+    let api = Handle::open("1/day", "long", "memory://").expect("it is valid");
+    assert_eq!([256, 257].map(|length| is_cached(&api, &format!("{:length$}", "2/day"))), [true, false]);
+}
+
+#[test]
 fn cached_views_do_not_keep_their_handle_alive() {
     let owned = Arc::new(0);
     let witness = Arc::downgrade(&owned);
