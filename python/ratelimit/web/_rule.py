@@ -4,6 +4,7 @@ import logging
 from typing import Any, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
+from .._handle import Handle
 from .._limiter import Limiter
 from .._ratelimit import Policy, _denies_missing_key, _Terms
 from .._shared import SharedLimiter
@@ -20,6 +21,8 @@ logger = logging.getLogger("ratelimit")
 
 Attached: TypeAlias = tuple[AnyLimiter, _Terms, bool]
 """A limiter, its HTTP settings, and whether other processes can share its counters."""
+
+ACHECK = Handle.acheck
 
 NOT_INHERITED = ("name", "names", "skip")
 """A limit that a plan function returns keeps its own names, and the outer `skip` has already run."""
@@ -78,8 +81,12 @@ class Rule:
         if cost == 0 and type(cost) is int:
             exchange.attached.append((terms, None))
             return None
-        # `memory://` never waits, but a subclass may have an `acheck` of its own.
-        if can_wait and (is_shared if type(limiter) is SharedLimiter else isinstance(limiter, SharedLimiter)):
+        if type(limiter) is SharedLimiter:
+            # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
+            is_async = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
+        else:
+            is_async = isinstance(limiter, SharedLimiter)
+        if can_wait and is_async:
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)

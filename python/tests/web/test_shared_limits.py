@@ -4,6 +4,7 @@ import asyncio
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, cast
+from unittest import mock
 
 import pytest
 from conftest import Redis
@@ -105,6 +106,15 @@ def test_the_acheck_of_a_subclass_is_awaited_even_in_memory() -> None:
 
     limit = RateLimit(Doubling("2/366d", name="doubling", store="memory://"))
     assert [INTERFACES["asgi"]([limit], Request()).status for _ in range(2)] == [200, 429]
+
+
+@pytest.mark.parametrize("on_class", [False, True])
+def test_a_patched_acheck_is_awaited_even_in_memory(on_class: bool) -> None:
+    limiter = ratelimit.shared("5/366d", name="patched", store="memory://")
+    limit = RateLimit(limiter)
+    with mock.patch.object(type(limiter) if on_class else limiter, "acheck", return_value=limiter.peek("ada", 6)):
+        assert INTERFACES["asgi"]([limit], Request()).status == 429
+    assert INTERFACES["asgi"]([limit], Request()).status == 200
 
 
 def test_a_single_limit_warns_of_its_own_duplicate_names(caplog: Any) -> None:
