@@ -66,6 +66,8 @@ mod tree;
 pub use any::AnyLimiter;
 pub use backend::open_backend;
 pub use limiter::HostLimiter;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+pub use open::inspect::stuck_lock;
 pub use options::OpenOptions;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 #[cfg(all(target_os = "linux", target_endian = "little"))]

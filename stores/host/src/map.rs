@@ -151,15 +151,20 @@ impl Map {
         let paused = lock_wait.pause(owner).inspect_err(|_| self.last_owner.store(owner, Ordering::Relaxed));
         // The test takes system calls, so it runs only when a wait becomes long, and when it times out.
         let is_due = paused.is_err() || lock_wait.is_urgent() != was_urgent;
-        // The owner is read again, because it may have unlocked before it exited, or the kernel did that for it.
-        if is_due && owner::has_exited((owner >> 32) as u32) && self.owner() == owner {
+        if is_due && self.is_stuck_with(owner) {
             self.dead_owner.store(owner, Ordering::Relaxed);
             return Err(owner::stuck());
         }
         paused
     }
 
-    fn owner(&self) -> Owner {
+    /// Returns whether `owner` has exited and still holds the lock.
+    pub(crate) fn is_stuck_with(&self, owner: Owner) -> bool {
+        // The owner is read again, because it may have unlocked before it exited, or the kernel did that for it.
+        owner::has_exited((owner >> 32) as u32) && self.owner() == owner
+    }
+
+    pub(crate) fn owner(&self) -> Owner {
         let thread = self.word::<FUTEX_AT>().load(Ordering::Relaxed) & THREAD_BITS;
         u64::from(thread) << 32 | u64::from(self.word::<TURNS_AT>().load(Ordering::Relaxed))
     }

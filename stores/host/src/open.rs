@@ -2,6 +2,7 @@
 //!
 //! Each process holds a shared `flock` while it uses the file. A process that gets the exclusive one is the only user.
 
+pub(crate) mod inspect;
 #[cfg(test)]
 mod tests;
 
@@ -43,7 +44,8 @@ pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
         }
         _ => {}
     }
-    let this = this_process(request).map_err(io_error("read", Path::new("/proc")))?;
+    let identity = identity(request.name, request.records.policies());
+    let this = this_process(identity).map_err(io_error("read", Path::new("/proc")))?;
     let stem = stem(request.name, &this.identity);
     let path = folder.join(format!("{stem}.limits"));
     warn_of_other_policies(folder, request.name, &this.identity, request.warner);
@@ -70,10 +72,10 @@ pub(crate) fn io_error(action: &'static str, path: &Path) -> impl Fn(io::Error) 
 }
 
 /// Returns the header that the file has while this process uses it.
-fn this_process(request: &OpenRequest<'_>) -> io::Result<Start> {
+fn this_process(identity: [u8; 32]) -> io::Result<Start> {
     Ok(Start {
         version: VERSION,
-        identity: identity(request.name, request.records.policies()),
+        identity,
         boot_id: BootId::read(),
         pid_namespace: fs::metadata("/proc/self/ns/pid")?.ino(),
         lock_kind: LOCK_KIND,

@@ -43,6 +43,8 @@ pub(super) fn examine(path: &Path) -> Report {
         ("round_trip", time),
         ("persistence", persistence),
         ("free_space", free_space),
+        #[cfg(target_endian = "little")]
+        ("lock", lock(path, is_missing)),
     ];
     let store = format!("file://{}", path.display());
     Report { sections: vec![Section { target: store.clone(), findings }], store }
@@ -64,9 +66,7 @@ fn permissions(directory: &Path, is_missing: bool) -> Finding {
     if is_missing {
         return Finding::ok(format!("the directory does not exist yet, and {user} can create it"));
     }
-    let files = fs::read_dir(directory).into_iter().flatten().flatten();
-    let closed: Vec<_> = files
-        .filter(|file| file.path().extension().is_some_and(|extension| extension == "limits"))
+    let closed: Vec<_> = limit_files(directory)
         .filter(|file| access(file.path(), Access::READ_OK | Access::WRITE_OK).is_err())
         .map(|file| file.file_name().to_string_lossy().into_owned())
         .collect();
@@ -78,6 +78,35 @@ fn permissions(directory: &Path, is_missing: bool) -> Finding {
     } else {
         Finding::ok(format!("writable by {user}"))
     }
+}
+
+fn limit_files(directory: &Path) -> impl Iterator<Item = fs::DirEntry> {
+    let files = fs::read_dir(directory).into_iter().flatten().flatten();
+    files.filter(|file| file.path().extension().is_some_and(|extension| extension == "limits"))
+}
+
+#[cfg(target_endian = "little")]
+fn lock(directory: &Path, is_missing: bool) -> Finding {
+    if !is_missing && fs::read_dir(directory).is_err() {
+        return Finding::not_run();
+    }
+    let (mut stuck, mut warning, mut otherwise) = (Vec::new(), String::new(), Finding::ok("no lock is stuck"));
+    for file in limit_files(directory) {
+        let name = file.file_name().to_string_lossy().into_owned();
+        match ratelimit_host::stuck_lock(&file.path()) {
+            Ok(None) => {}
+            Ok(Some(text)) => {
+                stuck.push(name);
+                warning = text;
+            }
+            Err(error) => {
+                otherwise =
+                    Finding::unknown(format!("{name}: {error}"), "run doctor where the service runs, as its user")
+            }
+        }
+    }
+    let failed = |(cause, remedy)| Finding::failed(format!("{}: {cause}", list(&stuck)), remedy);
+    warning.split_once("; ").map_or(otherwise, failed)
 }
 
 /// Runs a limiter in a temporary subdirectory, and returns how long a call takes.

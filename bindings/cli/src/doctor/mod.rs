@@ -17,8 +17,8 @@ use clap::Args;
 
 /// Check whether a Redis deployment or a directory is fit to be a store
 ///
-/// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence and
-/// free space. Run it where the service runs, as its user. The exit status is 1 if a check fails.
+/// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence, free
+/// space and stuck locks. Run it where the service runs, as its user. The exit status is 1 if a check fails.
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArgs {
     /// The store, such as `redis://cache:6379`

@@ -1,9 +1,13 @@
 use crate::Report;
-use ratelimit_any::Handle;
+use ratelimit_any::{Handle, Policy};
+use ratelimit_host::OpenOptions;
+use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::mpsc;
 
 fn url(path: &Path) -> String {
     format!("file://{}", path.display())
@@ -40,6 +44,48 @@ fn a_directory_in_use_is_fit_and_stays_as_it_is() {
     let report = Report::of(&url(directory.path()));
     report.expect("permissions", "ok", "writable").expect("write", "ok", "").expect("free_space", "ok", "B free");
     assert!(contents() == before);
+}
+
+#[test]
+fn a_lock_fails_only_while_its_owner_is_dead_and_the_file_is_in_use() {
+    let (directory, (sender, warnings)) = (tempfile::tempdir().unwrap(), mpsc::channel());
+    let (url, policies) = (url(directory.path()), Policy::parse_stack("5/360d").unwrap());
+    let options = OpenOptions::new().on_warning(move |text| _ = sender.send(text.to_owned()));
+    let service = options.open(directory.path(), "api", &policies).unwrap();
+    let path = entries(directory.path()).remove(0);
+    let file = fs::File::options().write(true).open(&path).unwrap();
+    Report::of(&url).expect("lock", "ok", "");
+
+    // The kernel does not know of this owner, so it does not release the lock, as under qemu-user.
+    let mut owner = Command::new("sleep").arg("60").spawn().unwrap();
+    let (futex_at, namespace_at) = (if cfg!(target_env = "musl") { 132 } else { 128 }, 64);
+    file.write_all_at(&owner.id().to_le_bytes(), futex_at).unwrap();
+    let running = Report::of(&url);
+    kill_process(Pid::from_child(&owner), Signal::STOP).unwrap();
+    let paused = Report::of(&url);
+    owner.kill().unwrap();
+    owner.wait().unwrap();
+    running.expect("lock", "ok", "");
+    paused.expect("lock", "ok", "");
+
+    let before = fs::read(&path).unwrap();
+    let report = Report::of(&url);
+    report.expect("lock", "failed", path.file_name().unwrap().to_str().unwrap());
+    assert!(fs::read(&path).unwrap() == before);
+    let remedy = report.0.last().unwrap()["remedy"].as_str().unwrap();
+    assert!(service.check("ada").degraded);
+    let warning = warnings.try_iter().last().unwrap();
+    assert!(remedy.starts_with("stop all processes") && warning.contains(remedy), "{warning}");
+
+    // A thread ID from another PID namespace proves nothing here.
+    file.write_all_at(&[0; 8], namespace_at).unwrap();
+    Report::of(&url).expect("lock", "unknown", "another container");
+    file.write_all_at(&before, 0).unwrap();
+
+    // The child of another test can have the file open until it calls `exec`.
+    drop(service);
+    assert!((0..100).any(|_| Report::of(&url).failed().is_empty()), "an unused file is reported");
+    assert!(fs::read(&path).unwrap() == before);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Processes with and without a boot ID use one file.
 
-use super::{OpenRequest, RELEASING, open_file, this_process};
+use super::{OpenRequest, RELEASING, identity, open_file, this_process};
 use crate::boot::{BootId, has_boot_time};
 use crate::layout::{STATE_AT, Start, State};
 use crate::lock_wait::LockWait;
@@ -21,7 +21,8 @@ fn open(folder: &Path, boot_id: BootId) -> Result<Map, OpenError> {
     let warner = Warner::from(&OpenOptions::new().settings);
     let request =
         OpenRequest { folder, name: "test", records: &records, max_identities: 9, creates: true, warner: &warner };
-    open_file(&folder.join("test.limits"), Start { boot_id, ..this_process(&request).unwrap() }, &request)
+    let this = this_process(identity(request.name, request.records.policies())).unwrap();
+    open_file(&folder.join("test.limits"), Start { boot_id, ..this }, &request)
 }
 
 #[test]

@@ -122,12 +122,15 @@ fn a_lock_that_outlives_its_owner_is_left_to_the_fallback_until_a_restart() {
         let mut stopped = Stopped::with_task("hold emulated");
         let (early, _) = stopped.open(OpenOptions::new().deadline(Duration::from_millis(20)));
         assert!((0..30).any(|_| early.check("eve").decided_by == DecidedBy::Nobody), "a paused owner is not dead");
+        let path = file(stopped.folder.path());
+        assert_eq!(ratelimit_host::stuck_lock(&path).unwrap(), None);
         stopped.signal(Signal::KILL);
         waitid(WaitId::Pid(Pid::from_child(&stopped.child)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT).unwrap();
         if is_reaped {
             stopped.child.wait().unwrap();
         }
 
+        assert!(ratelimit_host::stuck_lock(&path).unwrap().is_some());
         // A call that waited for this deadline would not end.
         let (late, warnings) = stopped.open(OpenOptions::new().deadline(Duration::from_secs(86_400)));
         for limiter in [&early, &late] {
