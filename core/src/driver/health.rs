@@ -123,9 +123,8 @@ impl Health {
     /// Reports a timeout: nothing was answered for a whole deadline.
     pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
         let mut state = self.state.lock();
-        if state.missed_ms.is_none() {
-            state.probe_at_ms = now_ms + PROBE_MS;
-        }
+        // Otherwise a caller that makes one call after another would be the next probe at once, and wait every time.
+        state.probe_at_ms = now_ms + PROBE_MS;
         state.missed_ms = state.missed_ms.max(Some(deadline_ms));
         self.is_troubled.store(1, Ordering::Relaxed);
     }

@@ -39,6 +39,21 @@ fn five_errors_open_it_and_one_call_a_second_probes() {
 }
 
 #[test]
+fn a_probe_that_times_out_is_followed_by_a_second_in_which_no_call_waits() {
+    for transport in [Transport::Shards(1), Transport::UnknownShards] {
+        let world = World::over(transport, LIMIT, Allow);
+        for _ in 0..3 {
+            let mut silent = world.check("ada", 1);
+            world.advance(sleeps(&mut silent));
+            done(&mut silent);
+            world.advance(999);
+            assert!(!is_sent(&world, "ada"));
+            world.advance(1);
+        }
+    }
+}
+
+#[test]
 fn calls_that_were_in_flight_together_count_as_one_failure() {
     let world = World::over(Transport::Shards(1), LIMIT, Allow);
     let mut calls: Vec<_> = (0..20).map(|_| world.check("ada", 1)).collect();
