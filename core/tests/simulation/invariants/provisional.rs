@@ -41,8 +41,11 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
 /// Returns whether a call has met provisional permits that were not kept, or were still provisional when it ended.
 pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
     let is_rollback = |it: &Request| {
+        let caller = &history.calls[it.call];
+        // The refund of a degraded decision returns at once, and rolls its late grant back without waiting.
+        let returns_late_grant = caller.started.ms == caller.ended.ms && caller.ended < it.dropped;
         matches!(it.operation, Operation::Release { .. } | Operation::Refund { .. })
-            && !history.calls[it.call].is(&[Verb::Refund, Verb::Settle])
+            && (returns_late_grant || !caller.is(&[Verb::Refund, Verb::Settle]))
     };
     let was_unsettled = |other: &CallRecord| {
         let overlaps = other.started < call.ended && call.started < other.ended;
