@@ -269,6 +269,8 @@ def test_a_store_that_hangs_in_the_block_loses_no_response(redis: Redis, is_canc
             return response
 
         limiter = shared("100/day", name=f"hangs-{is_cancelled}", store=redis.url, on_store_error="local")
+        # An earlier test may have left this server's circuit breaker open, and then nothing would wait.
+        await limiter.aready(PATIENCE_S)
         transport = AsyncPacedTransport(limiter, timeout=PATIENCE_S, transport=httpx.MockTransport(reply))
         task = asyncio.create_task(transport.handle_async_request(httpx.Request("GET", "http://api.example")))
         await asyncio.wait([task])
