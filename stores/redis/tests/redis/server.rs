@@ -5,6 +5,7 @@ use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -22,9 +23,13 @@ pub(crate) struct Server {
     _folder: TempDir,
 }
 
-/// Returns a port that no program uses.
+/// Returns a port that no program uses. It is below the ephemeral range, where a connection of any other test could take
+/// it before the server has started.
 pub(crate) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).expect("a port is free").port()
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let start = std::process::id() % 100 * 100;
+    let ports = (0..10_000).map(|_| 10_000 + (start + TRIED.fetch_add(1, Ordering::Relaxed)) % 10_000);
+    ports.flat_map(u16::try_from).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).expect("a port is free")
 }
 
 /// Returns the program of Valkey, which `make test-redis` unpacks.
