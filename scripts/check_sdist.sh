@@ -10,7 +10,8 @@ for name in Cargo.lock LICENSE-MIT README.md ratelimit/py.typed ratelimit/usage-
   grep -qxF $name "$folder/names" || { echo "the source package has no $name" >&2; exit 1; }
 done
 "$PYTHON" -m venv "$folder/venv"
-MATURIN_PEP517_ARGS="--profile dev" CARGO_TARGET_DIR=$CARGO_TARGET_DIR/sdist \
+# The archive's files have a fixed date, so cargo would take an earlier run's build for current.
+MATURIN_PEP517_ARGS="--profile dev" CARGO_TARGET_DIR=$folder/target \
   "$folder/venv/bin/pip" install --quiet --no-cache-dir "$folder"/*.tar.gz
 cd tests
 "$folder/venv/bin/python" smoke.py "$folder"
