@@ -52,7 +52,7 @@ def test_views_do_not_keep_their_limiter_alive(kind: str) -> None:
     assert witnesses[1]() is None
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the file store needs Linux")
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: the file store needs Linux")
 def test_a_copy_has_views_and_stats_of_its_own(tmp_path: Path) -> None:
     api = shared("sliding 5/day", name="api", store=tmp_path.as_uri())
     api.with_limits("sliding 9/day")

@@ -123,7 +123,7 @@ impl Health {
     /// Reports a timeout: nothing was answered for a whole deadline.
     pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
         let mut state = self.state.lock();
-        // Otherwise a caller that makes one call after another would be the next probe at once, and wait every time.
+        // Each timeout postpones the next probe. Otherwise every call of a sequential caller would be a probe, and wait.
         state.probe_at_ms = now_ms + PROBE_MS;
         state.missed_ms = state.missed_ms.max(Some(deadline_ms));
         self.is_troubled.store(1, Ordering::Relaxed);
