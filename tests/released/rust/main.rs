@@ -15,6 +15,7 @@ mod http;
 mod pacing;
 mod queue;
 mod quotas;
+mod reexports_and_traits;
 mod saved;
 mod store_calls;
 mod store_crates;
