@@ -20,6 +20,9 @@ for (const [name, ...flags] of [
   ["metrics", "--types", "node", "--skipLibCheck"],
   ["web-settle", "--types", "node", "--skipLibCheck"],
   ["pacing", "--types", ""],
+  ["commands", "--types", "node", "--skipLibCheck"],
+  ["errors", "--types", "node", "--skipLibCheck"],
+  ["web-entries", "--types", "node", "--skipLibCheck"],
 ]) {
   test(`the released ${name}.mts compiles and runs`, () => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);

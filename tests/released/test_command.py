@@ -87,6 +87,28 @@ class Released(unittest.TestCase):
                 self.assertIn("RATELIMIT_STORE", self.ratelimit(*line.split(), "--help"))
             self.assertRaises(AssertionError, self.ratelimit, "key", *command.split(), "--unknown", "--help")
 
+    def test_every_flag_of_key_list_is_accepted(self) -> None:
+        for limit in ("-l", "--limit"):
+            line = f"key list --store memory:// --name api {limit} 5/hour --with-limits 9/hour --top 3 --json"
+            self.assertIn("RATELIMIT_STORE", self.ratelimit(*line.split(), "--help"))
+
+    def test_every_form_of_a_key_and_a_log_format_are_accepted(self) -> None:
+        self.ratelimit("replay", "--key", "ip:client,path:uri", "--format", "$remote_addr [$time_local]", "--help")
+
+    def test_json_keeps_its_optional_members(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            proxied = Path(folder, "proxied.log")
+            proxied.write_text('{"time":1709510400,"remote_addr":"10.0.0.5","http_x_forwarded_for":"192.0.2.1"}\n')
+            for log, released in (
+                ("tests/data/formats/syslog-rfc3164.log", {"headers": ["syslog"]}),
+                ("tests/data/formats/nginx-host-first.log", {"client_word": 2}),
+                (str(proxied), {"forwarded": 1}),
+            ):
+                found = json.loads(self.ratelimit("replay", "--json", "-l", "5/hour", log))
+                self.assertEqual(missing({"logs": [released]}, found), [], log)
+        month, day = json.loads(self.ratelimit("explain", "--json", "900/month; sliding 90/day by hour"))["policies"]
+        self.assertEqual((month["period"], day["step"]), ("month", "hour"))
+
     def test_doctor_keeps_its_arguments_status_and_json(self) -> None:
         self.assertIn("RATELIMIT_STORE", self.ratelimit("doctor", "--help"))
         with tempfile.TemporaryDirectory() as folder:

@@ -40,3 +40,25 @@ int main(void) {
   puts("ok");
   return 0;
 }
+
+/* The exact types of functions that the programs only call: a call still compiles if an integer changes its width. */
+#define HAS_TYPE(function, result, ...) _Static_assert(_Generic(function, result(*)(__VA_ARGS__): 1), #function)
+#define RETURNS_STATUS(function, ...) HAS_TYPE(function, ratelimit_status, __VA_ARGS__)
+#define LIMITER_AND_KEY ratelimit_limiter *, const ratelimit_key *
+RETURNS_STATUS(ratelimit_with_limits, ratelimit_limiter *, const char *, size_t, ratelimit_limiter **);
+RETURNS_STATUS(ratelimit_with_policies, ratelimit_limiter *, const ratelimit_policy *, size_t, ratelimit_limiter **);
+RETURNS_STATUS(ratelimit_charge, LIMITER_AND_KEY, uint64_t, uint64_t, ratelimit_decision *);
+RETURNS_STATUS(ratelimit_block, LIMITER_AND_KEY, uint64_t, uint64_t, ratelimit_decision *);
+RETURNS_STATUS(ratelimit_settle, LIMITER_AND_KEY, const ratelimit_decision *, uint64_t, uint64_t, int64_t *);
+RETURNS_STATUS(ratelimit_undo, LIMITER_AND_KEY, const ratelimit_decision *, uint64_t, uint32_t *);
+RETURNS_STATUS(ratelimit_usage, const LIMITER_AND_KEY, uint64_t, ratelimit_usage_t *, size_t, size_t *);
+RETURNS_STATUS(ratelimit_check_or_start, LIMITER_AND_KEY, uint64_t, ratelimit_consume_fn, void *, ratelimit_decision *,
+               uint64_t *);
+RETURNS_STATUS(ratelimit_check_all, const ratelimit_request *, size_t, uint64_t, ratelimit_decision *, size_t *);
+RETURNS_STATUS(ratelimit_consume_all, const ratelimit_request *, size_t, uint64_t, ratelimit_decision *, size_t *);
+RETURNS_STATUS(ratelimit_consume_all_or_start, const ratelimit_request *, size_t, uint64_t, ratelimit_consume_all_fn,
+               void *, ratelimit_decision *, size_t *, uint64_t *);
+HAS_TYPE(ratelimit_is_blocked, bool, const ratelimit_decision *);
+HAS_TYPE(ratelimit_policy_period, const char *, const ratelimit_policy *);
+HAS_TYPE(ratelimit_policy_step, const char *, const ratelimit_policy *);
+ratelimit_part pin_part = {.bytes = "ada", .length = 3};

@@ -1,0 +1,32 @@
+"""The JSON of `ratelimit key`, which needs a store that a service has opened. Released lines stay as they are."""
+
+import json
+import subprocess
+import sys
+import tempfile
+from typing import Any
+
+from ratelimit import shared
+
+STATE = {"kind": "denied", "blocked": True, "remaining": 0, "limit": 5, "policy": 0}
+USAGE = {"policy": 0, "limit": 5, "used": 2, "remaining": 3, "blocked": False}
+
+
+def key(store: str, *words: str) -> Any:
+    options = ["--store", store, "--name", "api", "--limit", "sliding 5/day", "--json"]
+    return json.loads(subprocess.check_output([sys.executable, "-m", "ratelimit", "key", *words, *options]))
+
+
+if sys.platform == "linux":
+    with tempfile.TemporaryDirectory() as directory:
+        store = f"file://{directory}"
+        service = shared("sliding 5/day", name="api", store=store)
+        assert service.check("ada", cost=2)
+        listed = key(store, "list")
+        assert listed.items() >= {"in_use": 1, "blocked": 0}.items()
+        assert listed["keys"][0].items() >= {"key": "ada", "sha256": None, "blocked": False}.items()
+        for [usage] in (listed["keys"][0]["usage"], key(store, "show", "ada")["usage"]):
+            assert usage.items() >= USAGE.items() and isinstance(usage["reset_after_ms"], int)
+        for state in (key(store, "block", "bob"), key(store, "show", "bob")):
+            assert state.items() >= STATE.items() and isinstance(state["retry_after_ms"], int)
+        assert key(store, "reset", "ada")["was_stored"] is True
