@@ -10,6 +10,13 @@ pub trait RefusalBody {
     fn of(text: Bytes) -> Self;
 }
 
+/// Invalid UTF-8, which only `on_denied` can return, is replaced with U+FFFD.
+impl RefusalBody for String {
+    fn of(text: Bytes) -> Self {
+        String::from_utf8_lossy(&text).into_owned()
+    }
+}
+
 impl RefusalBody for Full<Bytes> {
     fn of(text: Bytes) -> Self {
         Full::new(text)

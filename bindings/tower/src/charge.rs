@@ -142,6 +142,15 @@ pub(crate) fn denial_response<B: RefusalBody>(charge: &Charge, parts: &Parts) ->
     response
 }
 
+/// Builds the response to a request whose limit could not be chosen. Outer limits are rolled back, as for a denial.
+#[cold]
+pub(crate) fn error_response<B: RefusalBody>(settings: &Arc<Settings>, outer: Option<Arc<Attached>>) -> Response<B> {
+    let mut response = empty();
+    *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
+    Charge { is_denied: true, ..skip(settings, Picked::None, outer) }.finish(&mut response, None);
+    response
+}
+
 fn empty<B: RefusalBody>() -> Response<B> {
     Response::new(B::of(Bytes::new()))
 }

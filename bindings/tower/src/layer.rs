@@ -3,7 +3,7 @@
 use crate::key::KeyFrom;
 use crate::limited::Limited;
 use crate::service::RateLimit;
-use crate::settings::{CostSource, Limit, Picked, Refund, Settings};
+use crate::settings::{BoxError, CostSource, Limit, Picked, Refund, Settings};
 use crate::shared::SharedLimited;
 use bytes::Bytes;
 use http::request::Parts;
@@ -50,12 +50,24 @@ impl RateLimitLayer {
     /// Creates a layer that calls `function` to choose an in-memory limit per request, such as one per plan. If it
     /// returns `None`, the request is not limited.
     ///
-    /// Create the limiters once at startup. The function can derive views from them with [`Limited::with_limits`].
+    /// Create the limiters once at startup. To derive views from them, which can fail, use
+    /// [`try_choose`](RateLimitLayer::try_choose).
     pub fn choose(
         function: impl Fn(&Parts) -> Option<Limited> + Send + Sync + 'static,
         key: KeyFrom,
     ) -> RateLimitLayer {
-        let choose = move |parts: &Parts| function(parts).map_or(Picked::None, Picked::Memory);
+        RateLimitLayer::try_choose(move |parts| Ok(function(parts)), key)
+    }
+
+    /// Creates a layer that calls a fallible `function` to choose an in-memory limit per request, such as a view from
+    /// [`Limited::with_limits`]. If it returns `Ok(None)`, the request is not limited.
+    ///
+    /// If it returns an error, the request gets status 500 and outer limits are rolled back. The first error is logged.
+    pub fn try_choose(
+        function: impl Fn(&Parts) -> Result<Option<Limited>, BoxError> + Send + Sync + 'static,
+        key: KeyFrom,
+    ) -> RateLimitLayer {
+        let choose = move |parts: &Parts| Ok(function(parts)?.map_or(Picked::None, Picked::Memory));
         RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 
@@ -65,7 +77,18 @@ impl RateLimitLayer {
         function: impl Fn(&Parts) -> Option<SharedLimited> + Send + Sync + 'static,
         key: KeyFrom,
     ) -> RateLimitLayer {
-        let choose = move |parts: &Parts| function(parts).map_or(Picked::None, Picked::Shared);
+        RateLimitLayer::try_choose_shared(move |parts| Ok(function(parts)), key)
+    }
+
+    /// Creates a layer that calls a fallible `function` to choose a store-backed limit per request, such as a view from
+    /// [`SharedLimited::with_limits`]. If it returns `Ok(None)`, the request is not limited.
+    ///
+    /// If it returns an error, the request gets status 500 and outer limits are rolled back. The first error is logged.
+    pub fn try_choose_shared(
+        function: impl Fn(&Parts) -> Result<Option<SharedLimited>, BoxError> + Send + Sync + 'static,
+        key: KeyFrom,
+    ) -> RateLimitLayer {
+        let choose = move |parts: &Parts| Ok(function(parts)?.map_or(Picked::None, Picked::Shared));
         RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 

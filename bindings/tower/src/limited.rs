@@ -54,12 +54,11 @@ impl Limited {
     /// struct Plan(String);
     ///
     /// let api = Limited::new("1000/day".parse::<Limiter>()?, &TermsOptions::default())?;
-    /// // Not `.ok()`: a request for which the function returns None has no limit.
     /// let by_plan = move |parts: &http::request::Parts| match parts.extensions.get() {
-    ///     Some(Plan(limits)) => Some(api.with_limits(limits).expect("plans are checked when they are saved")),
-    ///     None => Some(api.clone()),
+    ///     Some(Plan(limits)) => Ok(Some(api.with_limits(limits)?)),
+    ///     None => Ok(Some(api.clone())),
     /// };
-    /// let layer = RateLimitLayer::choose(by_plan, KeyFrom::ip(&ClientOptions::default())?);
+    /// let layer = RateLimitLayer::try_choose(by_plan, KeyFrom::ip(&ClientOptions::default())?);
     /// # Ok::<(), ratelimit_core::Error>(())
     /// ```
     pub fn with_limits(&self, limits: &str) -> Result<Limited, Error> {

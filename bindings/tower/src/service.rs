@@ -2,7 +2,7 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
-use crate::charge::{Charge, decide, decide_async, denial_response, skip};
+use crate::charge::{Charge, decide, decide_async, denial_response, error_response, skip};
 use crate::key::BoxFuture;
 use crate::settings::{Picked, Settings};
 use http::request::Parts;
@@ -85,7 +85,9 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         let outer = Attached::outer(&mut parts.extensions);
         // Do not choose a limit for a skipped request: the callback may need something that the request lacks.
         let skips = settings.skips(&parts);
-        let picked = if skips { Picked::default() } else { settings.pick(&parts) };
+        let Some(picked) = (if skips { Some(Picked::default()) } else { settings.pick(&parts) }) else {
+            return ResponseFuture::denied(error_response(settings, outer));
+        };
         let charge = if skips || settings.picked(&picked).is_none() {
             skip(settings, picked, outer)
         } else if settings.is_async(&picked) {

@@ -19,7 +19,8 @@ const MISSING_KEY: &str = "missing_key: a request for which the key function ret
 const REFUND_PANICKED: &str =
     "refund_failed: permits were not given back, because refund_if panicked; let it return true or false";
 
-type Choose = dyn Fn(&Parts) -> Picked + Send + Sync;
+pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+type Choose = dyn Fn(&Parts) -> Result<Picked, BoxError> + Send + Sync;
 type Cost = dyn Fn(&Parts) -> u32 + Send + Sync;
 type Skip = dyn Fn(&Parts) -> bool + Send + Sync;
 type OnDenied = dyn Fn(&Parts, &Decision) -> Response<Bytes> + Send + Sync;
@@ -42,6 +43,7 @@ pub(crate) struct Settings {
     warned_of_key: Warned,
     warned_of_option: Warned,
     warned_of_refund: Warned,
+    warned_of_view: Warned,
     /// Whether any callback must run before a request is checked.
     pub(crate) has_callbacks: bool,
 }
@@ -114,6 +116,7 @@ impl Settings {
             warned_of_key: Warned::default(),
             warned_of_option: Warned::default(),
             warned_of_refund: Warned::default(),
+            warned_of_view: Warned::default(),
             has_callbacks,
         }
     }
@@ -192,12 +195,11 @@ impl Settings {
         ));
     }
 
-    /// Picks the limit of a request.
-    pub(crate) fn pick(&self, parts: &Parts) -> Picked {
-        match &self.limit {
-            Limit::One(_) | Limit::Shared(_) => Picked::None,
-            Limit::Chosen(choose) => choose(parts),
-        }
+    /// Picks the limit of a request. Returns `None`, with a warning, if the callback fails.
+    pub(crate) fn pick(&self, parts: &Parts) -> Option<Picked> {
+        let Limit::Chosen(choose) = &self.limit else { return Some(Picked::None) };
+        let warn = |error| self.warned_of_view.warn(&format!("view_failed: a request gets status 500: {error}"));
+        choose(parts).map_err(warn).ok()
     }
 
     /// Returns what was picked; none if the request has no limit.

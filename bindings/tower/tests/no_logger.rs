@@ -12,13 +12,17 @@ use tower_service::Service;
 
 const IS_PROGRAM: &str = "RATELIMIT_TEST_WITHOUT_LOGGER";
 
-/// Serves two requests that do not say from which address they come.
+/// Serves two requests that do not say from which address they come, and two with an invalid plan.
 async fn program() {
     let limiter: Limiter = "9/hour".parse().expect("the policy is right");
     let limit = Limited::new(limiter, &TermsOptions::default()).expect("the terms are right");
     let key = KeyFrom::ip(&ClientOptions::default()).expect("the options are right");
-    let mut app = Router::new().route("/", get(|| async { "hello" })).layer(RateLimitLayer::new(limit, key));
+    let mut app =
+        Router::new().route("/", get(|| async { "hello" })).layer(RateLimitLayer::new(limit.clone(), key.clone()));
+    let by_plan = RateLimitLayer::try_choose(move |_| Ok(Some(limit.with_limits("many")?)), key);
+    let mut failing = Router::new().layer(by_plan);
     for _ in 0..2 {
+        assert!(failing.call(Request::<Body>::default()).await.is_ok_and(|response| response.status() == 500));
         assert!(app.call(Request::<Body>::default()).await.is_ok_and(|response| response.status() == 200));
     }
 }
@@ -33,4 +37,5 @@ async fn without_a_logger_a_warning_is_written_to_standard_error_once() {
     let errors = String::from_utf8_lossy(&done.stderr);
     assert!(done.status.success(), "{errors}");
     assert_eq!(errors.matches("ratelimit: unknown_peer: ").count(), 1, "{errors}");
+    assert_eq!(errors.matches("ratelimit: view_failed: a request gets status 500: ").count(), 1, "{errors}");
 }

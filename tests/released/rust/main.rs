@@ -21,6 +21,7 @@ mod store_calls;
 mod store_crates;
 mod store_parts;
 mod tower;
+mod tower_plans;
 mod tower_shared;
 mod tower_views;
 

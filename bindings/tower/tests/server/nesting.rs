@@ -149,3 +149,18 @@ async fn the_older_fields_are_those_of_the_innermost_limit() {
     let old = ["limit", "remaining", "reset"].map(|name| answer.field(&format!("x-ratelimit-{name}")).to_owned());
     assert_eq!(old, ["3", "2", "1"]);
 }
+
+#[tokio::test]
+async fn an_invalid_plan_gets_status_500_and_the_outer_limit_is_rolled_back() {
+    let api = limited("9/hour", "plan");
+    let by_plan =
+        RateLimitLayer::try_choose(move |parts| Ok(Some(api.with_limits(parts.headers["x-plan"].to_str()?)?)), by_ip());
+    let address = serve(app([named("9/hour", "c"), by_plan, named("9/hour", "a")])).await;
+    for plan in ["many", "5/day"] {
+        let failed = ask(address, Method::GET, "/", &[("x-plan", plan)]).await;
+        assert_eq!((failed.status.as_u16(), &*failed.body, failed.field("retry-after")), (500, "", ""));
+        assert_eq!(failed.field("ratelimit"), item("a", 9, 3600));
+    }
+    let allowed = ask(address, Method::GET, "/", &[("x-plan", "5/hour")]).await;
+    assert_eq!(allowed.field("ratelimit"), [item("a", 8, 3600), item("plan", 4, 3600), item("c", 8, 3600)].join(", "));
+}

@@ -174,3 +174,13 @@ async fn the_service_that_was_ready_is_the_one_that_is_called() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_string_can_be_the_body() {
+    let mut service = RateLimitLayer::new(limited("1/hour", "a"), by_ip()).layer(Hello(|| "hello".to_owned()));
+    let Ok(allowed) = service.call(Request::new(())).await;
+    assert_eq!(allowed.body(), "hello");
+    let Ok(denied) = service.call(Request::new(())).await;
+    assert_eq!(denied.status(), 429);
+    assert!(denied.body().contains("quota-exceeded"), "{}", denied.body());
+}
