@@ -19,7 +19,7 @@ import java.util.stream.IntStream;
  * }
  * }</pre>
  *
- * Methods throw a {@link RateLimitException} for an invalid argument, and an {@link IllegalStateException} after
+ * Methods throw a {@link RateLimitException} for an invalid argument, and a {@link LimiterClosedException} after
  * {@link #close}. A denied request is a {@link Decision}, not an exception.
  */
 public final class Limiter implements AutoCloseable {
@@ -387,7 +387,7 @@ public final class Limiter implements AutoCloseable {
     }
 
     /**
-     * Shuts the limiter down. Waiting calls such as {@link #consume} throw an {@link IllegalStateException}, and other
+     * Shuts the limiter down. Waiting calls such as {@link #consume} throw a {@link LimiterClosedException}, and other
      * calls in flight complete. The garbage collector frees the memory later, so an unreferenced limiter needs no
      * {@code close}. Closing a limiter closes its views; {@code close} on a view does nothing.
      */
@@ -404,13 +404,9 @@ public final class Limiter implements AutoCloseable {
     NativeLimiter open() {
         NativeLimiter used = open;
         if (used == null || original.open == null) {
-            throw closed();
+            throw new LimiterClosedException();
         }
         return used;
-    }
-
-    static IllegalStateException closed() {
-        return new IllegalStateException(Library.ratelimit_status_text(Library.CLOSED));
     }
 
     long now() {

@@ -134,7 +134,7 @@ final class Wait<T> extends CompletableFuture<T> {
     }
 
     private static RuntimeException error(int status) {
-        return status == Library.CLOSED ? Limiter.closed() : RateLimitException.last(status);
+        return status == Library.CLOSED ? new LimiterClosedException() : RateLimitException.last(status);
     }
 
     @Override

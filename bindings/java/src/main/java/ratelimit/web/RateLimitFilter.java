@@ -21,6 +21,7 @@ import ratelimit.Decision;
 import ratelimit.Key;
 import ratelimit.LimitedResponse;
 import ratelimit.Limiter;
+import ratelimit.LimiterClosedException;
 import ratelimit.RateLimitException;
 import ratelimit.web.FilterBuilder.OnMissingKey;
 
@@ -113,10 +114,17 @@ public final class RateLimitFilter implements Filter {
             exchange.add(this);
             return true;
         }
-        Limiter view = Objects.requireNonNullElse(options.view.apply(request), limiter);
+        Limiter view;
         Decision decision;
         try {
+            view = Objects.requireNonNullElse(options.view.apply(request), limiter);
             decision = view.check(key, cost);
+        } catch (LimiterClosedException closed) {
+            warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down");
+            exchange.add(this);
+            exchange.deny(response, List.of());
+            response.sendError(HttpServletResponse.SC_SERVICE_UNAVAILABLE);
+            return false;
         } catch (RateLimitException error) {
             if (error.code() != PANICKED) {
                 throw error;

@@ -27,6 +27,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -314,6 +315,24 @@ class RateLimitFilterTest {
                 RateLimitFilter.builder(limiter("0/day")).key(slow).build());
         expect(List.of(429), "GET", "/inner");
         assertEquals(7, bucket.remaining("ada"));
+    }
+
+    @Test
+    void aClosedLimiterGivesStatus503AndTheOuterLimitIsRolledBack() throws Exception {
+        Limiter outer = limiter("9/day");
+        Limiter inner = limiter("9/day");
+        List<String> warnings = new CopyOnWriteArrayList<>();
+        serve(
+                RateLimitFilter.builder(outer).key(ADA).names("outer").build(),
+                RateLimitFilter.builder(inner)
+                        .view(request -> request.getHeader("x-plan") == null ? null : inner.withLimits("5/day"))
+                        .onWarning(warnings::add)
+                        .build());
+        inner.close();
+        expect(List.of(503), "GET", "/inner");
+        expect(List.of(503), "GET", "/inner", "x-plan", "small");
+        assertEquals(9, outer.remaining("ada"));
+        assertEquals(List.of("closed"), warnings.stream().map(text -> text.split(":")[0]).toList());
     }
 
     @Test
