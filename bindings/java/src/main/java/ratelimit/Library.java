@@ -17,6 +17,7 @@ final class Library {
 
     static final long NOW = -1;
     static final long NO_OFFSET = -1;
+    static final int NULL_POINTER = 100;
     static final int BUFFER_TOO_SMALL = 104;
     static final int CLOSED = 12;
     static final int TOO_MANY_WAITERS = 13;

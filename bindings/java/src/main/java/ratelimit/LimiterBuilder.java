@@ -8,6 +8,7 @@ import java.time.Clock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
 
@@ -63,6 +64,7 @@ public final class LimiterBuilder {
      * from a configuration file.
      */
     public LimiterBuilder option(String name, String value) {
+        Objects.requireNonNull(value, () -> name + " is null, must be a string; is an environment variable unset?");
         options.addAll(List.of(Scratch.utf8(name), Scratch.utf8(value)));
         return this;
     }
@@ -177,6 +179,10 @@ public final class LimiterBuilder {
         scratch.putLong(store[0]).putLong(store[1]).putLong(0).putLong(0).putLong(DEFAULT_REFUSAL_MEMORY_MS);
         scratch.putLong(0).putLong(pairs).putLong(options.size() / 2);
         int status = Library.ratelimit_new(config, scratch.result(8));
+        // C reports a name without a store as a missing path, which this builder's caller has never heard of.
+        if (status == Library.NULL_POINTER && Library.ratelimit_last_error_field().equals("config.path")) {
+            throw RateLimitException.nullStore();
+        }
         long[] numbers = LongStream.concat(
                         LongStream.of(maxIdentities, deadlineMs),
                         policies.stream().flatMapToLong(policy -> LongStream.of(policy.numbers())))

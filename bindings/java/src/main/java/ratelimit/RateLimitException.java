@@ -54,6 +54,12 @@ public final class RateLimitException extends IllegalArgumentException {
         return new RateLimitException(status, field, Library.ratelimit_last_error_offset(), message);
     }
 
+    static RateLimitException nullStore() {
+        String message = "store is null, must be a URL such as memory:// or redis://host:6379;"
+                + " is an environment variable unset?";
+        return new RateLimitException(Library.NULL_POINTER, "store", Library.NO_OFFSET, message);
+    }
+
     static RateLimitException notWholeMilliseconds(String field, String nanoseconds) {
         String message = field + " is " + nanoseconds + " ns, must be whole milliseconds";
         return new RateLimitException(2, field, Library.NO_OFFSET, message);

@@ -51,6 +51,15 @@ class StoreTest {
     }
 
     @Test
+    void anUnsetStoreUrlIsNamed() {
+        RateLimitException error = assertThrows(RateLimitException.class, () -> daily().store(null, "login").build());
+        assertEquals("store", error.field());
+        assertTrue(error.getMessage().startsWith("store is null, must be a URL such as "), error.getMessage());
+        Exception named = assertThrows(NullPointerException.class, () -> daily().option("store", null));
+        assertTrue(named.getMessage().startsWith("store is null, "), named.getMessage());
+    }
+
+    @Test
     void aFailedStoreIsNotReadyAndARefundGoesToWhoDecided(@TempDir Path folder) {
         String store = "unix://" + folder.resolve("missing");
         Limiter limiter = daily().store(store, "login").onStoreError(OnStoreError.LOCAL).build();
