@@ -1,8 +1,13 @@
 //! Keys, as callers pass them and as rows store them.
 
+mod convert;
+
 use crate::decimal::Decimal;
+use alloc::borrow::{Cow, ToOwned};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use sha2::{Digest, Sha256};
 
@@ -42,26 +47,46 @@ impl<'a> KeyRef<'a> {
     }
 }
 
-/// A composite key, such as a user and a route.
+/// An owned key: an integer, an IP address, or a composite key such as a user and a route. Each is the same key in
+/// every language.
 ///
-/// Each part is encoded as its decimal length, `:` and its bytes, so different lists never collide. An empty list is a
-/// valid key.
+/// | `Key::from` of | is |
+/// |---|---|
+/// | a string or bytes | the same key, owned |
+/// | an integer | its decimal digits: `42` shares a counter with `"42"` |
+/// | an IP address | the middleware's default key for that client: an IPv4 address, or the /64 of an IPv6 address |
+/// | a tuple of up to six values that convert to `Key` | a composite key, as from [`Key::parts`] |
 ///
 /// ```
 /// use ratelimit_core::{Key, Limiter};
 ///
 /// let limiter: Limiter = "1/hour".parse()?;
-/// assert!(limiter.allow(Key::parts(&["a", "bc"])));
-/// assert!(limiter.allow(Key::parts(&["ab", "c"])));
-/// assert!(limiter.allow("1:a2:bc"), "a plain key never equals a list");
-/// assert!(!limiter.allow(Key::parts(&["a", "bc"])));
+/// assert!(limiter.allow(Key::from((42, "/search"))));
+/// assert!(!limiter.allow(Key::parts(&["42", "/search"])));
 /// # Ok::<(), ratelimit_core::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Key(Box<[u8]>);
+pub struct Key {
+    bytes: Box<[u8]>,
+    parts: bool,
+}
 
 impl Key {
-    /// Joins parts into one key.
+    /// Joins parts into a composite key.
+    ///
+    /// Each part is encoded as its decimal length, `:` and its bytes, so different lists never collide. An empty list
+    /// is a valid key.
+    ///
+    /// ```
+    /// use ratelimit_core::{Key, Limiter};
+    ///
+    /// let limiter: Limiter = "1/hour".parse()?;
+    /// assert!(limiter.allow(Key::parts(&["a", "bc"])));
+    /// assert!(limiter.allow(Key::parts(&["ab", "c"])));
+    /// assert!(limiter.allow("1:a2:bc"), "a plain key never equals a list");
+    /// assert!(!limiter.allow(Key::parts(&["a", "bc"])));
+    /// # Ok::<(), ratelimit_core::Error>(())
+    /// ```
     pub fn parts<P: AsRef<[u8]>>(parts: &[P]) -> Key {
         let mut joined = Vec::with_capacity(parts.iter().map(|part| part.as_ref().len() + 4).sum());
         for part in parts.iter().map(P::as_ref) {
@@ -69,11 +94,14 @@ impl Key {
             joined.push(b':');
             joined.extend_from_slice(part);
         }
-        Key(joined.into_boxed_slice())
+        Key { bytes: joined.into_boxed_slice(), parts: true }
     }
 }
 
 /// A value that can be used as a key. Strings use their UTF-8 bytes.
+///
+/// For an integer, an IP address or a tuple, use [`Key::from`](Key).
+#[diagnostic::on_unimplemented(note = "for an integer, an IP address or a tuple, write `Key::from(value)`")]
 pub trait AsKey {
     /// Borrows the value as a key. Values with equal results share a counter.
     fn as_key(&self) -> KeyRef<'_>;
@@ -87,7 +115,7 @@ impl AsKey for KeyRef<'_> {
 
 impl AsKey for Key {
     fn as_key(&self) -> KeyRef<'_> {
-        KeyRef::parts(&self.0)
+        KeyRef { bytes: &self.bytes, parts: self.parts }
     }
 }
 
@@ -122,6 +150,37 @@ impl AsKey for Vec<u8> {
 }
 
 impl<K: AsKey + ?Sized> AsKey for &K {
+    fn as_key(&self) -> KeyRef<'_> {
+        (**self).as_key()
+    }
+}
+
+impl<K: AsKey + ?Sized> AsKey for Arc<K> {
+    fn as_key(&self) -> KeyRef<'_> {
+        (**self).as_key()
+    }
+}
+
+impl<K: AsKey + ?Sized> AsKey for Rc<K> {
+    fn as_key(&self) -> KeyRef<'_> {
+        (**self).as_key()
+    }
+}
+
+impl<K: AsKey + ToOwned + ?Sized> AsKey for Cow<'_, K> {
+    fn as_key(&self) -> KeyRef<'_> {
+        (**self).as_key()
+    }
+}
+
+// Not for every `Box<K>`: other crates may have implemented the trait for a box of their own type.
+impl AsKey for Box<str> {
+    fn as_key(&self) -> KeyRef<'_> {
+        (**self).as_key()
+    }
+}
+
+impl AsKey for Box<[u8]> {
     fn as_key(&self) -> KeyRef<'_> {
         (**self).as_key()
     }

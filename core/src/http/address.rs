@@ -2,9 +2,12 @@
 
 use super::header::split_once;
 use super::ip;
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, Key, KeyRef};
 use core::fmt;
-use core::net::{IpAddr, Ipv4Addr};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// A client can usually choose the other bits of its address.
+pub(super) const DEFAULT_IPV6_PREFIX: u8 = 64;
 
 /// The first 96 bits of `::ffff:192.0.2.1`.
 const MAPPED: u128 = 0xffff;
@@ -210,6 +213,25 @@ impl AddressKey {
 impl AsKey for AddressKey {
     fn as_key(&self) -> KeyRef<'_> {
         KeyRef::plain(self.as_bytes())
+    }
+}
+
+/// The middleware's default key for a client: an IPv4 address, or the /64 of an IPv6 address.
+impl From<IpAddr> for Key {
+    fn from(address: IpAddr) -> Key {
+        Address::from(address).key(DEFAULT_IPV6_PREFIX).as_bytes().into()
+    }
+}
+
+impl From<Ipv4Addr> for Key {
+    fn from(address: Ipv4Addr) -> Key {
+        IpAddr::V4(address).into()
+    }
+}
+
+impl From<Ipv6Addr> for Key {
+    fn from(address: Ipv6Addr) -> Key {
+        IpAddr::V6(address).into()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The client's address behind proxies, and its key.
 
-use super::address::{Address, AddressKey};
+use super::address::{Address, AddressKey, DEFAULT_IPV6_PREFIX};
 use super::forwarded;
 use super::header::{WHITESPACE, trim};
 use super::network::Network;
@@ -44,7 +44,7 @@ impl Default for ClientOptions {
         ClientOptions {
             trusted_proxies: TrustedProxies::Hops(0),
             forwarding_field: "x-forwarded-for".to_string(),
-            ipv6_prefix: 64,
+            ipv6_prefix: DEFAULT_IPV6_PREFIX.into(),
         }
     }
 }
