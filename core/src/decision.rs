@@ -1,6 +1,7 @@
 //! The result of a check.
 
 use core::fmt;
+use core::time::Duration;
 
 /// The outcome of a check: allowed, or one of three reasons for denial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -124,6 +125,22 @@ impl Decision {
     #[must_use]
     pub const fn is_allowed(&self) -> bool {
         matches!(self.kind, Kind::Allowed)
+    }
+
+    /// Returns the time until `remaining` next increases: `reset_after_ms` as a [`Duration`].
+    #[must_use]
+    pub const fn reset_after(&self) -> Duration {
+        Duration::from_millis(self.reset_after_ms)
+    }
+
+    /// Returns how long to wait before a retry: `retry_after_ms` as a [`Duration`]. It is zero if the call is allowed,
+    /// and `None` if the cost exceeds the limit.
+    #[must_use]
+    pub const fn retry_after(&self) -> Option<Duration> {
+        match self.retry_after_ms {
+            Some(ms) => Some(Duration::from_millis(ms)),
+            None => None,
+        }
     }
 
     /// Returns `reset_after_ms` in whole seconds, rounded up.

@@ -1,6 +1,7 @@
 //! What a key has used of each policy.
 
 use crate::decision::Decision;
+use core::time::Duration;
 
 /// What a key has used of one policy, for a usage page or a quota header.
 ///
@@ -26,6 +27,12 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// Returns the time until the window ends or `remaining` increases: `reset_after_ms` as a [`Duration`].
+    #[must_use]
+    pub const fn reset_after(&self) -> Duration {
+        Duration::from_millis(self.reset_after_ms)
+    }
+
     /// Reads a store's reply, which is a decision whose `cost` is `used`.
     #[doc(hidden)]
     #[must_use]

@@ -211,3 +211,27 @@ fn a_hosts_clock_beyond_the_range_counts_as_the_end_of_it() {
     assert_eq!(limiter.check("ada").at_ms, MAX_NOW_MS);
     assert_eq!(limiter.clock().now_ms(), MAX_NOW_MS);
 }
+
+#[test]
+fn debug_shows_a_calendar_or_stepped_policy_as_its_string() {
+    let cases = [
+        ("10/month from day 15", r#"FixedWindow("fixed 10/month from day 15")"#),
+        ("sliding 10/day by minute", r#"SlidingWindow("sliding 10/day by minute")"#),
+        ("10/minute", "FixedWindow { limit: 10, window: 60s }"),
+        ("sliding 10/minute", "SlidingWindow { limit: 10, window: 60s }"),
+        ("bucket 10 + 1/second", "TokenBucket { capacity: 10, refill: 1, refill_period: 1s }"),
+    ];
+    for (text, shown) in cases {
+        assert_eq!(format!("{:?}", text.parse::<Policy>().expect("it is a policy")), shown);
+    }
+}
+
+#[test]
+fn waits_are_available_as_durations() {
+    let limiter = limiter(&[Policy::fixed_window(2, MINUTE)]);
+    let waits = |cost| limiter.check_cost("ada", cost).map(|decision| (decision.retry_after(), decision.reset_after()));
+    assert_eq!(waits(2), Ok((Some(Duration::ZERO), MINUTE)));
+    assert_eq!(waits(1), Ok((Some(MINUTE), MINUTE)));
+    assert_eq!(waits(3), Ok((None, Duration::ZERO)));
+    assert_eq!(limiter.usage("ada")[0].reset_after(), MINUTE);
+}

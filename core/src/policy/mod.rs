@@ -44,7 +44,7 @@ const MAX_LOG: u64 = 100_000;
 /// assert_eq!("100 per minute".parse::<Policy>()?, policy);
 /// # Ok::<(), ratelimit_core::Error>(())
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 #[cfg_attr(
     feature = "serde",
     derive(serde::Serialize, serde::Deserialize),
@@ -233,6 +233,25 @@ impl Policy {
 impl fmt::Display for Policy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_to(f)
+    }
+}
+
+/// Writes a calendar or stepped policy as its policy string, because its `window` field holds a code.
+impl fmt::Debug for Policy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (name, limit, window) = match self {
+            Policy::FixedWindow { limit, window } => ("FixedWindow", limit, window),
+            Policy::SlidingWindow { limit, window } => ("SlidingWindow", limit, window),
+            Policy::TokenBucket { capacity, refill, refill_period } => {
+                let mut bucket = f.debug_struct("TokenBucket");
+                bucket.field("capacity", capacity).field("refill", refill).field("refill_period", refill_period);
+                return bucket.finish();
+            }
+        };
+        match self.window().is_coded() {
+            true => f.debug_tuple(name).field(&format_args!("\"{self}\"")).finish(),
+            false => f.debug_struct(name).field("limit", limit).field("window", window).finish(),
+        }
     }
 }
 
