@@ -49,6 +49,19 @@ impl Clock {
         Clock(Source::System)
     }
 
+    /// Returns a clock that starts at the current Unix time and follows tokio's time, for tests that pause it.
+    ///
+    /// With the system clock, [`consume`](crate::Limiter::consume) waits in real time while tokio's paused time races
+    /// ahead. With this clock, a wait takes its exact length in tokio's time, and no real time. Create and use it
+    /// within one runtime. Blocking waits and a `Handle` do not use that runtime's timer, so give them a
+    /// [`ManualClock`].
+    #[cfg(feature = "tokio")]
+    #[must_use]
+    pub fn tokio() -> Clock {
+        let (start_ms, start) = (system::precise_ms(), tokio::time::Instant::now());
+        Clock::from_fn(move || start_ms.saturating_add(start.elapsed().as_millis().try_into().unwrap_or(u64::MAX)))
+    }
+
     /// Creates a clock from a function that returns milliseconds. Values above `2^52-1` are clamped.
     ///
     /// The function is called once per limiter call, with no lock held.

@@ -16,7 +16,8 @@ impl Limiter {
     /// its last denial with [`timed_out`](Decision::timed_out) set. With a timeout of 0 this is
     /// [`check_cost`](Limiter::check_cost).
     ///
-    /// If the future is dropped, nothing is taken.
+    /// If the future is dropped, nothing is taken. In a test that pauses tokio's time, give the limiter
+    /// [`Clock::tokio`](crate::Clock::tokio).
     ///
     /// ```
     /// use ratelimit_core::Limiter;

@@ -1,6 +1,8 @@
 //! Calls that wait for permits.
 
 mod calls;
+#[cfg(feature = "tokio")]
+mod paused;
 mod queue;
 #[path = "../subject/mod.rs"]
 mod subject;
