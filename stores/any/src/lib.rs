@@ -4,12 +4,12 @@
 //! in production.
 //!
 //! ```
-//! use ratelimit_any::{OnStoreError, Options, Policy};
+//! use ratelimit_any::{OnStoreError, Options};
 //!
 //! let store = std::env::var("LIMITS").unwrap_or_else(|_| "memory://".to_owned());
 //! // `Local` keeps limiting in this process if the store fails. The default fails open.
 //! let options = Options::new().name("api").address(&store).on_store_error(OnStoreError::Local);
-//! let limiter = options.open(&Policy::parse_stack("100/minute")?)?;
+//! let limiter = options.open_str("100/minute")?;
 //! // In async code: limiter.check("ada").await
 //! assert!(limiter.check("ada").wait().is_allowed());
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -23,7 +23,7 @@ impl Handle {
     /// # Errors
     /// If the policy string, the name or the URL is invalid, or the directory of a file store cannot be used.
     pub fn open(limit: &str, name: &str, address: &str) -> Result<Handle, OpenError> {
-        Options::new().name(name).address(address).open(&Policy::parse_stack(limit)?)
+        Options::new().name(name).address(address).open_str(limit)
     }
 
     /// Takes one permit for `key` if the limit allows it. Does not wait for permits.

@@ -48,10 +48,10 @@ const OPTIONS: &[(&str, Setter)] = &[
 /// A builder for a [`Handle`]. Every store accepts every option, so switching stores only takes a different URL.
 ///
 /// ```
-/// use ratelimit_any::{OnStoreError, Options, Policy};
+/// use ratelimit_any::{OnStoreError, Options};
 ///
 /// let options = Options::new().name("login").address("memory://").on_store_error(OnStoreError::Local);
-/// let limiter = options.open(&Policy::parse_stack("sliding 5/minute")?)?;
+/// let limiter = options.open_str("sliding 5/minute")?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
@@ -232,6 +232,15 @@ impl Options {
             return Err(OpenError::Unsupported("lockout_ms needs one of the built-in stores".into()));
         }
         Ok(Stored::new(Arc::new(supervisor), Some(source.clone())).into())
+    }
+
+    /// Opens a limiter for a policy string such as `"5/second; 1000/day"`. Returns immediately, even if the server is
+    /// unreachable; [`Handle::ready`] waits for it.
+    ///
+    /// # Errors
+    /// If the policy string, the name or the URL is invalid, or the directory of a file store cannot be used.
+    pub fn open_str(&self, limits: &str) -> Result<Handle, OpenError> {
+        self.open(&Policy::parse_stack(limits)?)
     }
 
     fn source(mut self, source: Source) -> Options {

@@ -13,6 +13,9 @@ static TIMERS: RuntimeThread = RuntimeThread::new("ratelimit-timer", Builder::en
 
 /// A call in flight. Use `.await` or [`.wait()`](Pending::wait) to get its result.
 ///
+/// Unlike most futures, it is not lazy: the call starts when it is created. A check in memory or in the file store is
+/// decided then, so its permits stay taken even if you never await it.
+///
 /// Dropping it cancels a check that is waiting for the store or for permits, and no permits are taken. A charge or a
 /// block still completes.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use ratelimit_core::{Error, Limiter};
 #[cfg(feature = "shared")]
 use ratelimit_tower::SharedLimited;
 #[cfg(feature = "shared")]
-use ratelimit_tower::ratelimit_any::{OnStoreError, OpenError, Options, Policy};
+use ratelimit_tower::ratelimit_any::{OnStoreError, OpenError, Options};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use tower_service::Service;
 
@@ -67,7 +67,7 @@ async fn the_site_is_limited_in_a_store() -> Result<(), OpenError> {
     fn site_limit(store: &str) -> Result<RateLimitLayer, OpenError> {
         // If the store is down, keep limiting in this process. The default fails open.
         let options = Options::new().name("site").address(store).on_store_error(OnStoreError::Local);
-        let handle = options.open(&Policy::parse_stack("100/minute")?)?;
+        let handle = options.open_str("100/minute")?;
         let limited = SharedLimited::from_handle(handle, &TermsOptions::default())?;
         Ok(RateLimitLayer::shared(limited, KeyFrom::ip(&ClientOptions::default())?))
     }
