@@ -236,6 +236,14 @@ ratelimit_status ratelimit_new(const ratelimit_config *config, ratelimit_limiter
 
 ratelimit_status ratelimit_new_from_text(const char *text, size_t length, ratelimit_limiter **limiter);
 
+ratelimit_status ratelimit_open(const char *text,
+                                size_t length,
+                                const char *name,
+                                size_t name_length,
+                                const char *store,
+                                size_t store_length,
+                                ratelimit_limiter **limiter);
+
 ratelimit_status ratelimit_free(ratelimit_limiter *limiter);
 
 ratelimit_status ratelimit_check(ratelimit_limiter *limiter,

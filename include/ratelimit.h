@@ -18,6 +18,18 @@
  *
  *   ratelimit_free(limiter);
  *
+ * The main functions. Search for a name to find its declaration, below the constants and types.
+ *
+ *   ratelimit_new_from_text       creates an in-memory limiter from a policy string
+ *   ratelimit_open                creates a limiter in a store, from a policy string, a name and a URL
+ *   ratelimit_new                 creates a limiter from a config, with any options
+ *   ratelimit_check               takes permits if they are available now
+ *   ratelimit_consume             waits for permits, up to a timeout
+ *   ratelimit_peek                decides without taking permits
+ *   ratelimit_refund              returns the permits of an allowed request
+ *   ratelimit_last_error_message  says why a call failed
+ *   ratelimit_free                frees a limiter
+ *
  * Rules for all functions:
  *
  * Results. A function that can fail returns a ratelimit_status, and writes its results through its last pointer
@@ -728,8 +740,8 @@ ratelimit_status ratelimit_new(const ratelimit_config *config,
 
 /**
  * Creates an in-memory limiter from a policy string, such as "5/second; 1000/day". It uses the system clock and the
- * default max_identities, and reports no warnings. For other settings, use ratelimit_policies_from_text and
- * ratelimit_new.
+ * default max_identities, and reports no warnings. For a store, use ratelimit_open. For other settings, use
+ * ratelimit_policies_from_text and ratelimit_new.
  *
  * - `text`: `length` bytes; it need not be NUL-terminated.
  * - `limiter`: receives the limiter.
@@ -741,6 +753,31 @@ RATELIMIT_MUST_USE
 ratelimit_status ratelimit_new_from_text(const char *text,
                                          size_t length,
                                          ratelimit_limiter **limiter);
+
+/**
+ * Creates a limiter in a store from a policy string, a name and a URL. Limiters with the same three share their
+ * counters. It does not wait for a server or a cluster; ratelimit_ready does. Free it with ratelimit_free.
+ *
+ * It uses the default options, so it fails open: while the store is down, every request is allowed. To set
+ * on_store_error or other options, use ratelimit_policies_from_text and ratelimit_new.
+ *
+ * - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.
+ * - `name`: identifies the limit in its store, in `name_length` bytes of UTF-8.
+ * - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0"
+ *   or "cluster://a:7946,b:7946".
+ * - `limiter`: receives the limiter.
+ *
+ * Fails as ratelimit_policies_from_text does, and as ratelimit_new does with a store.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_open(const char *text,
+                                size_t length,
+                                const char *name,
+                                size_t name_length,
+                                const char *store,
+                                size_t store_length,
+                                ratelimit_limiter **limiter);
 
 /**
  * Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.

@@ -175,6 +175,19 @@ mod tests {
     }
 
     #[test]
+    fn the_header_lists_main_functions_that_exist_before_its_constants() {
+        let [(_, manual), (_, declarations)] =
+            generate(Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()).unwrap();
+        let opening = manual.lines().take_while(|line| !line.starts_with('#'));
+        let listed = opening.skip_while(|line| !line.contains("The main functions"));
+        let names: Vec<_> = listed.filter_map(|line| line.strip_prefix(" *   ")?.split(' ').next()).collect();
+        assert!(names.contains(&"ratelimit_check"), "{names:?}");
+        for name in names {
+            assert!(declarations.contains(&format!("{name}(")), "{name} is not declared");
+        }
+    }
+
+    #[test]
     fn the_headers_that_stand_here_are_those_of_the_crate() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         assert_eq!(check(root).unwrap(), []);

@@ -11,7 +11,7 @@ use crate::store::{HostCallbacks, Store};
 use crate::warning::{WarningCallback, defer_warning, ratelimit_warning_fn, receive_log, reported};
 use core::ffi::{c_char, c_void};
 use core::mem::offset_of;
-use ratelimit_any::{OnStoreError, Options};
+use ratelimit_any::{OnStoreError, Options, Policy};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -120,19 +120,23 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
     // SAFETY: the caller promises so many options.
     let named = unsafe { named(config.options, config.option_count) }?;
     // SAFETY: the caller promises the texts of the config.
-    let mut options =
-        unsafe { store_options(&config, &named) }?.max_identities(config.max_identities).on_warning(defer_warning);
+    let mut options = unsafe { store_options(&config, &named) }?.max_identities(config.max_identities);
     if let Some(clock) = clock(config.clock, config.clock_context) {
         options = options.clock(clock);
     }
     for (name, value) in named {
         options = options.set(name, memory::as_text(value, "option.value")?).map_err(Failure::of_option)?;
     }
-    receive_log();
     let on_warning = WarningCallback::new(config.warning, config.warning_context);
-    let handle = reported(on_warning, || options.open(&policies))?;
     let increment = Increment { function: config.increment, context: config.increment_context };
-    Ok(Store { handle, callbacks: HostCallbacks { increment, on_warning } })
+    open_with(options, &policies, HostCallbacks { increment, on_warning })
+}
+
+/// Creates a limiter whose warnings go to the caller's callback.
+pub(crate) fn open_with(options: Options, policies: &[Policy], callbacks: HostCallbacks) -> Result<Store, Failure> {
+    receive_log();
+    let handle = reported(callbacks.on_warning, || options.on_warning(defer_warning).open(policies))?;
+    Ok(Store { handle, callbacks })
 }
 
 /// Reads the store's fields. Fields and named options together may select at most one store.

@@ -1,19 +1,19 @@
 //! Create and free a limiter.
 
-use crate::config::{open, ratelimit_config};
+use crate::config::{open, open_with, ratelimit_config};
 use crate::failure::{Failure, guarded};
-use crate::memory::OutPtr;
+use crate::memory::{self, OutPtr};
 use crate::pending_waits::PendingWaits;
 use crate::policy::stack;
 use crate::status::ratelimit_status;
-use crate::store::Store;
+use crate::store::{HostCallbacks, Store};
 use crate::warning::{ForkWarner, WarningCallback};
 use core::cell::UnsafeCell;
 use core::ffi::c_char;
 use core::mem::MaybeUninit;
 use core::ptr;
 use core::sync::atomic::{AtomicU64, Ordering};
-use ratelimit_any::PerProcess;
+use ratelimit_any::{Options, PerProcess};
 use ratelimit_core::{Config, Limiter};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -191,8 +191,8 @@ pub unsafe extern "C" fn ratelimit_new(
 }
 
 /// Creates an in-memory limiter from a policy string, such as "5/second; 1000/day". It uses the system clock and the
-/// default max_identities, and reports no warnings. For other settings, use ratelimit_policies_from_text and
-/// ratelimit_new.
+/// default max_identities, and reports no warnings. For a store, use ratelimit_open. For other settings, use
+/// ratelimit_policies_from_text and ratelimit_new.
 ///
 /// - `text`: `length` bytes; it need not be NUL-terminated.
 /// - `limiter`: receives the limiter.
@@ -210,6 +210,45 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
         let (out, stack) = unsafe { (OutPtr::new(limiter, "limiter")?, stack(text, length)?) };
         // Avoid `Options`, so that a statically linked program does not pull in the stores through this function.
         out.put(make(Limiter::from_config(Config::stack(stack))?.into()));
+        Ok(())
+    })
+}
+
+/// Creates a limiter in a store from a policy string, a name and a URL. Limiters with the same three share their
+/// counters. It does not wait for a server or a cluster; ratelimit_ready does. Free it with ratelimit_free.
+///
+/// It uses the default options, so it fails open: while the store is down, every request is allowed. To set
+/// on_store_error or other options, use ratelimit_policies_from_text and ratelimit_new.
+///
+/// - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.
+/// - `name`: identifies the limit in its store, in `name_length` bytes of UTF-8.
+/// - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0"
+///   or "cluster://a:7946,b:7946".
+/// - `limiter`: receives the limiter.
+///
+/// Fails as ratelimit_policies_from_text does, and as ratelimit_new does with a store.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_open(
+    text: *const c_char,
+    length: usize,
+    name: *const c_char,
+    name_length: usize,
+    store: *const c_char,
+    store_length: usize,
+    limiter: *mut *mut ratelimit_limiter,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires strings of these lengths, and memory for a pointer.
+        let (out, stack, name, url) = unsafe {
+            (
+                OutPtr::new(limiter, "limiter")?,
+                stack(text, length)?,
+                memory::text(name, name_length, ["name", "name_length"])?,
+                memory::text(store, store_length, ["store", "store_length"])?,
+            )
+        };
+        out.put(make(open_with(Options::new().name(name).address(url), &stack, HostCallbacks::NONE)?));
         Ok(())
     })
 }

@@ -202,3 +202,36 @@ fn the_function_of_a_wait_can_ask_a_server() {
     assert!(unsafe { ratelimit_is_degraded(&next(&answers)) });
     [limiter, remote].into_iter().for_each(free);
 }
+
+fn open_strings(strings: [&str; 3]) -> Result<*mut ratelimit_limiter, (ratelimit_status, &'static str)> {
+    let [text, name, store] = strings.map(|string| (string.as_ptr().cast(), string.len()));
+    let mut limiter = null_mut();
+    // SAFETY: each string is as long as it says.
+    match unsafe { ratelimit_open(text.0, text.1, name.0, name.1, store.0, store.1, &mut limiter) } {
+        RATELIMIT_OK => Ok(limiter),
+        status => Err((status, message())),
+    }
+}
+
+#[test]
+fn limiters_that_are_opened_with_equal_strings_share_their_counters() {
+    for (name, remaining) in [("opened", 4), ("opened", 3), ("opened too", 4)] {
+        let limiter = open_strings(["sliding 5/day", name, "memory://"]).expect("the strings are valid");
+        assert_eq!(check(limiter, &key(b"ada"), RATELIMIT_NOW).remaining, remaining);
+        free(limiter);
+    }
+}
+
+#[test]
+fn opening_names_the_string_that_is_wrong() {
+    for (strings, status, start) in [
+        (["5/fortnight", "a", "memory://"], RATELIMIT_POLICY_SYNTAX, ""),
+        (["5/day", "", "memory://"], RATELIMIT_MALFORMED, "name "),
+        (["5/day", "a\0", "memory://"], RATELIMIT_MALFORMED, "name must be UTF-8"),
+        (["5/day", "a", ""], RATELIMIT_MALFORMED, "store is empty; write memory://"),
+        (["5/day", "a", "cache:6379"], RATELIMIT_MALFORMED, "store has no scheme; write memory://"),
+    ] {
+        let error = open_strings(strings).expect_err("a string is wrong");
+        assert!(error.0 == status && error.1.starts_with(start), "{strings:?}: {error:?}");
+    }
+}

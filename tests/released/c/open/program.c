@@ -1,0 +1,16 @@
+/* A program written for the release with ratelimit_open. Released lines stay as they are. */
+#include <ratelimit.h>
+#include <stdio.h>
+
+static ratelimit_status (*const open_limiter)(const char *, size_t, const char *, size_t, const char *, size_t,
+                                              ratelimit_limiter **) = ratelimit_open;
+
+int main(void) {
+  ratelimit_limiter *limiter;
+  if (open_limiter("sliding 5/day", 13, "api", 3, "memory://", 9, &limiter) != RATELIMIT_OK) return 1;
+  ratelimit_key key = {"ada", 3, RATELIMIT_KEY_PLAIN};
+  ratelimit_decision decision;
+  if (ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision) != RATELIMIT_OK || decision.remaining != 4) return 1;
+  puts("ok");
+  return ratelimit_free(limiter);
+}
