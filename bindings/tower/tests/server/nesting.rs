@@ -164,3 +164,16 @@ async fn an_invalid_plan_gets_status_500_and_the_outer_limit_is_rolled_back() {
     let allowed = ask(address, Method::GET, "/", &[("x-plan", "5/hour")]).await;
     assert_eq!(allowed.field("ratelimit"), [item("a", 8, 3600), item("plan", 4, 3600), item("c", 8, 3600)].join(", "));
 }
+
+#[cfg(feature = "shared")]
+#[tokio::test]
+async fn an_invalid_plan_in_a_store_gets_status_500() {
+    let handle = ratelimit_tower::ratelimit_any::Handle::open("sliding 9/day", "invalid-plan", "memory://");
+    let api = ratelimit_tower::SharedLimited::from_handle(handle.expect("it opens"), &TermsOptions::default());
+    let api = api.expect("the terms are right");
+    let by_plan = move |parts: &http::request::Parts| Ok(Some(api.with_limits(parts.headers["x-plan"].to_str()?)?));
+    let layer = RateLimitLayer::try_choose_shared(by_plan, by_ip());
+    let address = serve(Router::new().fallback("hello").layer(layer)).await;
+    assert_eq!(statuses(address, "/", &[("x-plan", "many")], 1).await, [500]);
+    assert_eq!(statuses(address, "/", &[("x-plan", "sliding 1/day")], 2).await, [200, 429]);
+}
