@@ -73,13 +73,23 @@ impl DecidedBy {
 /// use ratelimit_core::{Kind, Limiter};
 ///
 /// let limiter: Limiter = "1/minute".parse()?;
-/// limiter.check_at("ada", 15_000, 1)?;
+/// assert!(limiter.check_at("ada", 15_000, 1)?.is_allowed());
 /// let decision = limiter.check_at("ada", 15_001, 1)?;
 /// assert_eq!(decision.kind, Kind::Denied);
 /// assert_eq!(decision.retry_after_ms, Some(44_999));
 /// assert_eq!(decision.retry_after_seconds(), Some(45));
 /// # Ok::<(), ratelimit_core::Error>(())
 /// ```
+///
+/// The compiler warns if a decision is dropped, because `?` does not stop at a denial:
+///
+/// ```compile_fail
+/// #![deny(unused_must_use)]
+/// let limiter: ratelimit_core::Limiter = "1/minute".parse()?;
+/// limiter.check_cost("ada", 1)?;
+/// # Ok::<(), ratelimit_core::Error>(())
+/// ```
+#[must_use = "the call may have been denied; test `is_allowed()`"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

@@ -145,7 +145,6 @@ impl Increments {
     }
 
     /// Returns the decision for a call at `now_ms`, given the counter's value after the increment.
-    #[must_use]
     pub fn decide(&self, count: u64, now_ms: u64) -> Decision {
         // No real clock is past the year 100,000.
         if now_ms > MAX_NOW_MS {
@@ -154,7 +153,7 @@ impl Increments {
         let mut state = Unpacked::<Grants>::default();
         state.begin(&self.records);
         if let Ok(before @ 1..) = count.saturating_sub(1).min(self.limit).try_into() {
-            state.act(Action::Take(before), now_ms, 0);
+            let _ = state.act(Action::Take(before), now_ms, 0);
         }
         state.act(Action::Take(1), now_ms, 0)
     }

@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn times_in_the_future_become_the_current_time() {
         let (records, mut record) = (records("2/minute; sliding 2/minute"), Vec::new());
-        records.decide(&mut record, 600_000, 2, true).expect("the record is new");
+        let _ = records.decide(&mut record, 600_000, 2, true).expect("the record is new");
         records.limit_times(&mut record, 60_000).expect("the record is whole");
         let decision = records.decide(&mut record, 60_000, 1, false).expect("the record is whole");
         assert_eq!((decision.at_ms, decision.retry_after_ms), (60_000, Some(60_000)));
@@ -337,7 +337,7 @@ mod tests {
     #[test]
     fn a_record_of_other_policies_or_versions_is_refused() {
         let (first, mut record) = (records("5/minute"), Vec::new());
-        first.decide(&mut record, 5, 4, true).expect("the record is new");
+        let _ = first.decide(&mut record, 5, 4, true).expect("the record is new");
         assert_eq!(records("3/minute").ends_at(&record), Err(RecordError::Damaged));
         assert_eq!(records("5/minute; 9/day").ends_at(&record), Err(RecordError::Damaged));
         record[0] = 3;

@@ -117,7 +117,7 @@ impl Limiter {
     /// use ratelimit_core::Limiter;
     ///
     /// let limiter: Limiter = "2/day".parse()?;
-    /// limiter.check("ada");
+    /// assert!(limiter.check("ada").is_allowed());
     /// let bytes = limiter.save();
     ///
     /// let restarted: Limiter = "2/day".parse()?;

@@ -32,10 +32,10 @@ fn a_restored_limiter_decides_like_the_saved_one() {
         let saved = limiter(text, 1_000);
         for (number, key) in (0..).zip(keys()) {
             for call in 0..3 + number % 3 {
-                saved.check_at(&key, 1_000_000 + 100 * number + 7 * call, 1).expect("in range");
+                let _ = saved.check_at(&key, 1_000_000 + 100 * number + 7 * call, 1).expect("in range");
             }
         }
-        saved.check_at(Key::parts(&["ada", "login"]), 1_000_001, 2).expect("in range");
+        let _ = saved.check_at(Key::parts(&["ada", "login"]), 1_000_001, 2).expect("in range");
         let restored = moved(&saved, text, 1_002_000);
         assert_eq!(restored.len(), saved.len(), "{text}");
         for now_ms in [1_002_000, 1_030_000, 1_060_050, 1_061_000, 4_600_000] {
@@ -63,7 +63,7 @@ fn keys_that_have_their_full_limit_again_are_left_out() {
 #[test]
 fn a_changed_policy_starts_afresh_and_the_others_keep_their_counts() {
     let saved = limiter("5/minute; 100/day", 10);
-    saved.check_cost("ada", 5).expect("in range");
+    let _ = saved.check_cost("ada", 5).expect("in range");
     let restored = limiter("100/day; 9/minute", 10);
     let report = restored.restore(&saved.save()).expect("the bytes are right");
     assert_eq!((report.keys, report.changed_policies), (1, 1));
@@ -76,7 +76,7 @@ fn a_changed_policy_starts_afresh_and_the_others_keep_their_counts() {
 fn a_time_in_the_future_becomes_the_current_time() {
     for (text, wait_ms) in [("sliding 1/minute", 60_000), ("bucket 1 + 1/minute", 60_000), ("1/minute", 20_000)] {
         let saved = limiter(text, 10);
-        saved.check_at("ada", 9_000_000_000, 1).expect("in range");
+        let _ = saved.check_at("ada", 9_000_000_000, 1).expect("in range");
         let restored = moved(&saved, text, 1_000_000);
         let retry = |now_ms| restored.peek_at("ada", now_ms, 1).expect("in range").retry_after_ms;
         assert_eq!(retry(1_000_000), Some(wait_ms), "{text}");

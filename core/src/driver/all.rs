@@ -29,6 +29,17 @@ use waiting::Waiter;
 type AllResult = Result<Decisions, CallError>;
 
 /// The result of a call over several limiters, such as [`check_all`](crate::check_all).
+///
+/// The compiler warns if it is dropped, because `?` does not stop at a denial:
+///
+/// ```compile_fail
+/// #![deny(unused_must_use)]
+/// use ratelimit_core::{AsKey, Limiter, check_all};
+///
+/// let limiter: Limiter = "1/minute".parse().unwrap();
+/// check_all(&[(&limiter, "ada".as_key(), 1)]).unwrap();
+/// ```
+#[must_use = "the call may have been denied; test `is_allowed()`"]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

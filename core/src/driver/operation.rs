@@ -146,7 +146,6 @@ impl Reply {
     ///
     /// # Panics
     /// If the operation has another reply.
-    #[must_use]
     pub fn decision(self) -> Decision {
         match self {
             Reply::Decision(decision) => decision,

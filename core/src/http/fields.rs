@@ -121,7 +121,7 @@ pub struct ResponseParts<'a> {
 /// let terms = Terms::new(site.policies(), &TermsOptions::default())?;
 /// let login_terms = Terms::new(login.policies(), &TermsOptions::default())?;
 ///
-/// login.check_at("ada", 0, 1)?;
+/// assert!(login.check_at("ada", 0, 1)?.is_allowed());
 /// let (allowed, denied) = (site.check_at("ada", 0, 1)?, login.check_at("ada", 0, 1)?);
 /// let limits = [AttachedLimit::new(&terms, &allowed), AttachedLimit::new(&login_terms, &denied)];
 /// let response = respond(&limits, &[b"application/json"]);
@@ -156,7 +156,7 @@ pub fn respond<'a>(limits: &[AttachedLimit<'a>], accept: &[&[u8]]) -> ResponsePa
 ///
 /// let limiter: Limiter = "1/hour; 9/day".parse()?;
 /// let terms = Terms::new(limiter.policies(), &TermsOptions::default())?;
-/// limiter.check_at("ada", 0, 1)?;
+/// assert!(limiter.check_at("ada", 0, 1)?.is_allowed());
 /// let denied = limiter.check_at("ada", 1, 1)?;
 /// assert_eq!(fields(&[AttachedLimit::new(&terms, &denied)]), [
 ///     ("ratelimit-policy", "\"default-0\";q=1;w=3600, \"default-1\";q=9;w=86400".into()),

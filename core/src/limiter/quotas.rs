@@ -23,7 +23,7 @@ impl Limiter {
     /// use ratelimit_core::Limiter;
     ///
     /// let api: Limiter = "sliding 50/day".parse()?;
-    /// api.check_cost("ada", 45)?;
+    /// assert!(api.check_cost("ada", 45)?.is_allowed());
     /// assert_eq!(api.with_limits("sliding 40/day")?.remaining("ada"), 0);
     /// assert_eq!(api.with_limits("sliding 100/day")?.remaining("ada"), 55);
     /// # Ok::<(), ratelimit_core::Error>(())
@@ -115,7 +115,7 @@ impl Limiter {
     /// use ratelimit_core::Limiter;
     ///
     /// let calls: Limiter = "100/minute".parse()?;
-    /// calls.block("api.example.com", 30_000)?;
+    /// assert!(calls.block("api.example.com", 30_000)?.blocked);
     /// assert!(calls.check("api.example.com").blocked);
     /// # Ok::<(), ratelimit_core::Error>(())
     /// ```
@@ -141,7 +141,7 @@ impl Limiter {
     /// use ratelimit_core::Limiter;
     ///
     /// let api: Limiter = "sliding 100/minute; sliding 10000/30d by hour".parse()?;
-    /// api.check_cost("acme", 40)?;
+    /// assert!(api.check_cost("acme", 40)?.is_allowed());
     /// let usage = api.usage("acme");
     /// assert_eq!((usage[1].used, usage[1].remaining), (40, 9_960));
     /// # Ok::<(), ratelimit_core::Error>(())

@@ -209,7 +209,6 @@ pub fn retry_at(decision: &Decision, now_ms: u64) -> Option<u64> {
 }
 
 /// Returns the decision for a caller whose timeout has expired. Permits that its last peek found are for those in front.
-#[must_use]
 pub fn timed_out(mut decision: Decision) -> Decision {
     if decision.is_allowed() {
         (decision.kind, decision.retry_after_ms) = (Kind::Denied, Some(1));

@@ -46,7 +46,7 @@ fn a_key_that_has_a_row_costs_no_allocation() {
     for stack in stacks() {
         for key in keys() {
             let limiter = limiter(&stack, 100_000);
-            limiter.check(&key);
+            let _ = limiter.check(&key);
             assert_eq!(allocations(|| make_every_call(&limiter, &key)), 0, "{} bytes, {stack:?}", key.len());
         }
     }
@@ -70,7 +70,7 @@ fn a_key_of_parts_that_has_a_row_costs_no_allocation() {
     let limiter = limiter(&stacks()[0], 100_000);
     for part in keys() {
         let key = Key::parts(&[&part, &part]);
-        limiter.check(&key);
+        let _ = limiter.check(&key);
         assert_eq!(allocations(|| assert!(limiter.check(&key).is_allowed())), 0, "{} bytes", part.len());
     }
 }
@@ -79,7 +79,7 @@ fn a_key_of_parts_that_has_a_row_costs_no_allocation() {
 fn a_sliding_window_of_two_grants_costs_no_allocation() {
     let limiter = limiter(&[Policy::sliding_window(1_000_000, MINUTE)], 100_000);
     for key in keys() {
-        limiter.check(&key);
+        let _ = limiter.check(&key);
         // Every second grant is out when the next comes.
         let sparse = |now_ms| limiter.check_at(&key, now_ms, 1).is_ok_and(|decision| decision.is_allowed());
         assert_eq!(allocations(|| assert!((0..100).map(|number| number * 31_000).all(sparse))), 0);
@@ -101,7 +101,7 @@ fn a_new_key_of_a_sliding_window_begins_without_a_log() {
 fn a_sliding_window_allocates_only_when_its_log_has_outgrown_its_room() {
     for grants in [100, 1000, 10_000_u64] {
         let limiter = limiter(&[Policy::sliding_window(grants, MINUTE)], 100_000);
-        limiter.check("ada");
+        let _ = limiter.check("ada");
         let grant = |now_ms| limiter.check_at("ada", now_ms, 1).is_ok_and(|decision| decision.is_allowed());
         let growing = allocations(|| assert!((1..grants).all(grant)));
         assert!(growing <= u64::from(grants.ilog2()) + 2, "{growing} allocations for {grants} grants");
@@ -120,9 +120,9 @@ fn peeks_and_refusals_of_new_keys_allocate_nothing() {
     {
         let limiter = limiter(&[policy], 10);
         let strangers: Vec<Vec<u8>> = (0..1000).map(new).collect();
-        limiter.check("first");
+        let _ = limiter.check("first");
         // The first key of a size creates the tables for that size.
-        limiter.peek(&strangers[0]);
+        let _ = limiter.peek(&strangers[0]);
         let peeked = allocations(|| {
             for key in &strangers {
                 assert_eq!(limiter.peek(key).kind, Kind::Allowed);

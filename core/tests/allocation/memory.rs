@@ -15,7 +15,7 @@ fn policies() -> [Policy; 3] {
 fn empty_bytes(stack: &[Policy], max_identities: u64) -> (Limiter, i64) {
     let before = live_bytes();
     let limiter = limiter(stack, max_identities);
-    limiter.check("ada");
+    let _ = limiter.check("ada");
     limiter.clear();
     let bytes = live_bytes() - before;
     (limiter, bytes)

@@ -15,7 +15,7 @@ fn a_key_that_has_a_row_costs_no_allocation() {
     for limits in LIMITS {
         let limiter = parsed(limits);
         let view = limiter.with_limits(&limits.replace('5', "9")).unwrap();
-        limiter.check("ada");
+        let _ = limiter.check("ada");
         let calls = || {
             assert_eq!(view.settle("ada", &view.check("ada"), 20), Ok(19));
             assert_eq!(limiter.settle("ada", &limiter.charge("ada", 20).unwrap(), 1), Ok(-19));
@@ -58,7 +58,7 @@ fn charges_do_not_let_a_log_grow() {
 fn the_last_view_keeps_the_counts_and_no_earlier_view() {
     let before = live_bytes();
     let mut view = parsed("5/hour").with_limits("2000/hour").unwrap();
-    view.check("ada");
+    let _ = view.check("ada");
     let held = live_bytes();
     for _ in 0..1000 {
         view = view.with_limits("2000/hour").unwrap();

@@ -19,7 +19,7 @@ fn a_hundred_thousand_cancelled_calls_leave_no_memory() {
         .map(|number| {
             // Half of them wait for one key.
             let key = if number % 2 == 0 { 0 } else { number };
-            limiter.check(key.to_le_bytes());
+            let _ = limiter.check(key.to_le_bytes());
             let mut call = Waiting::new(key.to_le_bytes(), 1, None).expect("1 is in range");
             assert!(matches!(call.poll(&limiter, Waker::noop()), Ok(Step::Sleep { .. })));
             call

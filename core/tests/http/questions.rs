@@ -100,7 +100,7 @@ fn answer_to(limits: &[asked::Limit], accept: &[asked::Bytes]) -> Result<asked::
 fn a_local_refusal_for_exactly_one_second_is_about_the_quota() -> Result<(), Error> {
     let limiter: ratelimit_core::Limiter = "sliding 1/second".parse()?;
     let terms = Terms::new(limiter.policies(), &TermsOptions::default())?;
-    limiter.check_at("ada", 0, 1)?;
+    let _ = limiter.check_at("ada", 0, 1)?;
     let usual = limiter.check_at("ada", 0, 1)?;
     let mut local = usual;
     (local.degraded, local.decided_by) = (true, ratelimit_core::DecidedBy::Local);

@@ -39,7 +39,7 @@ proptest! {
         for (step, (key, cost)) in world.steps.iter().zip(probes.iter().cycle()) {
             if let Some(call) = step.call().filter(|call| call.cost <= min_limit(&world.policies)) {
                 let probe = Call { key: *key, cost: cost.of(&world.policies), ..*call };
-                probe.peek(&peeked);
+                let _ = probe.peek(&peeked);
                 probe.remaining(&peeked);
             }
             prop_assert_eq!(step.run(&peeked), step.run(&plain));
@@ -57,7 +57,7 @@ proptest! {
         for (step, (key, cost)) in world.steps.iter().zip(probes.iter().cycle()) {
             let now_ms = last_ms + (step.now_ms() - last_ms) / 8 * part;
             let probe = Call { key: *key, now_ms, cost: cost.of(&world.policies) };
-            probe.peek(&peeked);
+            let _ = probe.peek(&peeked);
             probe.remaining(&peeked);
             last_ms = step.now_ms();
             prop_assert_eq!(step.run(&peeked), step.run(&plain));

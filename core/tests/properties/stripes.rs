@@ -57,7 +57,7 @@ fn a_cap_over_several_stripes_is_one_cap() {
         let config = Config::with_clock([policy.clone()], ManualClock::new(0).unwrap()).max_identities(2500);
         seed(number);
         let limiter = Limiter::from_config(config).unwrap();
-        limiter.check(b"0");
+        let _ = limiter.check(b"0");
         limiter
     });
     for round in 0..3_u64 {

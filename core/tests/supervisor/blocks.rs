@@ -24,7 +24,7 @@ fn the_fallback_holds_ten_thousand_blocks_of_the_store() {
     for key in &keys {
         let mut call = world.start(block(key));
         world.answer_all();
-        done(&mut call);
+        let _ = done(&mut call);
     }
     world.advance(HOUR_MS - 1);
     world.lose_connections(5);
@@ -39,7 +39,7 @@ fn ten_thousand_blocks_are_resent_and_further_ones_hold_locally_with_a_warning()
     assert!(world.failed(block("eve"), busy()).blocked);
     assert_eq!(world.warnings()[1..], ["has not confirmed 10000 blocks, so further blocks hold only in this process"]);
     for sent in (32..10_000).step_by(32).chain([10_000, 10_000]) {
-        world.checked("ada", 1);
+        let _ = world.checked("ada", 1);
         world.answer_all();
         assert_eq!(world.server.counts.len(), 1 + sent);
     }
@@ -48,8 +48,8 @@ fn ten_thousand_blocks_are_resent_and_further_ones_hold_locally_with_a_warning()
 #[test]
 fn an_unconfirmed_block_denies_for_its_remaining_time_and_takes_nothing() {
     let world = World::over(Transport::Shards(1), "sliding 5/day", Allow);
-    world.checked("eve", 2);
-    world.failed(block("eve"), busy());
+    let _ = world.checked("eve", 2);
+    let _ = world.failed(block("eve"), busy());
     world.advance(600_000);
     let denied = world.checked("eve", 1);
     let waits = (denied.retry_after_ms, denied.reset_after_ms, denied.at_ms);
@@ -69,7 +69,7 @@ fn a_call_resends_one_block_at_a_time_and_backs_off_after_a_failure() {
         world.advance(ms);
         let mut call = world.check("ada", 1);
         world.answer(world.open() - 1, None);
-        done(&mut call);
+        let _ = done(&mut call);
         world.open()
     };
     assert_eq!([resends_after(0), resends_after(15_999)], [1, 1]);
@@ -82,7 +82,7 @@ fn a_call_resends_one_block_at_a_time_and_backs_off_after_a_failure() {
 #[test]
 fn a_call_with_its_own_time_leaves_the_blocks_of_other_keys() {
     let world = World::over(Transport::Shards(1), "5/second", Local);
-    world.failed(block("eve"), busy());
+    let _ = world.failed(block("eve"), busy());
     world.advance(1_000);
     let mut peek = world.handle.start(Operation::Remaining("ada".as_key()), Some(24 * HOUR_MS));
     world.answer_all();
@@ -109,8 +109,8 @@ fn a_limit_is_kept_as_long_as_it_knows_a_block_or_a_denial() {
         let mut call =
             world.start(if is_block { block("eve") } else { Operation::Charge { key: "eve".as_key(), cost: 1 } });
         world.answer_all();
-        done(&mut call);
-        world.checked("eve", 1);
+        let _ = done(&mut call);
+        let _ = world.checked("eve", 1);
         world.advance(HOUR_MS - 1);
         assert!(world.limit.holds_counts());
         world.advance(1);
@@ -121,7 +121,7 @@ fn a_limit_is_kept_as_long_as_it_knows_a_block_or_a_denial() {
 #[test]
 fn the_background_task_ends_with_its_last_block_even_if_the_store_stays_down() {
     let world = World::new("5/second", Allow);
-    world.failed(block("eve"), busy());
+    let _ = world.failed(block("eve"), busy());
     world.lose_connections(5);
     world.advance(HOUR_MS);
     assert_eq!(Arc::strong_count(&world.handle), 2);
@@ -134,8 +134,8 @@ fn the_background_task_ends_with_its_last_block_even_if_the_store_stays_down() {
 #[test]
 fn an_unconfirmed_block_holds_even_if_the_store_has_a_longer_denial() {
     let world = World::over(Transport::Shards(1), "sliding 1/day", Allow);
-    world.checked("eve", 1);
-    world.failed(block("eve"), busy());
+    let _ = world.checked("eve", 1);
+    let _ = world.failed(block("eve"), busy());
     let denied = world.checked("eve", 1);
     assert_eq!((denied.blocked, denied.retry_after_ms), (true, Some(24 * HOUR_MS)));
 }

@@ -45,7 +45,7 @@ fn a_probe_that_times_out_is_followed_by_a_second_in_which_no_call_waits() {
         for _ in 0..3 {
             let mut silent = world.check("ada", 1);
             world.advance(sleeps(&mut silent));
-            done(&mut silent);
+            let _ = done(&mut silent);
             world.advance(999);
             assert!(!is_sent(&world, "ada"));
             world.advance(1);
@@ -59,7 +59,7 @@ fn calls_that_were_in_flight_together_count_as_one_failure() {
     let mut calls: Vec<_> = (0..20).map(|_| world.check("ada", 1)).collect();
     for call in &mut calls {
         world.answer(0, Some(error()));
-        done(call);
+        let _ = done(call);
     }
     fail(&world, "ada", 4);
     assert!(!is_sent(&world, "ada"));
@@ -75,7 +75,7 @@ fn with_unknown_shards_one_failing_key_opens_it_only_for_itself() {
     world.answer_all();
     let mut silent = world.check("eve", 1);
     world.advance(sleeps(&mut silent));
-    done(&mut silent);
+    let _ = done(&mut silent);
     assert!(!is_sent(&world, "eve") && is_sent(&world, "ada"));
 }
 
@@ -83,7 +83,7 @@ fn with_unknown_shards_one_failing_key_opens_it_only_for_itself() {
 fn with_unknown_shards_it_opens_for_all_keys_only_a_second_after_the_last_reply() {
     let world = World::over(Transport::UnknownShards, LIMIT, Allow);
     world.advance(5_000);
-    world.checked("ada", 1);
+    let _ = world.checked("ada", 1);
     world.advance(999);
     (0..20).for_each(|key| fail(&world, &key.to_string(), 1));
     world.advance(1);
@@ -112,7 +112,7 @@ fn a_probe_that_has_blocked_for_long_is_not_followed_by_the_next_at_once() {
     let mut probe = world.check("ada", 1);
     world.advance(3_000);
     world.answer(0, Some(error()));
-    done(&mut probe);
+    let _ = done(&mut probe);
     world.advance(999);
     assert!(!is_sent(&world, "bob"));
     world.advance(1);
@@ -123,9 +123,9 @@ fn a_probe_that_has_blocked_for_long_is_not_followed_by_the_next_at_once() {
 fn a_server_is_reported_as_recovered_only_by_its_own_reply() {
     let world = World::over(Transport::Shards(2), LIMIT, Allow);
     fail(&world, "eve", 1);
-    world.checked("ada", 1);
+    let _ = world.checked("ada", 1);
     assert_eq!(world.warnings().len(), 1);
-    world.checked("eve", 1);
+    let _ = world.checked("eve", 1);
     assert_eq!(world.warnings()[1], "works again");
 }
 

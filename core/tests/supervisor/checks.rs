@@ -84,10 +84,10 @@ fn a_slow_store_is_busy_for_calls_that_do_not_overlap_until_it_stops_replying() 
     assert_eq!(["a", "b", "c"].map(answered_late), [Nobody, Local, Local]);
     assert_eq!((["d"; 9].map(timed_out), timed_out("e")), ([Local; 9], Nobody));
     world.answer_all();
-    world.checked("f", 1);
+    let _ = world.checked("f", 1);
     assert_eq!(timed_out("g"), Local, "one reply in time does not end the slow phase");
     world.answer_all();
-    world.checked("h", 1);
+    let _ = world.checked("h", 1);
     world.advance(10_000);
     assert_eq!(timed_out("i"), Nobody, "10 seconds without a late reply do");
 }
@@ -114,7 +114,7 @@ fn five_lost_connections_start_the_skipping_but_no_error_that_is_answered() {
     sleeps(&mut world.check("ada", 1));
     world.advance(1_000);
     world.lose_connections(1);
-    done(&mut world.check("ada", 1));
+    let _ = done(&mut world.check("ada", 1));
     assert_eq!(world.warnings()[1..], ["cannot be used, so calls are allowed: connection refused"]);
 }
 
@@ -174,7 +174,7 @@ fn ready_tries_every_50_ms_until_its_timeout() {
 fn a_warning_says_what_happens_to_calls_and_why() {
     let world = World::new(LIMIT, Deny);
     world.lose_connections(5);
-    done(&mut world.check("ada", 1));
+    let _ = done(&mut world.check("ada", 1));
     world.advance(999);
     world.lose_connections(1);
     world.advance(1);

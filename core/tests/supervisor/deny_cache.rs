@@ -28,7 +28,7 @@ fn a_denial_stays_until_permits_are_returned_or_seen() {
     let after = |change: fn(&World, Decision)| -> DecidedBy {
         let world = world("sliding 2/hour");
         let grant = world.checked("ada", 2);
-        world.checked("ada", 2);
+        let _ = world.checked("ada", 2);
         change(&world, grant);
         in_outage(&world, 2).decided_by
     };
@@ -45,8 +45,8 @@ fn a_denial_stays_until_permits_are_returned_or_seen() {
 #[test]
 fn a_smaller_cost_is_denied_only_until_the_next_permit() {
     let world = world("bucket 3 + 1/second");
-    world.checked("ada", 3);
-    world.checked("ada", 3);
+    let _ = world.checked("ada", 3);
+    let _ = world.checked("ada", 3);
     world.advance(400);
     let waits = [1, 3].map(|cost| in_outage(&world, cost)).map(|made| (made.retry_after_ms, made.at_ms));
     assert_eq!(waits, [(Some(600), 400), (Some(2_600), 400)]);
@@ -57,11 +57,11 @@ fn a_smaller_cost_is_denied_only_until_the_next_permit() {
 #[test]
 fn the_denial_that_was_sent_last_is_kept() {
     let world = world("sliding 2/hour");
-    world.checked("ada", 2);
+    let _ = world.checked("ada", 2);
     let [mut first, mut second] = [2, 1].map(|cost| world.check("ada", cost));
     world.answer_all();
-    done(&mut second);
-    done(&mut first);
+    let _ = done(&mut second);
+    let _ = done(&mut first);
     assert_eq!(done(&mut world.check("ada", 1)).kind, Kind::Denied);
 }
 
@@ -69,9 +69,9 @@ fn the_denial_that_was_sent_last_is_kept() {
 fn a_blocked_key_is_answered_from_the_cache_until_its_block_ends() {
     let world = world("sliding 1/hour");
     world.advance(5_000);
-    world.checked("ada", 1);
-    world.server.counts.block("ada", 700).unwrap();
-    world.checked("ada", 1);
+    let _ = world.checked("ada", 1);
+    let _ = world.server.counts.block("ada", 700).unwrap();
+    let _ = world.checked("ada", 1);
     world.advance(699);
     assert!(done(&mut world.check("ada", 1)).blocked);
     world.advance(1);
@@ -81,8 +81,9 @@ fn a_blocked_key_is_answered_from_the_cache_until_its_block_ends() {
 #[test]
 fn a_block_leaves_the_fallback_when_the_store_reports_its_key_unblocked() {
     let world = world("5/second");
-    world.failed(Operation::Block { key: "ada".as_key(), for_ms: 60_000 }, Failure::Busy("out of memory".into()));
-    world.checked("bob", 1);
+    let _ =
+        world.failed(Operation::Block { key: "ada".as_key(), for_ms: 60_000 }, Failure::Busy("out of memory".into()));
+    let _ = world.checked("bob", 1);
     world.answer_all();
     assert!(in_outage(&world, 1).blocked);
     world.server.counts.reset("ada");

@@ -59,7 +59,7 @@ fn a_burst_in_memory_is_locked_out_once_its_permits_are_kept() {
     for is_kept in [true, false] {
         let world = World::new("1/minute", OnFailure::Allow);
         if !is_kept {
-            world.server.counts.check("ada");
+            let _ = world.server.counts.check("ada");
         }
         let (memory, mut holder) = holding(&world);
         assert!(!result(&mut check_both_and_answer(&memory, &world)).is_allowed());
@@ -75,7 +75,7 @@ fn a_check_in_a_direct_store_is_locked_out_once_provisional_permits_are_kept() {
     for is_kept in [true, false] {
         let world = World::new("1/minute", OnFailure::Allow);
         if !is_kept {
-            world.server.counts.check("ada");
+            let _ = world.server.counts.check("ada");
         }
         let counts: Limiter = "sliding 1/hour".parse().unwrap();
         let (policies, settings) = (counts.policies().to_vec(), Settings::new(|_| {}));
@@ -100,7 +100,7 @@ fn provisional_permits_in_memory_end_no_wait_until_they_are_kept() {
     for is_kept in [true, false] {
         let world = World::new("1/minute", OnFailure::Allow);
         if !is_kept {
-            world.server.counts.check("ada");
+            let _ = world.server.counts.check("ada");
         }
         let (memory, mut holder) = holding(&world);
         let mut waiter = Member::Memory(memory).wait("ada".as_key(), 1, Some(Duration::from_secs(5)));
@@ -119,7 +119,7 @@ fn a_kept_grant_reaches_its_caller_when_an_older_call_moves_in_front() {
     let parts = [(&first, 1), (&second, 9)]
         .map(|(world, cost)| (Member::Stored(Arc::clone(&world.handle)), "ada".as_key(), cost));
     let mut older = All::start_consume(parts.into_iter(), None);
-    second.server.counts.check("ada");
+    let _ = second.server.counts.check("ada");
     drop(older.poll(Waker::noop()));
     first.answer(0, None);
     drop(older.poll(Waker::noop()));

@@ -31,7 +31,7 @@ fn a_call_waits_for_the_late_reply_of_a_slow_store() {
     let world = World::over(Transport::UnknownShards, "sliding 2/hour", Allow);
     let mut first = world.check("eve", 1);
     world.advance(1_300);
-    done(&mut first);
+    let _ = done(&mut first);
     world.answer_all();
     let mut call = world.wait(1, HOUR_MS);
     (0..4).for_each(|_| world.advance(sleeps(&mut call)));
@@ -58,7 +58,7 @@ fn a_try_may_finish_after_the_timeout_but_none_starts() {
 #[test]
 fn equal_costs_are_sent_together_and_a_grant_goes_to_the_first() {
     let world = World::new("sliding 2/minute", Allow);
-    world.checked("ada", 1);
+    let _ = world.checked("ada", 1);
     let [mut first, mut second, _other_cost, _behind_it] = [1, 1, 2, 1].map(|cost| world.wait(cost, HOUR_MS));
     assert_eq!(world.open(), 2);
     world.answer(1, None);
@@ -71,7 +71,7 @@ fn equal_costs_are_sent_together_and_a_grant_goes_to_the_first() {
 #[test]
 fn after_a_refusal_joining_sends_nothing_and_a_grant_shows_how_many_follow() {
     let world = World::new("5/minute", Allow);
-    world.checked("ada", 5);
+    let _ = world.checked("ada", 5);
     let mut first = world.wait(1, HOUR_MS);
     world.answer_all();
     assert_eq!(sleeps(&mut first), 60_000);
@@ -81,7 +81,7 @@ fn after_a_refusal_joining_sends_nothing_and_a_grant_shows_how_many_follow() {
     world.advance(60_000);
     sleeps(&mut first);
     world.answer_all();
-    done(&mut first);
+    let _ = done(&mut first);
     others.iter_mut().for_each(|call| _ = sleeps(call));
     assert_eq!(world.open(), 4);
 }

@@ -126,7 +126,7 @@ impl Handle {
     ///
     /// ```
     /// let api = ratelimit_any::Handle::open("sliding 50/day", "plans", "memory://")?;
-    /// api.check_cost("ada", 45).wait()?;
+    /// assert!(api.check_cost("ada", 45).wait()?.is_allowed());
     /// assert!(!api.with_limits("sliding 40/day")?.check("ada").wait().is_allowed());
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

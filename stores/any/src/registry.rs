@@ -232,7 +232,7 @@ mod tests {
         // Rounds must not overlap, and at first this test runs them.
         with(|registry| registry.has_thread = true);
         let held = open("held", "memory://");
-        open("counted", "memory://").check("ada").wait();
+        let _ = open("counted", "memory://").check("ada").wait();
         drop(open("empty", "memory://"));
         // Opening does not connect.
         #[cfg(feature = "redis")]

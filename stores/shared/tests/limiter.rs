@@ -109,7 +109,7 @@ async fn a_refused_key_asks_the_store_once_a_second() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new());
     for _ in 0..100 {
-        limiter.check("ada").await;
+        let _ = limiter.check("ada").await;
     }
     assert_eq!(store.0.asked.load(Ordering::Relaxed), 4);
     assert_eq!((limiter.stats().allowed, limiter.stats().denied), (3, 97));

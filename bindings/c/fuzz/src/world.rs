@@ -202,7 +202,7 @@ impl World {
             }
             let keys: Vec<KeyRef<'_>> =
                 keys.iter().zip(&bytes).map(|(c, bytes)| key(c, bytes)).collect::<Result<_, _>>()?;
-            judge.check_cost("", ask.cost()).map_err(code)?;
+            let _ = judge.check_cost("", ask.cost()).map_err(code)?;
             let check = |key: &KeyRef<'_>| core.check_at(*key, time(ask.now_ms()), ask.cost()).map_err(code);
             keys.iter().map(check).collect::<Result<Vec<Decision>, i32>>()
         };

@@ -23,18 +23,18 @@ fn ok(url: &str, words: &[&str]) -> String {
 fn lists_and_shows(url: &str) {
     let service = Handle::open(LIMIT, "api", url).unwrap();
     assert!(ok(url, &["list"]).starts_with("api: 0 keys in use, 0 blocked\nThe service may use another"));
-    Handle::open(LIMIT, "other", url).unwrap().charge("stranger", 500).wait().unwrap();
+    let _ = Handle::open(LIMIT, "other", url).unwrap().charge("stranger", 500).wait().unwrap();
     // Several pages and batches.
     for number in 0..700 {
         assert!(!service.check(format!("light-{number}")).wait().degraded);
     }
     let (parts, long) = (Key::parts(&["ada", "it's $(here)"]), "x".repeat(65));
-    service.block("eve", 3_600_000).wait().unwrap();
-    service.charge("ada", 150).wait().unwrap();
-    service.charge(&parts, 90).wait().unwrap();
-    service.charge("\u{1b}[2J\n\u{9b}}", 80).wait().unwrap();
-    service.charge(KeyRef::plain(b"a\xff"), 70).wait().unwrap();
-    service.charge(&long, 60).wait().unwrap();
+    let _ = service.block("eve", 3_600_000).wait().unwrap();
+    let _ = service.charge("ada", 150).wait().unwrap();
+    let _ = service.charge(&parts, 90).wait().unwrap();
+    let _ = service.charge("\u{1b}[2J\n\u{9b}}", 80).wait().unwrap();
+    let _ = service.charge(KeyRef::plain(b"a\xff"), 70).wait().unwrap();
+    let _ = service.charge(&long, 60).wait().unwrap();
 
     let text = ok(url, &["list", "--top", "6"]);
     let lines: Vec<_> = text.lines().collect();
@@ -131,7 +131,7 @@ fn a_file_that_no_service_has_open_keeps_its_max_identities() {
 #[test]
 fn a_failed_store_is_an_error_and_never_an_empty_list() {
     let server = Server::start("redis-server", &[]);
-    Handle::open(LIMIT, "api", &server.url()).unwrap().check("ada").wait();
+    let _ = Handle::open(LIMIT, "api", &server.url()).unwrap().check("ada").wait();
     server.run("ACL SETUSER no-scan on >hidden ~* +@all -scan");
     server.run("ACL SETUSER no-script on >hidden ~* +@all -eval -evalsha");
     for (user, port, cause) in

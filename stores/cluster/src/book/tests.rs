@@ -117,7 +117,7 @@ fn keys_that_have_no_room_in_a_message_are_counted() {
     let mut processes = Processes::new(&[Policy::sliding_window(9, std::time::Duration::from_secs(60))]);
     for name in ["ada", "bob", "eve"] {
         processes.key = StoredKey::new(name.as_key());
-        processes.decide(0, 5, 1);
+        let _ = processes.decide(0, 5, 1);
     }
     let mut room = SizeBudget { bytes: 80, left_out: 0 };
     let book = processes.own[0].of(id(0), &mut room);

@@ -87,7 +87,7 @@ async fn a_block_reaches_the_leader_through_a_third_process() {
     let leader = open(&hidden(0), "sliding 5/hour");
     leader.apply(block("ada"), times).await.unwrap();
     let between = open(&Cluster::join(ClusterConfig::new([&third]).listen(&third)).unwrap(), "sliding 5/hour");
-    between.decide("ada".as_key(), None, 1, false).await.unwrap();
+    let _ = between.decide("ada".as_key(), None, 1, false).await.unwrap();
     let follower = open(&hidden(1), "sliding 5/hour");
     assert!(follower.apply(block("bob"), times).await.unwrap().decision().blocked);
     assert!(follower.can_release("bob".as_key()));
@@ -108,7 +108,7 @@ async fn a_cancelled_check_returns_its_whole_cost_to_a_bucket() {
         }
         drop(cancelled);
         // Calls are FIFO, so after this round trip the rollback has been sent.
-        peek().await;
+        let _ = peek().await;
         let after = peek().await;
         assert_eq!(u64::from(after.remaining) + 1, 100_000 + after.at_ms - before.at_ms, "{key}");
     }

@@ -197,7 +197,7 @@ impl Long {
 
     fn act(&mut self, action: Action, now_ms: u64) -> Option<()> {
         self.row(|row| {
-            row.state.act(action, now_ms, 0);
+            let _ = row.state.act(action, now_ms, 0);
             row.plan_moves();
             row.pack();
             row.store()

@@ -123,6 +123,6 @@ fn hold(folder: &Path) {
     let limiter = open(folder, "100/second", 100);
     println!("result 0");
     loop {
-        limiter.peek("ada");
+        let _ = limiter.peek("ada");
     }
 }

@@ -33,7 +33,7 @@ async fn the_documented_rights_are_enough() {
     let counts = open(&format!("redis://limits:password@127.0.0.1:{}/2", server.port), "rights", "sliding 50/s");
     // The log grows beyond a chunk, which the last call deletes.
     for now_ms in (1..40).chain([5000]) {
-        counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
+        let _ = counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
     }
     assert_eq!((take(&counts, "eve").await, counts.reset("eve".as_key()).await), (Ok(49), Ok(true)));
     assert_eq!(server.number("db2:keys="), 1);

@@ -58,7 +58,7 @@ async fn a_key_expires_with_its_period_or_its_last_step() {
         server.run("FLUSHALL");
         let counts = open(&server.url(), "expiry", limit);
         for (minute, ttl_minutes) in calls {
-            counts.decide("ada".as_key(), Some(START_MS + minute * MINUTE_MS), 1, true).await.unwrap();
+            let _ = counts.decide("ada".as_key(), Some(START_MS + minute * MINUTE_MS), 1, true).await.unwrap();
             // A call that gives the time adds a minute.
             let extra_ms = of_only_key(&server, "PTTL", "").checked_sub(ttl_minutes * MINUTE_MS);
             assert!(extra_ms.is_some_and(|ms| ms < 65_000), "{limit} at {minute}: {extra_ms:?}");

@@ -122,7 +122,7 @@ async fn lasting_errors_cause_a_new_connection() {
     network.lead_to(&new);
     until("the new server answers", async || {
         // A call that only reads succeeds, and must not hide the errors.
-        counts.decide("ada".as_key(), None, 1, false).await.unwrap();
+        let _ = counts.decide("ada".as_key(), None, 1, false).await.unwrap();
         take(&counts, "ada").await.is_ok()
     })
     .await;

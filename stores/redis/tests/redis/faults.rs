@@ -46,7 +46,7 @@ async fn a_deleted_or_foreign_value_counts_as_a_new_key() {
     let server = Server::start("redis-server", &[]);
     for limit in ["2/360d", "bucket 2 + 1/hour", "sliding 2/hour"] {
         let counts = open(&server.url(), "junk", limit);
-        take(&counts, "ada").await;
+        let _ = take(&counts, "ada").await;
         let key = keys(&server).pop().unwrap();
         for junk in [
             format!("DEL {key}"),
@@ -80,11 +80,11 @@ async fn every_key_expires_and_reset_and_clear_delete_them() {
     let (login, other) = (redis.open("login", &limit).unwrap(), redis.open("other", &limit).unwrap());
     let unused = |counts: &Arc<dyn Counts>| counts.reset("nobody".as_key());
     for index in 0..2500 {
-        take(&login, &format!("{{{index}}}*")).await;
+        let _ = take(&login, &format!("{{{index}}}*")).await;
     }
     for _ in 0..150 {
-        take(&login, "{7}*").await;
-        take(&other, "{7}*").await;
+        let _ = take(&login, "{7}*").await;
+        let _ = take(&other, "{7}*").await;
     }
     for key in keys(&server).iter().step_by(50) {
         let ttl: u64 = server.run(&format!("PTTL {key}")).trim_start_matches(':').parse().expect("the key expires");

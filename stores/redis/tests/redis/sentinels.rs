@@ -28,7 +28,7 @@ async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
     // The promotion ends all connections of the replica, also those of this test.
     sentinel.wait_for("SENTINEL GET-MASTER-ADDR-BY-NAME main", &new.port.to_string()).await;
     until("the new primary is asked", async || {
-        counts.decide("ada".as_key(), None, 1, false).await.unwrap();
+        let _ = counts.decide("ada".as_key(), None, 1, false).await.unwrap();
         new.number("cmdstat_hget:calls=") > 0
     })
     .await;

@@ -40,7 +40,7 @@ fn a_remembered_refusal_answers_only_while_it_is_true(kind: Kind) {
     assert_eq!(view.settle("ada", &held, 3).wait(), Ok(-2));
     assert_eq!([(); 2].map(|()| handle.check("ada").wait().is_allowed()), [true, false]);
 
-    view.block("ada", 100 * HOUR_MS).wait().unwrap();
+    let _ = view.block("ada", 100 * HOUR_MS).wait().unwrap();
     let blocked = handle.check("ada").wait();
     assert!(blocked.blocked && blocked.retry_after_ms > Some(99 * HOUR_MS), "{blocked:?}");
 }
@@ -72,10 +72,10 @@ fn a_waiter_meets_a_block(kind: Kind) {
     assert!(handle.check("ada").wait().is_allowed());
     let mut waiter = handle.consume("ada", 1, None);
     assert_waits(&mut waiter);
-    handle.block("ada", 3 * HOUR_MS).wait().unwrap();
+    let _ = handle.block("ada", 3 * HOUR_MS).wait().unwrap();
     clock.set(HOUR_MS).unwrap();
     assert_waits(&mut waiter);
-    handle.peek("ada").wait().unwrap();
+    let _ = handle.peek("ada").wait().unwrap();
     assert_waits(&mut waiter);
     clock.set(3 * HOUR_MS).unwrap();
     assert_eq!(soon(waiter).map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 3 * HOUR_MS)));

@@ -163,7 +163,7 @@ fn serve_if_asked() {
     let (checks, address) = job.split_once(' ').unwrap();
     let handle = Handle::open("sliding 5/hour", "first-calls", address).unwrap();
     for _ in 0..checks.parse().unwrap() {
-        handle.check("ada").wait();
+        let _ = handle.check("ada").wait();
     }
     handle.ready(MINUTE).wait().unwrap();
     let stats = handle.stats();

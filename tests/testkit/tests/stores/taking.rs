@@ -64,7 +64,7 @@ fn ten_days_of_charges_count_at_most_a_64th_too_long(kind: Kind) {
     let plan = handle.with_limits("sliding 20000/day").unwrap();
     for minute in 0..10 * 1_440 {
         let now_ms = START_MS + minute * 60_000;
-        handle.start_charge("ada".as_key(), 1, Some(now_ms)).wait().unwrap();
+        let _ = handle.start_charge("ada".as_key(), 1, Some(now_ms)).wait().unwrap();
         if minute >= 9 * 1_440 {
             let used = 20_000 - remaining(&plan, now_ms);
             assert!((1_440..=1_463).contains(&used), "{used} in minute {minute}");

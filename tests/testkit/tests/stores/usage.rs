@@ -21,7 +21,7 @@ fn usage_covers_every_policy(kind: Kind) {
     // Stores with sweeps never go back to before `ready`.
     handle.clear().wait().unwrap();
     assert_eq!(usage(&handle, "ada", NOW_MS), [(0, 100, 60_000), (0, 10_000, HOUR_MS), (0, 10, 0), (0, 50, 0)]);
-    handle.start_charge("ada".as_key(), 25, Some(NOW_MS)).wait().unwrap();
+    let _ = handle.start_charge("ada".as_key(), 25, Some(NOW_MS)).wait().unwrap();
     assert_eq!(
         usage(&handle, "ada", NOW_MS + 500),
         [(25, 75, 59_500), (25, 9_975, HOUR_MS - 500), (25, 0, 15_500), (25, 25, 25 * HOUR_MS - 500)]
@@ -30,7 +30,7 @@ fn usage_covers_every_policy(kind: Kind) {
     assert_eq!(usage(&closed, "ada", NOW_MS), [(25, 0, 60_000), (25, 0, HOUR_MS), (25, 0, 16_000), (25, 0, 0)]);
 
     // The block ends in February.
-    handle.start_block("ada".as_key(), HOUR_MS, Some(NOW_MS)).wait().unwrap();
+    let _ = handle.start_block("ada".as_key(), HOUR_MS, Some(NOW_MS)).wait().unwrap();
     let month = handle.start_usage("ada".as_key(), Some(NOW_MS)).wait().unwrap()[1];
     assert_eq!((month.blocked, month.used, month.reset_after_ms), (true, 0, (1 + 28 * 24) * HOUR_MS));
 }

@@ -15,7 +15,7 @@ fn moving() -> Group {
         group.nodes[process].slice_bytes = 200;
         (1..3).for_each(|offset| group.step(process, Input::KnowsSlices(id((process + offset) % 3))));
         for number in 0..KEYS {
-            take(&mut group, process, &limit(LIMITS[number % 3]), &number.to_string());
+            let _ = take(&mut group, process, &limit(LIMITS[number % 3]), &number.to_string());
         }
     }
     group.inputs.push_back((0, Input::Leave));
@@ -92,7 +92,7 @@ fn the_next_leader_can_leave_with_half_of_the_slices() {
 #[test]
 fn a_process_that_leaves_waits_for_a_silent_one_but_not_for_one_that_has_ended() {
     let mut group = Group::new(2, 10);
-    take(&mut group, 0, &limit("1/day"), "ada");
+    let _ = take(&mut group, 0, &limit("1/day"), "ada");
     group.step(0, Input::Down(id(1)));
     group.step(0, Input::Leave);
     assert_eq!(group.nodes[0].mode, Mode::Waiting);

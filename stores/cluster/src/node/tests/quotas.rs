@@ -198,7 +198,7 @@ fn a_call_whose_answer_was_lost_counts_once() {
 fn a_backup_that_was_lost_with_its_connection_is_sent_again() {
     for mut group in groups() {
         let limit = limit("5/hour");
-        take(&mut group, 2, &limit, "bob");
+        let _ = take(&mut group, 2, &limit, "bob");
         group.apart.push(2);
         act(&mut group, 0, &limit, BLOCK);
         tell(&mut group, 2, Input::Closed);
@@ -275,7 +275,7 @@ fn an_older_leader_gets_no_calendar_step_or_usage() {
 #[test]
 fn usage_stores_nothing_and_works_in_a_full_table() {
     let (mut group, limit) = (Group::new(1, 1), limit("5/month"));
-    take(&mut group, 0, &limit, "ada");
+    let _ = take(&mut group, 0, &limit, "ada");
     for (name, limits, used) in [("bob", vec![], 0), ("ada", vec![0], 1)] {
         let reply = group.call(0, &limit, None, Operation::Usage { key: key(name), limits, policy: 0 });
         assert!(matches!(reply, Reply::Decision(usage) if usage.is_allowed() && usage.cost == used), "{reply:?}");

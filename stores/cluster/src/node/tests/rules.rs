@@ -44,7 +44,7 @@ fn decisions_are_degraded_for_ten_minutes_after_a_process_was_lost() {
 #[test]
 fn a_process_that_leaves_in_order_degrades_nothing() {
     let (mut group, limit) = (Group::new(3, 10), limit("2/hour"));
-    take(&mut group, 2, &limit, "ada");
+    let _ = take(&mut group, 2, &limit, "ada");
     group.step(2, Input::Leave);
     later(&mut group, 200);
     assert_eq!(group.nodes[2].mode, Mode::Left);
@@ -58,7 +58,7 @@ fn a_process_that_leaves_in_order_degrades_nothing() {
 fn the_leader_leaves_and_the_next_one_counts_for_all() {
     let (mut group, limit) = (Group::new(3, 10), limit("sliding 4/hour"));
     for process in 0..3 {
-        take(&mut group, process, &limit, "ada");
+        let _ = take(&mut group, process, &limit, "ada");
     }
     group.step(0, Input::Leave);
     later(&mut group, 300);
@@ -72,7 +72,7 @@ fn a_reset_and_a_sweep_remove_a_key_in_all_processes() {
     let (mut group, limit) = (Group::new(3, 10), limit("2/s"));
     let keys = |group: &Group| [0, 1, 2].map(|process| group.nodes[process].books.len());
     for process in 0..3 {
-        take(&mut group, process, &limit, ["ada", "ada", "bob"][process]);
+        let _ = take(&mut group, process, &limit, ["ada", "ada", "bob"][process]);
     }
     assert_eq!(keys(&group), [2, 1, 1]);
     assert_eq!(group.call(2, &limit, None, Operation::Reset { key: key("ada") }), Reply::Reset(true));
@@ -80,7 +80,7 @@ fn a_reset_and_a_sweep_remove_a_key_in_all_processes() {
     // Nobody calls, but the leader sweeps.
     later(&mut group, 3_000);
     assert_eq!(keys(&group), [0, 0, 0]);
-    take(&mut group, 2, &limit, "eve");
+    let _ = take(&mut group, 2, &limit, "eve");
     assert_eq!(keys(&group), [1, 0, 1]);
     assert_eq!(group.call(1, &limit, None, Operation::Clear), Reply::Cleared);
     assert_eq!(keys(&group), [0, 0, 0]);
@@ -119,7 +119,7 @@ fn policies_that_are_not_valid_are_refused_and_others_go_on() {
 fn every_process_forgets_a_limiter_without_counts() {
     let mut group = Group::new(2, 10);
     let limiters = |group: &Group| [0, 1].map(|process| group.nodes[process].books.limiters());
-    take(&mut group, 1, &limit("2/s"), "ada");
+    let _ = take(&mut group, 1, &limit("2/s"), "ada");
     assert_eq!(limiters(&group), [1, 1]);
     later(&mut group, 4_000);
     assert_eq!(limiters(&group), [0, 0]);

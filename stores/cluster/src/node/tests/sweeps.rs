@@ -53,7 +53,7 @@ fn a_new_key_in_a_full_table_gets_the_idle_row_of_a_later_slice() {
 fn a_leader_that_steps_down_during_a_sweep_drops_the_books_that_it_has_not_visited() {
     let (mut group, limit) = full("1/s");
     group.now.unix_ms += 1;
-    take(&mut group, 0, &limit, "own");
+    let _ = take(&mut group, 0, &limit, "own");
     assert!(group.nodes[0].books.owners().contains(&id(1)));
     group.nodes[0].enter_waiting();
     assert_eq!(keys(&group)[0], 1);
