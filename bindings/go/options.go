@@ -57,6 +57,8 @@ func MaxIdentities(count uint64) Option {
 }
 
 // Clock replaces the limiter's clock, for tests. The function must be safe for concurrent use.
+//
+// With time.Now, checks follow the fake time of testing/synctest. Calls that wait for permits do not work in its bubble.
 func Clock(now func() time.Time) Option {
 	return func(s *settings) error {
 		s.clock = func() uint64 {

@@ -16,6 +16,7 @@ BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 PREFIX = TARGET / "go" / "prefix"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 FENCE = re.compile(r"^```go\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+SYNCTEST = '"testing/synctest"'
 # A name that no server has. Git reads a folder instead.
 URL = "git.invalid/team/ratelimit"
 ENVIRONMENT = {
@@ -43,7 +44,7 @@ def run(*command: str | Path, cwd: Path = HERE, **more: str) -> str:
 
 def programs(page: str) -> list[str]:
     """Returns the programs in the Go blocks of a page. Blocks without a package are one program."""
-    blocks = FENCE.findall(page)
+    blocks = [block for block in FENCE.findall(page) if SYNCTEST not in block]
     whole = [block for block in blocks if block.startswith("package ")]
     outside = [block for block in blocks if block.startswith("func ")]
     inside = [block for block in blocks if block not in whole + outside]
@@ -51,6 +52,19 @@ def programs(page: str) -> list[str]:
     known = {"context", "errors", "fmt", "log", "net/http", "ratelimit", "ratelimit/web", "time"}
     used = [path for path in sorted(known) if re.search(rf"\b{path.split('/')[-1]}\.", body)]
     return [*whole, "\n".join(["package main", "import (", *(f'"{path}"' for path in used), ")", body])]
+
+
+def go_with_synctest() -> str | Path | None:
+    """Returns a Go of version 1.25 or later: the system's, or else one from conda-forge."""
+    if "go1.25" in run("go", "list", "-f", "{{context.ReleaseTags}}", "runtime"):
+        return "go"
+    prefix = TARGET / "go" / "newer"
+    if not (prefix / "bin/go").exists():
+        if shutil.which("micromamba") is None:
+            return None
+        channel = ["--override-channels", "--channel", "conda-forge"]
+        run("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, *channel, "go-nocgo>=1.25")
+    return prefix / "bin/go"
 
 
 class GoModule(unittest.TestCase):
@@ -123,6 +137,17 @@ class GoModule(unittest.TestCase):
             run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
             run("go", "mod", "tidy", cwd=folder)
             run("go", "run", ".", cwd=folder)
+
+    def test_the_recipe_for_synctest_passes(self) -> None:
+        if (go := go_with_synctest()) is None:
+            print("NOT RUN: the recipe for synctest, which needs Go 1.25 or micromamba")
+            self.skipTest("Go is too old")
+        [recipe] = [block for block in FENCE.findall((ROOT / "docs/guides/tests.md").read_text()) if SYNCTEST in block]
+        folder = self.project("package pacing")
+        (folder / "pacing_test.go").write_text(recipe)
+        # For a module of an earlier version, Go has timers that synctest rejects.
+        run(go, "mod", "edit", "-go=1.25", "-replace", f"ratelimit={HERE}", cwd=folder)
+        self.assertIn("--- PASS: TestPacing", run(go, "test", "-count=1", "-v", cwd=folder, CGO_ENABLED="1", CC="cc"))
 
 
 if __name__ == "__main__":
