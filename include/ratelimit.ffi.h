@@ -321,6 +321,8 @@ ratelimit_status ratelimit_with_policies(ratelimit_limiter *limiter,
                                          size_t count,
                                          ratelimit_limiter **view);
 
+ratelimit_status ratelimit_shares_counters(ratelimit_limiter *limiter, ratelimit_limiter *other, bool *are_shared);
+
 ratelimit_status ratelimit_charge(ratelimit_limiter *limiter,
                                   const ratelimit_key *key,
                                   uint64_t cost,
@@ -339,6 +341,16 @@ ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
                                 const ratelimit_decision *decision,
                                 uint64_t now_ms,
                                 uint32_t *refunded);
+
+ratelimit_status ratelimit_refund_nowait(ratelimit_limiter *limiter,
+                                         const ratelimit_key *key,
+                                         const ratelimit_decision *decision,
+                                         uint64_t now_ms);
+
+ratelimit_status ratelimit_undo_nowait(ratelimit_limiter *limiter,
+                                       const ratelimit_key *key,
+                                       const ratelimit_decision *decision,
+                                       uint64_t now_ms);
 
 ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
                                  const ratelimit_key *key,

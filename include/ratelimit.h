@@ -1027,6 +1027,18 @@ ratelimit_status ratelimit_with_policies(ratelimit_limiter *limiter,
                                          size_t count,
                                          ratelimit_limiter **view);
 
+/**
+ * Finds out whether two limiters share their counters: both are views of one limiter, or have the same store URL, name
+ * and policies. Middleware uses it to warn of a dry run that spends the permits of an enforced limit.
+ *
+ * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_shares_counters(ratelimit_limiter *limiter,
+                                           ratelimit_limiter *other,
+                                           bool *are_shared);
+
 /* ---- True costs and blocks ---- */
 
 /**
@@ -1078,6 +1090,29 @@ ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
                                 const ratelimit_decision *decision,
                                 uint64_t now_ms,
                                 uint32_t *refunded);
+
+/**
+ * Starts a ratelimit_refund, and returns without waiting for a server or a cluster. Use it in middleware, so that a
+ * slow store delays no response. The refund reaches the store before this process's next check of the key.
+ *
+ * Arguments and failures are those of ratelimit_refund. A failure of the store is not reported.
+ */
+RATELIMIT_API
+ratelimit_status ratelimit_refund_nowait(ratelimit_limiter *limiter,
+                                         const ratelimit_key *key,
+                                         const ratelimit_decision *decision,
+                                         uint64_t now_ms);
+
+/**
+ * Starts a ratelimit_undo, and returns without waiting for a server or a cluster.
+ *
+ * Arguments and failures are those of ratelimit_refund_nowait.
+ */
+RATELIMIT_API
+ratelimit_status ratelimit_undo_nowait(ratelimit_limiter *limiter,
+                                       const ratelimit_key *key,
+                                       const ratelimit_decision *decision,
+                                       uint64_t now_ms);
 
 /**
  * Denies every check of a key for a time; ratelimit_is_blocked identifies such denials. The key's counters are kept.

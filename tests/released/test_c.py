@@ -10,7 +10,9 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
-RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage", HERE / "c/open"]
+RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage"]
+UNRELEASED = HERE / "c/open"
+"""It gets a copy of the header at the next release."""
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic", "-Wno-deprecated-declarations"]
 LIBRARY, SONAME = "libratelimit.so", "libratelimit.so.0"
 if sys.platform == "darwin":
@@ -32,7 +34,7 @@ class Released(unittest.TestCase):
             self.run_with(source, source)
 
     def test_a_released_program_compiles_with_the_header_of_today(self) -> None:
-        for source in RELEASES:
+        for source in [*RELEASES, UNRELEASED]:
             self.run_with(source, ROOT / "include")
 
 

@@ -7,6 +7,7 @@ use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
 use crate::memory::{OutPtr, put_if_wanted, read};
 use crate::status::ratelimit_status;
+use ratelimit_core::driver::Operation;
 
 /// Records a cost that is known only afterwards, even if it takes the key over its limit. A token bucket carries the
 /// debt forward; a window forgets it when it ends.
@@ -80,6 +81,41 @@ pub unsafe extern "C" fn ratelimit_undo(
         // SAFETY: the header requires NULL or memory for a number.
         unsafe { put_if_wanted(refunded, permits) }
         Ok(())
+    })
+}
+
+/// Starts a ratelimit_refund, and returns without waiting for a server or a cluster. Use it in middleware, so that a
+/// slow store delays no response. The refund reaches the store before this process's next check of the key.
+///
+/// Arguments and failures are those of ratelimit_refund. A failure of the store is not reported.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_refund_nowait(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    decision: *const ratelimit_decision,
+    now_ms: u64,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter, a key and a decision.
+        let (store, key, held) = unsafe { (live(limiter)?, self::key(key)?, read(decision, "decision")?.to_core()?) };
+        store.detach(|handle| handle.start(Operation::Refund { key, decision: held }, given_time(now_ms)))
+    })
+}
+
+/// Starts a ratelimit_undo, and returns without waiting for a server or a cluster.
+///
+/// Arguments and failures are those of ratelimit_refund_nowait.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_undo_nowait(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    decision: *const ratelimit_decision,
+    now_ms: u64,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter, a key and a decision.
+        let (store, key, held) = unsafe { (live(limiter)?, self::key(key)?, read(decision, "decision")?.to_core()?) };
+        store.detach(|handle| handle.start_undo(key, &held, given_time(now_ms)))
     })
 }
 

@@ -63,3 +63,22 @@ pub unsafe extern "C" fn ratelimit_with_policies(
         Ok(())
     })
 }
+
+/// Finds out whether two limiters share their counters: both are views of one limiter, or have the same store URL, name
+/// and policies. Middleware uses it to warn of a dry run that spends the permits of an enforced limit.
+///
+/// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_shares_counters(
+    limiter: *mut ratelimit_limiter,
+    other: *mut ratelimit_limiter,
+    are_shared: *mut bool,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires two limiters, and memory for a bool.
+        let (own, its, out) = unsafe { (live(limiter)?, live(other)?, OutPtr::new(are_shared, "are_shared")?) };
+        out.put(own.handle.shares_counters(&its.handle));
+        Ok(())
+    })
+}

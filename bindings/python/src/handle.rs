@@ -299,6 +299,11 @@ impl Handle {
         Ok(self.handle()?.is_shared())
     }
 
+    /// Whether both limiters are known to share their counters.
+    fn _shares_counters(&self, other: &Bound<'_, Handle>) -> PyResult<bool> {
+        Ok(self.handle()?.shares_counters(other.get().handle()?))
+    }
+
     fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
         let stores = if ratelimit_any::HAS_FILE_STORE { "a folder or Redis" } else { "Redis" };
         let advice = format!("Make it in each process, or use {stores}");

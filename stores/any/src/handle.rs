@@ -90,13 +90,20 @@ impl Handle {
     }
 
     /// Returns this process's side of the limiter, for a call that keeps it.
-    pub(crate) fn member(&self) -> Member {
+    #[must_use]
+    pub fn member(&self) -> Member {
         let member = match &self.0 {
             Kind::Memory(limiter) => Member::Memory(Arc::clone(limiter)),
             Kind::Stored(stored) => Member::Stored(stored.with(Arc::clone)),
         };
         member.queue().enter_process(process_id());
         member
+    }
+
+    /// Returns whether both are known to share their counters.
+    #[must_use]
+    pub fn shares_counters(&self, other: &Handle) -> bool {
+        self.member().shares_counts_with(&other.member())
     }
 
     /// Starts reading a key's usage of each policy. A store that is busy or has failed gives `CallError::NotReady`.

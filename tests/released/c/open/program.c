@@ -11,6 +11,10 @@ int main(void) {
   ratelimit_key key = {"ada", 3, RATELIMIT_KEY_PLAIN};
   ratelimit_decision decision;
   if (ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision) != RATELIMIT_OK || decision.remaining != 4) return 1;
+  bool are_shared = false;
+  if (ratelimit_shares_counters(limiter, limiter, &are_shared) != RATELIMIT_OK || !are_shared) return 1;
+  if (ratelimit_refund_nowait(limiter, &key, &decision, RATELIMIT_NOW) != RATELIMIT_OK) return 1;
+  if (ratelimit_undo_nowait(limiter, &key, &decision, RATELIMIT_NOW) != RATELIMIT_OK) return 1;
   puts("ok");
   return ratelimit_free(limiter);
 }
