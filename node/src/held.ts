@@ -1,7 +1,7 @@
 // Settles the permits that `checkAll` or `consumeAll` took, at most once per part.
 import type { Decisions } from "./all.js";
 import { callAsync, poll, result } from "./calls.js";
-import type { Counts } from "./counts.js";
+import { type Counts, countsOf } from "./counts.js";
 import { type Decision, given } from "./decision.js";
 import { engine } from "./engine.js";
 import { type Details, show } from "./error.js";
@@ -21,10 +21,12 @@ export type Held<N = number | Promise<number>> = Decisions & {
    * Settles each open part of a limiter to its actual cost, charging or refunding the difference. That closes the part,
    * even if its store fails. A denial has no open parts.
    *
-   * @param limiter - The same object as in the parts. For a view, pass the view.
+   * @param limiter - The limiter or view of one or more parts. An equal view of the same limiter works too, unless
+   *   several parts have one each.
    * @param cost - The actual number of permits, from 0 to 2^32 - 1.
    * @returns The total change in permits taken: negative for a refund, and 0 if no part was open.
-   * @throws With the code `malformed` if the limiter is in no part or the cost is invalid. The parts stay open.
+   * @throws With the code `malformed` if the limiter is in no part or is ambiguous, or if the cost is invalid. The
+   *   parts stay open.
    */
   settle(limiter: Limiter | SharedLimiter, cost: number): N;
   /**
@@ -62,8 +64,7 @@ export function hold(decisions: Decisions, parts: readonly PackedPart[], isAsync
   }
 
   function settle(limiter: unknown, cost: number): number | Promise<number> {
-    const chosen = parts.filter(({ counts }) => counts.limiter === limiter);
-    if (chosen.length === 0) malformed("limiter", limiter, "the limiter object of one of the parts");
+    const chosen = partsOf(limiter, parts);
     if (!Number.isInteger(cost)) malformed("cost", cost, "an integer from 0 to 4294967295");
     if (cost < 0 || cost >= 2 ** 32) malformed("cost", cost, "from 0 to 4294967295");
     return close(chosen, cost);
@@ -74,6 +75,19 @@ export function hold(decisions: Decisions, parts: readonly PackedPart[], isAsync
     settle: { value: isAsync ? settleAsync : settle, writable: true, configurable: true },
     cancel: { value: () => close(parts, 0), writable: true, configurable: true },
   }) as Held;
+}
+
+/** Returns the parts of this very object, or else those of the one that has the same counters and policies. */
+function partsOf(limiter: unknown, parts: readonly PackedPart[]): PackedPart[] {
+  const own = parts.filter(({ counts }) => counts.limiter === limiter);
+  if (own.length > 0) return own;
+  const original = countsOf(limiter)?.original;
+  const equal = parts.filter(({ counts }) => counts.original === original && String(counts.limiter) === String(limiter));
+  if (equal.length === 0) malformed("limiter", limiter, "the limiter object of one of the parts");
+  if (equal.some(({ counts }) => counts !== equal[0]?.counts)) {
+    malformed("limiter", limiter, "the very object of a part, because several parts have an equal view");
+  }
+  return equal;
 }
 
 function startSettle({ counts, packed, isList }: PackedPart, decision: Decision, cost: number): void {

@@ -50,6 +50,18 @@ for (const [build, { Limiter, ManualClock, checkAll, consumeAll, shared }] of bu
     assert.equal(late.cancel(), 0, "the window has ended on the limiter's own clock");
   });
 
+  test(`${build}: an equal view settles, even after the cache has dropped it, unless that is ambiguous`, () => {
+    const tokens = new Limiter("sliding 100/day");
+    const view = () => tokens.withLimits("sliding 200/day");
+    const held = checkAll([[view(), "ada", 30], [tokens, "bob", 30]]);
+    for (let permits = 0; permits < 2000; permits++) tokens.withLimits(`sliding ${permits}/day`);
+    assert.deepEqual([held.settle(view(), 10), held.cancel()], [-20, -30]);
+    const [first, second] = [view(), view()];
+    const twice = checkAll([[first, "ada", 30], [second, "team", 30]]);
+    assert.throws(() => twice.settle(view(), 10), { code: "malformed", message: /several parts have an equal view/ });
+    assert.deepEqual([twice.settle(first, 10), twice.settle(second, 20)], [-20, -10]);
+  });
+
   test(`${build}: a denial has no open parts`, () => {
     const tokens = new Limiter(BUCKET);
     tokens.check("ada", 9000);
@@ -65,7 +77,7 @@ for (const [build, { Limiter, ManualClock, checkAll, consumeAll, shared }] of bu
         const message = `cost is ${cost}, must be ${Number.isInteger(cost) ? "" : "an integer "}from 0 to 4294967295`;
         await fails(() => held.settle(tokens, cost), { code: "malformed", number: 8, field: "cost", message });
       }
-      for (const other of [new Limiter(BUCKET), tokens.withLimits(SLIDING), "ada", undefined]) {
+      for (const other of [new Limiter(BUCKET), tokens.withLimits("sliding 7/day"), "ada", undefined]) {
         await fails(() => held.settle(other, 1), { code: "malformed", field: "limiter" });
       }
       assert.equal(await held.cancel(), -4000);

@@ -53,7 +53,7 @@ class AllDecisions:
         That closes the part, even if its store fails, so a second call does nothing. A denial has no open parts.
 
         Args:
-            limiter: The same object as in the parts. For a view, pass the view.
+            limiter: The limiter of one or more parts. For a view, pass any view of that limiter with equal policies.
             cost: The actual cost in permits, 0 to 2**32 - 1.
 
         Returns:
@@ -78,7 +78,7 @@ class AllDecisions:
         background.
 
         Args:
-            limiter: The same object as in the parts. For a view, pass the view.
+            limiter: The limiter of one or more parts. For a view, pass any view of that limiter with equal policies.
             cost: The actual cost in permits, 0 to 2**32 - 1.
 
         Returns:

@@ -24,7 +24,12 @@ class Held:
 
     def select(self, limiter: object, cost: object) -> list[int]:
         """Validates the arguments of `settle`, and returns the indices of the limiter's parts."""
-        indices = [index for index, (own, _, _) in enumerate(self._parts) if own is limiter]
+        limiters = [own for own, _, _ in self._parts]
+        indices = [index for index, own in enumerate(limiters) if own is limiter]
+        # Whether two equal views are one object depends on the cache, so a view always matches by its value.
+        if isinstance(limiter, Handle) and (limiter._original is not None or not indices):
+            equal = [index for index, own in enumerate(limiters) if is_equal_view(own, limiter)]
+            indices = [index for index in equal if limiters[index]._original is not None] or equal
         # A copy of a result does not know its limiters.
         if not isinstance(limiter, Handle) or (self._parts and not indices):
             is_limiter = isinstance(limiter, Handle)
@@ -65,6 +70,11 @@ class Held:
                 except ValueError as unsupported:
                     started.append((limiter, unsupported))
         return started
+
+
+def is_equal_view(one: Handle, other: Handle) -> bool:
+    """Returns whether two limiters apply the same policies to the counters of one original."""
+    return (one._original or one) is (other._original or other) and one.policies == other.policies
 
 
 def total(changes: list[Any]) -> int:

@@ -79,11 +79,22 @@ def test_a_denial_has_no_open_parts() -> None:
     assert (denied.settle(tokens, 500), denied.cancel(), tokens.remaining("ada")) == (0, 0, 1000)
 
 
+def test_an_equal_view_settles_even_after_the_cache_has_dropped_it() -> None:
+    tokens = Limiter(DAILY)
+    first = tokens.with_limits("sliding 9000/day")
+    for permits in range(5000):
+        tokens.with_limits(f"sliding {permits}/day")
+    second = tokens.with_limits("sliding 9000/day")
+    held = check_all((first, "ada", 4000), (second, "team", 4000), (tokens, "bob", 4000))
+    assert (first is second, held.settle(second, 100)) == (False, -7800)
+    assert [tokens.usage(key)[0].used for key in ("ada", "team", "bob")] == [100, 100, 4000]
+
+
 def test_a_wrong_argument_is_malformed_and_closes_nothing() -> None:
     tokens = Limiter(DAILY)
     held = check_all((tokens, "ada", 4000))
     wrong: list[Any] = [(tokens, cost, "cost") for cost in (-1, 2**32, 1.0, True, None)]
-    wrong += [(other, 1, "limiter") for other in (Limiter(DAILY), tokens.with_limits(DAILY), "ada")]
+    wrong += [(other, 1, "limiter") for other in (Limiter(DAILY), tokens.with_limits("sliding 7/day"), "ada")]
     for limiter, cost, field in wrong:
         with pytest.raises((ValueError, TypeError), match=f"^{field} is .*, must be") as raised:
             held.settle(limiter, cost)
