@@ -5,6 +5,7 @@ curl -i -d 'name=ada&password=wrong' http://127.0.0.1:8000/login
 """
 
 import os
+import unicodedata
 
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
@@ -18,8 +19,8 @@ settings.configure(ALLOWED_HOSTS=["127.0.0.1", "localhost"], ROOT_URLCONF=__name
 
 failures = RateLimit(
     "sliding 5/10m",
-    # Keyed by IP address too: with the name alone, anyone could lock the real user out.
-    key=[by_ip, lambda request: request.POST.get("name", "")],
+    # The name as Django's login form normalizes it. With the name alone, anyone could lock the real user out.
+    key=[by_ip, lambda request: unicodedata.normalize("NFKC", request.POST.get("name", "").strip())],
     refund_if=range(200, 400),
     lockout_ms=15 * 60_000,
     name="login",

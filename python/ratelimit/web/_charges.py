@@ -1,93 +1,152 @@
-"""The permits that a limit took for a request, and how they are rolled back, refunded or settled."""
+"""What a request has been charged by each limit, and the rules for changing that."""
 
-from typing import TypeAlias
+from threading import Lock
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
-from .._limiter import Key, Limiter
-from .._ratelimit import Decision
-from .._shared import SharedLimiter
-from .._sleep import finish, finish_in_loop
-from ._function import Callback, run, wait_for
-from ._limiters import AnyLimiter, has_async_client, only_counts
+from .._limiter import Key
+from .._ratelimit import Decision, _Terms
+from ._function import Callback
+from ._limiters import AnyLimiter, only_counts
 from ._report import report_once
+from ._settling import MAX_COST, needs_loop, roll_back, settle, settle_now
 
-Charge: TypeAlias = tuple[int, tuple[object, ...], AnyLimiter, Key, Decision, Callback | None]
-"""The index of its header entry, the RateLimits that can close it, the limiter, key, decision and `refund_if`."""
+if TYPE_CHECKING:
+    from ._rule import Rule
 
-MAX_COST = 2**32 - 1
+Entry: TypeAlias = tuple[_Terms, Decision | None]
+"""A limit in the response headers, with its decision if it has checked the request."""
 
-
-def check_true_cost(cost: int) -> None:
-    """Raises what a limiter's `settle` would raise for this cost."""
-    if type(cost) is not int or not 0 <= cost <= MAX_COST:
-        probe = Limiter("1/day")
-        probe.settle("any", probe.check("any"), cost)
-
-
-async def roll_back(charge: Charge, can_wait: bool) -> Decision:
-    """Rolls back the charge of a request that was not served. Returns the decision that its header entry shows."""
-    _, _, limiter, key, decision, _ = charge
-    if only_counts(limiter):
-        return decision
-    if can_wait and isinstance(limiter, SharedLimiter):
-        await finish_in_loop(limiter._undo(key, decision), limiter)
-    elif has_async_client(limiter):
-        # Under ASGI, Django runs a sync view in a thread.
-        return wait_for(roll_back(charge, True))
-    else:
-        finish(limiter._undo(key, decision), limiter)
-    if decision.decided_by == "nobody":
-        return decision
-    return Decision(
-        kind=decision.kind,
-        policy=decision.policy,
-        limit=decision.limit,
-        remaining=min(decision.limit, decision.remaining + decision.cost),
-        cost=decision.cost,
-        reset_after_ms=decision.reset_after_ms,
-        retry_after_ms=decision.retry_after_ms,
-        at_ms=decision.at_ms,
-    )
+State: TypeAlias = Literal["held", "served", "released", "corrected"]
+"""A charge is `held` at first, and `served` once the function that it paid for has run, which rules out a rollback. It
+is `released` by a rollback or by `refund_if`, and `corrected` for good by the handler's first `settle` or `refund`.
+"""
+UNCORRECTED: tuple[State, ...] = ("held", "served", "released")
 
 
-async def settle(charge: Charge, cost: int | None, can_wait: bool) -> None:
-    """Settles a charge at `cost`, or refunds it if that is None. An error must not discard the handler's response."""
-    _, _, limiter, key, decision, _ = charge
-    try:
-        if only_counts(limiter):
-            name = "refund" if cost is None else "settle"
-            report_once(f"ignored_option: {name} has no effect, because the store only counts. Use another store")
-        elif can_wait and isinstance(limiter, SharedLimiter):
-            await (limiter.arefund(key, decision) if cost is None else limiter.asettle(key, decision, cost))
-        elif has_async_client(limiter):
-            wait_for(settle(charge, cost, True))
-        elif cost is None:
-            limiter.refund(key, decision)
+class Charge:
+    """What one limit has decided about a request."""
+
+    __slots__ = ("decision", "entry", "key", "limiter", "owners", "rule", "state")
+
+    def __init__(
+        self,
+        rule: "Rule",
+        owners: tuple[object, ...],
+        limiter: AnyLimiter,
+        key: Key,
+        decision: Decision | None,
+        entry: int | None,
+    ) -> None:
+        self.rule = rule
+        self.owners = owners
+        """The RateLimits through which a handler can correct it."""
+        self.limiter = limiter
+        self.key = key
+        self.decision = decision
+        """None if the request costs 0."""
+        self.entry = entry
+        """The index of its header entry, if it has one."""
+        self.state: State = "held"
+
+
+class Charges(list[Charge]):
+    """The charges of one request, outermost first. Most requests change none of these attributes."""
+
+    due: tuple[tuple[AnyLimiter, Key, Decision, int | None], ...] = ()
+    """The arguments of the calls to `settle` that wait for `flush`."""
+    will_flush = False
+    """Whether a middleware or hook will still call `flush`."""
+    may_refund = False
+    """Whether a charge has a `refund_if` or is due. If not, `Exchange.refund` is skipped."""
+    has_dry_run = False
+
+    def mark_served(self, first: int) -> None:
+        """Records that a decorated function has run, whose charges begin at `first`.
+
+        Otherwise a request that tries passwords until a route's limit denies it would get all its attempts back.
+        """
+        for charge in self[first:]:
+            self._change(charge, ("held",), "served")
+
+    async def roll_back(self, entries: list[Entry], can_wait: bool) -> None:
+        """Rolls back the held charges, even if the task is cancelled while one rollback is in flight."""
+        for charge in reversed(self):
+            if charge.decision and not only_counts(charge.limiter) and self._change(charge, ("held",), "released"):
+                try:
+                    shown = await roll_back(charge.limiter, charge.key, charge.decision, can_wait)
+                    if charge.entry is not None:
+                        entries[charge.entry] = entries[charge.entry][0], shown
+                finally:
+                    await self.roll_back(entries, can_wait)
+
+    async def refund_by_status(self, status: int, can_wait: bool) -> None:
+        """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
+        for charge in self:
+            refund_if, paid = charge.rule.refund_if, ("held", "served")
+            if refund_if is None or not charge.decision or charge.state not in paid:
+                continue
+            if await should_refund(refund_if, status, can_wait) and self._change(charge, paid, "released"):
+                self._postpone(charge, charge.decision, None)
+
+    def correct(self, limit: object, cost: int | None) -> None:
+        """Settles the charges of a limit at `cost`, or refunds them if that is None."""
+        for charge in self:
+            if limit in charge.owners and (before := self._change(charge, UNCORRECTED, "corrected")):
+                self._correct(charge, cost, is_released=before == "released")
+
+    def _correct(self, charge: Charge, cost: int | None, is_released: bool) -> None:
+        decision = charge.decision
+        if not cost and (is_released or not decision):
+            return
+        if decision is None:
+            report_once(
+                f'zero_estimate: settle charged nothing, because the limit "{charge.rule.name_of(charge.limiter)}" '
+                "took a cost of 0 for the request. Let the cost function return at least 1",
+                known=charge.rule.reported,
+            )
+            return
+        if cost and is_released and decision.decided_by != "nobody":
+            # The limiter subtracts the estimate, which the request has got back already.
+            cost = min(cost + decision.cost, MAX_COST)
+        if self.will_flush and needs_loop(charge.limiter):
+            self._postpone(charge, decision, cost)
         else:
-            limiter.settle(key, decision, cost)
-    except Exception as error:
-        report_once(f"refund_failed: the limiter raised {type(error).__name__}, so a request keeps its cost", error)
+            settle_now(charge.limiter, charge.key, decision, cost)
 
+    async def flush(self, can_wait: bool) -> None:
+        """Sends the corrections that are due to their stores."""
+        while arguments := self._next_due():
+            await settle(*arguments, can_wait)
 
-def settle_now(charge: Charge, cost: int | None) -> None:
-    """Settles a charge from sync code: in a new task if that would block an event loop, and otherwise in place."""
-    if would_block_loop(charge):
-        from .._tasks import current
+    def stop_flushing(self) -> None:
+        """Records that nobody will call `flush` again. Corrections that are still due are sent without it."""
+        self.will_flush = False
+        while self.due and (arguments := self._next_due()):
+            settle_now(*arguments)
 
-        current().start(settle, charge, cost, True)
-    else:
-        run(settle(charge, cost, False))
+    def _postpone(self, charge: Charge, decision: Decision, cost: int | None) -> None:
+        with self._lock():
+            self.due += ((charge.limiter, charge.key, decision, cost),)
+        self.may_refund = True
 
+    def _next_due(self) -> tuple[AnyLimiter, Key, Decision, int | None] | None:
+        with self._lock():
+            due, self.due = self.due, self.due[1:]
+        return due[0] if due else None
 
-def would_block_loop(charge: Charge) -> bool:
-    """Returns whether the charge is in a store and this thread runs an event loop."""
-    from .._tasks import running
+    def _change(self, charge: Charge, expected: tuple[str, ...], state: State) -> State | None:
+        """Changes a charge that is in an expected state, and returns the state that it had."""
+        with self._lock():
+            before = charge.state
+            if before not in expected:
+                return None
+            charge.state = state
+        return before
 
-    return isinstance(charge[2], SharedLimiter) and running() is not None
-
-
-def needs_loop(charge: Charge) -> bool:
-    """Returns whether the charge is best settled by the middleware, which can await the store."""
-    return has_async_client(charge[2]) or would_block_loop(charge)
+    def _lock(self) -> Lock:
+        """Returns the lock against a handler's other threads. It is created at its first use."""
+        lock: Lock = vars(self).setdefault("lock", Lock())
+        return lock
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:

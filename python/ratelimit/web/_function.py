@@ -1,6 +1,5 @@
 """Invokes the application's callbacks, sync or async, under any server."""
 
-import re
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from inspect import isawaitable, signature
@@ -61,10 +60,10 @@ class Callback:
         return sync_to_async(self.function)(*given)
 
     def warn_if_not_bool(self, result: object) -> None:
-        """Warns of a result that may be truthy by accident, as `path == "/a" or "/b"` always is."""
-        if result is not True and not isinstance(result, re.Match):
+        """Warns of a result that may be truthy or falsy by accident, as `path == "/a" or "/b"` always is."""
+        if type(result) is not bool and result is not None:
             kind = type(result).__name__
-            report_once(f"wrong_result: {self} returned {kind}, which counts as True. Return True or False")
+            report_once(f"wrong_result: {self} returned {kind}, which counts as {bool(result)}. Return True or False")
 
 
 def accepts(function: Callable[..., Any], count: int, *, follow_wrapped: bool = False) -> bool:

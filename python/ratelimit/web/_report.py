@@ -12,10 +12,10 @@ logger = logging.getLogger("ratelimit")
 reported: set[str] = set()
 
 
-def report_once(warning: str, error: Exception | None = None) -> None:
-    """Logs a warning at most once per process. The message starts with the warning's code."""
-    if warning not in reported:
-        reported.add(warning)
+def report_once(warning: str, error: Exception | None = None, known: set[str] = reported) -> None:
+    """Logs a warning at most once per process, or per `known`. The message starts with the warning's code."""
+    if warning not in known:
+        known.add(warning)
         logger.warning("%s", warning, exc_info=error, extra={"ratelimit_warning": warning.partition(":")[0]})
 
 

@@ -40,6 +40,10 @@ class Request(ABC):
         """Returns the connection's remote address."""
 
     @abstractmethod
+    def path(self) -> str:
+        """Returns the path, without the query."""
+
+    @abstractmethod
     def lines(self, header: Header) -> list[bytes]:
         """Returns all values of a header, in order."""
 
@@ -56,6 +60,10 @@ class Request(ABC):
     def find_route(self) -> Route:
         """Resolves the route through the framework."""
         return NO_ROUTE
+
+    def is_on_way_in(self) -> bool:
+        """Returns whether the limit is a middleware or belongs to the route. Otherwise the handler is running."""
+        return True
 
     def is_preflight(self) -> bool:
         """Returns whether this is a CORS preflight request."""
@@ -76,6 +84,9 @@ class EnvironRequest(Request):
 
     def peer(self) -> str | None:
         return self._environ.get("REMOTE_ADDR")
+
+    def path(self) -> str:
+        return str(self._environ.get("PATH_INFO", ""))
 
     def lines(self, header: Header) -> list[bytes]:
         value = self._environ.get(header.wsgi)
@@ -100,6 +111,9 @@ class ScopeRequest(Request):
     def peer(self) -> str | None:
         client = self._scope.get("client")
         return client[0] if client else None
+
+    def path(self) -> str:
+        return str(self._scope.get("path", ""))
 
     def lines(self, header: Header) -> list[bytes]:
         # Before Python 3.12, a comprehension would create and call a function on every request.

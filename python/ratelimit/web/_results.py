@@ -2,13 +2,14 @@
 
 import functools
 from collections.abc import Iterator
-from inspect import isfunction
+from inspect import isfunction, unwrap
 from typing import Any, NoReturn
 from weakref import WeakKeyDictionary
 
 from django.views import View
 
 from ._report import report_once
+from .routes import handler_of
 
 
 class Results:
@@ -77,6 +78,32 @@ def is_routed(function: Any, request: Any) -> bool:
     if hasattr(view, "view_class") and getattr(function, "__name__", "") in ("dispatch", *View.http_method_names):
         return True
     return any(layer is function for layer in layers(view))
+
+
+def is_entry_of_route(function: Any, first: object, request: Any) -> bool:
+    """Returns whether Django calls a function on the way to the request's handler. `first` is its first argument."""
+    match = getattr(request, "resolver_match", None)
+    # Without a resolved URL no handler is running: the caller is a middleware, or a test of a view.
+    if match is None or any(layer is function for layer in layers(match.func)):
+        return True
+    view_class, action = class_and_action(match.func, request.method)
+    name = getattr(function, "__name__", None)
+    if type(instance_of(function, first)) is view_class:
+        return name in ("dispatch", getattr(handler_of(view_class, action), "__name__", ""))
+    # The `api_view` of REST framework hides its function in a class of the same name.
+    return view_class is not None and (function.__module__, name) == (view_class.__module__, view_class.__name__)
+
+
+def class_and_action(view: Any, method: str) -> tuple[Any, str]:
+    """Returns a view's class or None, and the HTTP method or, in a viewset of REST framework, its action."""
+    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
+    return view_class, getattr(view, "actions", {}).get(method.lower(), method)
+
+
+def instance_of(method: Any, first: object) -> object:
+    """Returns the instance of a method: its first argument, unless it is already bound."""
+    bound = unwrap(method, stop=lambda function: isinstance(function, functools.partial))
+    return getattr(getattr(bound, "func", bound), "__self__", first)
 
 
 class Suspect:

@@ -1,13 +1,14 @@
 """Applies one limit to one request, independently of the framework."""
 
-import logging
 from typing import Any, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 from .._handle import Handle
 from .._limiter import Limiter
-from .._ratelimit import Policy, _denies_missing_key, _Terms
+from .._ratelimit import Decision, Policy, _denies_missing_key, _Terms
 from .._shared import SharedLimiter
+from ._charges import Charge
+from ._dry_run import DryRunLog, warn_of_shared_counters
 from ._function import Callback
 from ._limiters import AnyLimiter, Limiters, in_use, only_counts
 from ._report import report_once, track_limiter
@@ -16,8 +17,6 @@ from ._workers import warn_of_workers
 from .exchange import Denial, Exchange
 from .keys import by_ip, source_of
 from .options import Options, refunds_of
-
-logger = logging.getLogger("ratelimit")
 
 Attached: TypeAlias = tuple[AnyLimiter, _Terms, bool]
 """A limiter, its HTTP settings, and whether other processes can share its counters."""
@@ -40,11 +39,14 @@ class Rule:
         self._cost = cost if isinstance(cost, int) else Callback("cost", cost)
         self._skip = optional("skip", options.get("skip"))
         self._on_denied = optional("on_denied", options.get("on_denied"))
-        self._refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
+        self.refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
         self._denies_missing_key = _denies_missing_key(options.get("on_missing_key", "allow"))
         self._missing_key_warning = None if "on_missing_key" in options else self.key.missing_warning()
         self._counts_preflight = options.get("count_preflight", False)
         self.dry_run = options.get("dry_run", False)
+        self._dry_run_log = DryRunLog()
+        self.reported: set[str] = set()
+        """The warnings that are logged once for each limit, because limits without a name have the same message."""
         self.per_route = options.get("per_route", False)
         self._by_policies: dict[object, Attached] = {}
         self._by_limiter: WeakKeyDictionary[AnyLimiter, _Terms] = WeakKeyDictionary()
@@ -56,9 +58,11 @@ class Rule:
         can_wait = request.can_wait
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
             return await self.bypass(exchange)
-        if self._skip is not None and (skipped := await self._skip.call(can_wait, request.given())):
+        if self._skip is not None:
+            skipped = await self._skip.call(can_wait, request.given())
             self._skip.warn_if_not_bool(skipped)
-            return await self.bypass(exchange)
+            if skipped:
+                return await self.bypass(exchange)
         attached = self._attached
         if attached is None:
             chosen = await cast(Callback, self.limit).call(can_wait, request.given())
@@ -71,15 +75,16 @@ class Rule:
             warn_of_workers()
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
         if key is None or (type(key) is tuple and None in key):
-            exchange.attached.append((terms, None))
-            return await self._decide_without_key(request, exchange)
+            return await self._decide_without_key(request, exchange, attached)
         if self.per_route:
             key = (request.route().name, *key) if isinstance(key, tuple) else (request.route().name, key)
         cost = self._cost
         if not isinstance(cost, int):
             cost = await cost.call(can_wait, request.given())
+        charges = exchange.charges
         if cost == 0 and type(cost) is int:
-            exchange.attached.append((terms, None))
+            self._reserve_names(exchange, terms)
+            charges.append(Charge(self, owners, limiter, key, None, None))
             return None
         if type(limiter) is SharedLimiter:
             # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
@@ -90,37 +95,54 @@ class Rule:
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
-        exchange.attached.append((terms, None if self.dry_run else decision))
-        exchange.decisions.append(decision)
+        entry = None
+        if self.dry_run:
+            charges.has_dry_run = True
+        elif decision:
+            entry = len(exchange.attached)
+            exchange.attached.append((terms, decision))
+        charges.append(Charge(self, owners, limiter, key, decision, entry))
+        if self.refund_if is not None:
+            charges.may_refund = True
+        if charges.has_dry_run:
+            warn_of_shared_counters(charges)
         if decision:
-            exchange.charges.append((len(exchange.attached) - 1, owners, limiter, key, decision, self._refund_if))
-            if self._refund_if is not None:
-                exchange.may_refund = True
             return None
         if self.dry_run:
-            # Without the key, which may be a secret.
-            logger.info("dry_run: a request would have been refused: %s, policy %d", decision.kind, decision.policy)
+            self._dry_run_log.write(self.name_of(limiter, decision), request, decision)
             return None
-        denial = await exchange.deny(request, decision, key)
-        if self._on_denied is None:
-            return denial
-        custom = await self._on_denied.call(can_wait, request.given(), decision)
-        exchange.has_custom_denial = custom is not None
-        return denial._replace(custom=custom)
+        denial = await exchange.deny(request, (terms, decision), key)
+        if self._on_denied is not None:
+            custom = await self._on_denied.call(can_wait, request.given(), decision)
+            denial = exchange.denial = denial._replace(custom=custom)
+        return denial
 
     async def bypass(self, exchange: Exchange) -> Denial | None:
-        """Records that the limit was not checked, so that later limits keep their names in the headers."""
+        """Lets a request pass without a check."""
         if self._attached:
-            exchange.attached.append((self._attached[1], None))
+            self._reserve_names(exchange, self._attached[1])
         return None
 
-    async def _decide_without_key(self, request: Request, exchange: Exchange) -> Denial | None:
+    def name_of(self, limiter: AnyLimiter, decision: Decision | None = None) -> str:
+        """Returns the limit's name for a log, or with `names` that of the deciding policy."""
+        if names := list(self.options.get("names", ())):
+            return names[0 if decision is None else decision.policy]
+        return self.options.get("name") or (limiter.name if isinstance(limiter, SharedLimiter) else "default")
+
+    def _reserve_names(self, exchange: Exchange, terms: _Terms) -> None:
+        """Records a limit that was not checked, so that later ones keep their names. A dry run has none in headers."""
+        if not self.dry_run:
+            exchange.attached.append((terms, None))
+
+    async def _decide_without_key(self, request: Request, exchange: Exchange, attached: Attached) -> Denial | None:
+        limiter, terms, _ = attached
         if self._denies_missing_key:
             if not self.dry_run:
-                return await exchange.deny(request)
-            logger.info("dry_run: a request would have been refused: it has no key")
+                return await exchange.deny(request, (terms, None))
+            self._dry_run_log.write(self.name_of(limiter), request, None)
         elif self._missing_key_warning:
             report_once(self._missing_key_warning)
+        self._reserve_names(exchange, terms)
         return None
 
     def _attach(self, limiter: AnyLimiter) -> Attached:
@@ -146,8 +168,8 @@ class Rule:
         return _Terms(policies, names, options.get("fields", "standard"), options.get("saturated_status", 429))
 
     def _require_no_refund(self) -> None:
-        if self._refund_if is not None or self._cost != 1:
-            name = "cost" if self._refund_if is None else "refund_if"
+        if self.refund_if is not None or self._cost != 1:
+            name = "cost" if self.refund_if is None else "refund_if"
             raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
 
     def check_plan_options(self) -> None:

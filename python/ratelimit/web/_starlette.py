@@ -13,7 +13,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from .._guard import RateLimited
-from .exchange import Denial, Exchange, as_text
+from .exchange import Denial, as_text
 from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view
 
 if TYPE_CHECKING:
@@ -28,8 +28,8 @@ else:
 class RefusedRequest(RateLimited, FrameworkException):
     """Aborts a denied request. `decision` and `key` are None if the request has no key."""
 
-    def __init__(self, denial: Denial, exchange: Exchange) -> None:
-        headers = dict(as_text(exchange.denial_headers or []))
+    def __init__(self, denial: Denial) -> None:
+        headers = dict(as_text(denial.headers))
         FrameworkException.__init__(self, denial.status, HTTPStatus(denial.status).phrase, headers)
         self.refusal = denial
         self.decision = denial.decision
@@ -45,11 +45,11 @@ def application_of(scope: Scope, wrapped: Any) -> Starlette | None:
     return app if isinstance(app, Starlette) else None
 
 
-def with_handler(denial: Denial, exchange: Exchange, scope: Scope, wrapped: Any = None) -> Denial:
+def with_handler(denial: Denial, scope: Scope, wrapped: Any = None) -> Denial:
     """Delegates a denial to the application's 429 handler, unless `on_denied` has supplied a response."""
     app = application_of(scope, wrapped)
     if denial.custom is None and denial.status == 429 and app is not None and 429 in app.exception_handlers:
-        return denial._replace(custom=exception_app(RefusedRequest(denial, exchange), scope, app))
+        return denial._replace(custom=exception_app(RefusedRequest(denial), scope, app))
     return denial
 
 
@@ -95,7 +95,7 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
             exemption_of(*dependencies_of(getattr(route, "dependant", None))),
         )
         name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
-        return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps))
+        return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps), path)
     return NO_ROUTE
 
 

@@ -7,7 +7,10 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from .._guard import RateLimited
+from .._limiter import Limiter
+from .._shared import SharedLimiter
 from ..exception import RateLimitException
+from ._named import shared_by_name
 from ._report import report_if_dropped, report_once
 from ._request import ScopeRequest
 from ._targets import check_target
@@ -19,8 +22,6 @@ from .routes import NO_ROUTE, Marks, Route
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-    from .._limiter import Limiter
-    from .._shared import SharedLimiter
     from ._limiters import Policies
 
 Scope: TypeAlias = MutableMapping[str, Any]
@@ -148,6 +149,7 @@ class RateLimitMiddleware:
         """The application-wide `RateLimit`, or None."""
         self._error: Exception | None = None
         self._on_first_use = None
+        self._creates_limiter = not isinstance(limit, (RateLimit, Limiter, SharedLimiter))
         if limit is None and not options:
             report_once(LIMIT_IS_NONE)
         try:
@@ -167,6 +169,10 @@ class RateLimitMiddleware:
         if on_first_use := self._on_first_use:
             self._on_first_use = None
             on_first_use()
+            if self.limit and self._creates_limiter:
+                self.limit._rule = shared_by_name(self.limit._rule, scope)
+                # Keeps the application's id from being reused while its limit is known by it.
+                self._application = scope.get("app")
         if self._error is not None:
             if scope["type"] == "lifespan":
                 await receive()
@@ -177,7 +183,7 @@ class RateLimitMiddleware:
             return
         if is_outermost := NAME not in scope:
             exchange = scope[NAME] = Exchange()
-            exchange.will_flush = True
+            exchange.charges.will_flush = True
             send = add_headers(exchange, send)
         else:
             exchange = scope[NAME]
@@ -194,30 +200,30 @@ class RateLimitMiddleware:
                         raise
                 else:
                     if denial is not None:
-                        app = self._responder(denial, exchange, scope)
+                        app = self._responder(denial, scope)
                 if request.body:
                     app_receive = request.body.replay
             await app(scope, app_receive, send)
         except Exception as raised:
             if not is_outermost:
                 raise
-            await exchange.flush(True)
+            await exchange.charges.flush(True)
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
-            denial = await exchange.deny_raised(raised, ScopeRequest(scope))
-            await self._responder(denial, exchange, scope)(scope, receive, send)
+            denial = exchange.deny_raised(raised, ScopeRequest(scope))
+            await self._responder(denial, scope)(scope, receive, send)
         else:
-            if exchange.due and is_outermost:
-                await exchange.flush(True)
+            if exchange.charges.due and is_outermost:
+                await exchange.charges.flush(True)
         finally:
             if is_outermost:
-                exchange.stop_flushing()
+                exchange.charges.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
 
-    def _responder(self, denial: Denial, exchange: Exchange, scope: Scope) -> App:
+    def _responder(self, denial: Denial, scope: Scope) -> App:
         """Returns the application that sends a denial, through the 429 handler if there is one."""
         if support := starlette_support():
-            denial = support.with_handler(denial, exchange, scope, self.app)
+            denial = support.with_handler(denial, scope, self.app)
         return functools.partial(respond, denial)
 
 
@@ -228,13 +234,13 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
     async def send_with_headers(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            if exchange.may_refund:
+            if exchange.charges.may_refund:
                 await exchange.refund(message.get("status", 101), True)
             message = {**message, "headers": exchange.merge(exchange.finalize(), message.get("headers", ()))}
         elif kind == "websocket.close" and not exchange.is_finalized:
             await exchange.refund(REJECTED_HANDSHAKE, True)
-        elif exchange.due:
-            await exchange.flush(True)
+        elif exchange.charges.due:
+            await exchange.charges.flush(True)
         await send(message)
 
     return send_with_headers

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Callable
-from inspect import isawaitable, unwrap
+from inspect import isawaitable
 from typing import Any, ParamSpec, TypeVar, cast
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -20,7 +20,17 @@ from ..exception import RateLimitException
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
-from ._results import Results, clear_suspicion, is_routed, is_suspect, results_of, suspect
+from ._results import (
+    Results,
+    class_and_action,
+    clear_suspicion,
+    instance_of,
+    is_entry_of_route,
+    is_routed,
+    is_suspect,
+    results_of,
+    suspect,
+)
 from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit, limit_of
@@ -59,9 +69,7 @@ class DjangoRequest(EnvironRequest):
         if not match:
             return NO_ROUTE
         view = match.func
-        # A REST framework viewset has `cls`, and an action for each method.
-        view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
-        method = getattr(view, "actions", {}).get(self.method.lower(), self.method)
+        view_class, method = class_and_action(view, self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
         limits = (
             [getattr(throttle, "__self__", None) or getattr(throttle, "_limit", None) for throttle in throttles]
@@ -73,7 +81,20 @@ class DjangoRequest(EnvironRequest):
         # i18n_patterns prefixes the route with the language, which would give each language its own counter.
         name = match.route.removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
         of_throttles = Exemption.OVERRIDABLE if is_replaced else Exemption.NONE
-        return Route(f"/{name}", max(of_throttles, exemption_of_view(view, view_class, method)), is_static)
+        exemption = max(of_throttles, exemption_of_view(view, view_class, method))
+        return Route(f"/{name}", exemption, is_static, f"/{name}")
+
+
+class DecoratedRequest(DjangoRequest):
+    """A request in a function with `@limit.django`."""
+
+    __slots__ = ("first", "function")
+    function: Any
+    first: object
+    """The function's first argument."""
+
+    def is_on_way_in(self) -> bool:
+        return is_entry_of_route(self.function, self.first, self._given)
 
 
 class AnsweredRequest(RateLimited):
@@ -126,7 +147,7 @@ class RateLimitMiddleware:
             if hasattr(settings, "ROOT_URLCONF"):
                 _ = get_resolver().url_patterns
             self._has_views = True
-        coroutine = handle_request(request, self.limit, self.get_response, self.is_async)
+        coroutine = handle_request(DjangoRequest(request.META, request, self.is_async), self.limit, self.get_response)
         return coroutine if self.is_async else run(coroutine)
 
     def process_exception(self, request: HttpRequest, raised: Exception) -> Any:
@@ -139,12 +160,13 @@ class RateLimitMiddleware:
         Returns:
             The response, or None if the exception is not a denial.
         """
-        if isinstance(raised, AnsweredRequest):
-            return response_of(raised.denial)
         if not isinstance(raised, (RateLimited, RateLimitException)):
             return None
         exchange = carrier(request)[NAME]
-        return response_of(run(exchange.deny_raised(raised, EnvironRequest(request.META, request))))
+        if isinstance(raised, AnsweredRequest):
+            exchange.denial = raised.denial
+            return response_of(raised.denial)
+        return response_of(exchange.deny_raised(raised, EnvironRequest(request.META, request)))
 
 
 def limit_of_settings() -> RateLimit | None:
@@ -184,10 +206,11 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             )
         if results.are_responses is None and is_routed(view, request):
             results.record(is_response=True)
-        can_wait = is_async or (is_dispatch and is_of_async_class(view, (*args, request)[0]))
-        coroutine = handle_request(
-            cast(HttpRequest, request), limit, lambda _: view(*args, **options), can_wait, results
-        )
+        first = args[0] if args else request
+        can_wait = is_async or (is_dispatch and bool(getattr(instance_of(view, first), "view_is_async", False)))
+        decorated = DecoratedRequest(cast(HttpRequest, request).META, request, can_wait)
+        decorated.function, decorated.first = view, first
+        coroutine = handle_request(decorated, limit, lambda _: view(*args, **options), results)
         return coroutine if can_wait else run(coroutine)
 
     limit._mark(limited)
@@ -196,51 +219,48 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
     return cast(Callable[P, R], limited)
 
 
-def is_of_async_class(dispatch: Any, first: object) -> bool:
-    """Returns whether `dispatch` belongs to an async view. Its instance is `first`, unless it is already bound."""
-    bound = unwrap(dispatch, stop=lambda function: isinstance(function, functools.partial))
-    owner = getattr(getattr(bound, "func", bound), "__self__", first)
-    return bool(getattr(owner, "view_is_async", False))
-
-
 async def handle_request(
-    request: HttpRequest,
+    checked: DjangoRequest,
     limit: RateLimit | None,
     get_response: Callable[[HttpRequest], Any],
-    can_wait: bool,
     results: Results | None = None,
 ) -> Any:
     """Applies a limit to a request and returns the response. Without an event loop, `get_response` is sync.
 
     `results` describes a decorated function. It is None for the middleware.
     """
-    is_default = results is None
+    request, can_wait, is_default = checked.given(), checked.can_wait, results is None
     held = carrier(request)
     exchange = held.get(NAME) or held.setdefault(NAME, Exchange())
-    is_outermost = not exchange.has_sender
+    charges, is_outermost, is_nested = exchange.charges, not exchange.has_sender, exchange.is_in_django
+    exchange.is_in_django = True
     if is_outermost:
-        exchange.has_sender = exchange.will_flush = True
+        exchange.has_sender = charges.will_flush = True
         if not is_default:
             check_setting_is_used()
     try:
-        denial, first_entry = None, len(exchange.attached)
+        denial, earlier, first_charge = None, exchange.denial, len(charges)
         if limit is not None:
-            denial = await limit.decide(DjangoRequest(request.META, request, can_wait), exchange, is_default)
+            denial = await limit.decide(checked, exchange, is_default)
         if denial is None:
             try:
-                with exchange.serving(first_entry):
-                    response = get_response(request)
-                    if not isinstance(response, HttpResponseBase) and isawaitable(response):
-                        response = await response
+                response = get_response(request)
+                if not isinstance(response, HttpResponseBase) and isawaitable(response):
+                    response = await response
             except AnsweredRequest as raised:
                 # Without the middleware, a view responds in its place.
                 if not (is_outermost and results and results.are_responses):
                     raise
-                response = response_of(raised.denial)
+                response, exchange.denial = response_of(raised.denial), raised.denial
             except Exception:
                 if results:
                     results.has_raised = True
                 raise
+            finally:
+                if not is_default:
+                    charges.mark_served(first_charge)
+            if exchange.inner_denials and not is_nested:
+                exchange.recognize(response)
             if is_suspect(response):
                 # An inner function's denial says nothing about what this one returns.
                 if results is None or results.are_responses:
@@ -250,25 +270,29 @@ async def handle_request(
                 exchange.has_sender = not is_outermost
                 return response
         elif results and results.raises_denials(request):
+            exchange.denial = earlier
             raise AnsweredRequest(denial)
         else:
             response = response_of(denial)
+            if is_nested and not checked.is_on_way_in():
+                exchange.withdraw(denial, response, earlier)
             if results and results.are_responses is None:
                 suspect(response, results, AnsweredRequest(denial))
             # Django renders a template response only if a view returns it.
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()
         if is_outermost:
-            if exchange.may_refund:
+            if charges.may_refund:
                 await exchange.refund(response.status_code, can_wait)
             for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
                 response[name] = value
         return response
     finally:
+        exchange.is_in_django = is_nested
         if is_outermost:
-            if exchange.due:
-                await exchange.flush(can_wait)
-            exchange.stop_flushing()
+            if charges.due:
+                await charges.flush(can_wait)
+            charges.stop_flushing()
 
 
 @functools.cache

@@ -54,13 +54,13 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
         # The framework calls every throttle, even after one has denied the request.
-        if exchange.denial_headers is not None:
+        if exchange.denial is not None:
             return False
         is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
         denial = run(self._limit.decide(DjangoRequest(request._request.META, request), exchange, is_default))
         if denial is None:
             return True
-        wait = dict[bytes, bytes](exchange.denial_headers or ()).get(b"retry-after")
+        wait = dict[bytes, bytes](denial.headers).get(b"retry-after")
         self._wait = float(wait) if wait else None
         if denial.custom is not None:
             # A throttle cannot return a response. The view instance is per request and handles the denial next, so

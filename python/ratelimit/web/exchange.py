@@ -2,17 +2,18 @@
 
 import json
 import math
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from typing import Any, AnyStr, NamedTuple
+from collections.abc import Iterable
+from typing import Any, AnyStr, NamedTuple, TypeVar
 
 from .._guard import RateLimited
 from .._limiter import Key
 from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from ..exception import RateLimitException
-from ._charges import Charge, needs_loop, roll_back, settle, settle_now, should_refund
+from ._charges import Charges, Entry
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
+
+T = TypeVar("T")
 
 NAME = "ratelimit"
 """The key under which the ASGI scope or WSGI environ holds the request's exchange."""
@@ -40,8 +41,10 @@ class Denial(NamedTuple):
     status: int
     content_type: str
     body: bytes
+    headers: list[HeaderPair]
+    """The rate limit headers."""
     custom: Any = None
-    """The response that `on_denied` returned, which replaces the three attributes above."""
+    """The response that `on_denied` returned, which replaces the status, the content type and the body."""
     decision: Any = None
     key: Any = None
 
@@ -70,132 +73,67 @@ class Denial(NamedTuple):
 class Exchange:
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
-    __slots__ = (
-        "attached",
-        "charges",
-        "decisions",
-        "denial_headers",
-        "due",
-        "has_custom_denial",
-        "has_default",
-        "has_sender",
-        "is_finalized",
-        "may_refund",
-        "served",
-        "will_flush",
-    )
+    denial: Denial | None = None
+    """The denial that is the request's response."""
+    inner_denials: tuple[tuple[object, Denial], ...] = ()
+    """The denials of functions that the handler has called, each after its response. The handler may discard them."""
+    has_default = False
+    """Whether an overridable application-wide limit applies."""
+    has_sender = False
+    """Whether a middleware or hook will add the headers to the response."""
+    is_in_django = False
+    """Whether Django's middleware or a decorated function is running, and will see the response."""
+    is_finalized = False
 
     def __init__(self) -> None:
-        self.attached: list[tuple[_Terms, Decision | None]] = []
-        self.charges: list[Charge] = []
-        """The charges that are still open."""
-        self.decisions: list[Decision] = []
-        self.due: list[tuple[Charge, int | None]] = []
-        """The charges that the handler has closed, with their costs, until `flush` sends them to the store."""
-        self.served: tuple[int, ...] = ()
-        """The header entries of decorated functions that have run. A later denial does not roll back their charges."""
-        self.will_flush = False
-        """Whether a middleware or hook will still call `flush`."""
-        self.has_custom_denial = False
-        """Whether `on_denied` supplied the response."""
-        self.has_default = False
-        """Whether an overridable application-wide limit applies."""
-        self.denial_headers: list[HeaderPair] | None = None
-        """The headers of the denial, or None if no limit denied the request."""
-        self.has_sender = False
-        """Whether a middleware or hook will add the headers to the response."""
-        self.is_finalized = False
-        self.may_refund = False
-        """Whether a charge has a `refund_if` or has become due. Most requests have neither, and skip `refund`."""
+        self.attached: list[Entry] = []
+        """The limits that the headers of an allowed request show."""
+        self.charges = Charges()
 
-    async def deny_raised(self, raised: Exception, request: Request) -> Denial:
+    async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
+        """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
+        if not self.is_finalized and request.is_on_way_in():
+            await self.charges.roll_back(self.attached, request.can_wait)
+        return self._deny(request, entry, key)
+
+    def deny_raised(self, raised: Exception, request: Request) -> Denial:
         """Denies a request whose handler raised a denial. Clients see only the wait, not the limit behind it."""
-        decision = decision_of(raised)
-        self.attached.append((UNNAMED, decision))
-        return await self.deny(request, decision, getattr(raised, "key", None))
+        return self._deny(request, (UNNAMED, decision_of(raised)), getattr(raised, "key", None))
 
-    async def deny(self, request: Request, decision: Decision | None = None, key: Key | None = None) -> Denial:
-        """Rolls back the permits that outer limits took, and returns the denial."""
-        if not self.is_finalized:
-            await self._roll_back(request.can_wait)
+    def _deny(self, request: Request, entry: Entry, key: Key | None) -> Denial:
         accept = request.lines(ACCEPT)
-        self.denial_headers, denial, warning = _http_respond(self.attached, accept)
+        headers, parts, warning = _http_respond([*self.attached, entry], accept)
         if warning is not None:
             report_once(warning)
-        return Denial(*(denial or _missing_key_refusal(accept)), None, decision, key)
+        self.denial = Denial(*(parts or _missing_key_refusal(accept)), headers, None, entry[1], key)
+        return self.denial
 
-    async def _roll_back(self, can_wait: bool) -> None:
-        """Rolls back the unserved charges, even if the task is cancelled while one rollback is in flight."""
-        if unserved := [charge for charge in self.charges if charge[0] not in self.served]:
-            try:
-                self.charges.remove(charge := unserved[-1])
-                entry = charge[0]
-                self.attached[entry] = self.attached[entry][0], await roll_back(charge, can_wait)
-            finally:
-                await self._roll_back(can_wait)
+    def withdraw(self, denial: Denial, response: object, earlier: Denial | None) -> None:
+        """Takes back the denial of an inner function, until `recognize` finds that it has become the response."""
+        self.denial = earlier
+        self.inner_denials += ((response, denial),)
 
-    @contextmanager
-    def serving(self, first_entry: int) -> Iterator[None]:
-        """Surrounds the call of a function whose limits begin at `first_entry`, and then marks them as served.
-
-        Otherwise a request that tries passwords until it is denied would get all its attempts back.
-        """
-        is_denied = False
-        try:
-            yield
-        except (RateLimited, RateLimitException):
-            is_denied = True
-            raise
-        finally:
-            if not is_denied:
-                self.served += tuple(range(first_entry, len(self.attached)))
-
-    def close(self, limit: object, cost: int | None) -> None:
-        """Settles the open charges of a limit at `cost`, or refunds them if that is None."""
-        for charge in tuple(self.charges):
-            if limit in charge[1] and self._claim(charge):
-                if self.will_flush and needs_loop(charge):
-                    self.due.append((charge, cost))
-                    self.may_refund = True
-                else:
-                    settle_now(charge, cost)
-
-    def _claim(self, charge: Charge) -> bool:
-        """Closes a charge. Returns False if it is closed already, perhaps by another thread."""
-        try:
-            self.charges.remove(charge)
-        except ValueError:
-            return False
-        return True
-
-    async def flush(self, can_wait: bool) -> None:
-        """Sends the charges that are due to their stores."""
-        while self.due:
-            await settle(*self.due.pop(0), can_wait)
-
-    def stop_flushing(self) -> None:
-        """Records that nobody will call `flush` again. Charges that are still due are settled without it."""
-        self.will_flush = False
-        while self.due:
-            settle_now(*self.due.pop(0))
+    def recognize(self, response: T) -> T:
+        """Restores the denial of an inner function if this is its response. Returns the argument."""
+        for own, denial in self.inner_denials:
+            if own is response:
+                self.denial = denial
+        return response
 
     async def refund(self, status: int, can_wait: bool) -> None:
-        """Applies the refunds due for a response with this status. If `may_refund`, call it before `finalize`."""
+        """Applies the refunds for a response with this status. If `charges.may_refund`, call it before `finalize`."""
         # A WSGI application may call `start_response` again.
         if not self.is_finalized:
             self.is_finalized = True
-            for charge in tuple(self.charges) if self.denial_headers is None else ():
-                refund_if = charge[5]
-                if refund_if is not None and await should_refund(refund_if, status, can_wait) and self._claim(charge):
-                    self.due.append((charge, None))
-        if self.due:
-            await self.flush(can_wait)
+            if self.denial is None:
+                await self.charges.refund_by_status(status, can_wait)
+        await self.charges.flush(can_wait)
 
     def finalize(self) -> list[HeaderPair]:
         """Records that the response has started, and returns its rate limit headers."""
         self.is_finalized = True
-        if self.denial_headers is not None:
-            return self.denial_headers
+        if self.denial is not None:
+            return self.denial.headers
         if not self.attached:
             return []
         limit_headers, _, warning = _http_respond(self.attached, [])
@@ -222,13 +160,13 @@ class Exchange:
         theirs: list[tuple[AnyStr, AnyStr]] = [
             (name.lower(), value) for name, value in headers if name.lower() in NAMES
         ]
-        if self.denial_headers is None:
+        if self.denial is None:
             if any(name not in LIST_HEADERS for name, _ in theirs):
                 limit_headers = [header for header in limit_headers if header[0] in LIST_HEADERS]
             limit_headers = [
                 (name, join(value, [line for other, line in theirs if other == name])) for name, value in limit_headers
             ]
-        elif self.has_custom_denial and (waits := [header for header in theirs if header[0] in RETRY_AFTER]):
+        elif self.denial.custom is not None and (waits := [header for header in theirs if header[0] in RETRY_AFTER]):
             limit_headers = [header for header in limit_headers if header[0] not in RETRY_AFTER] + waits[:1]
         ours = {name for name, _ in limit_headers}
         return limit_headers + [header for header in headers if header[0].lower() not in ours]
@@ -243,14 +181,14 @@ def decisions(request: object) -> list[Decision]:
         request: The framework's request object, an ASGI scope or a WSGI environ.
     """
     exchange = carrier(request).get(NAME)
-    return list(exchange.decisions) if exchange else []
+    return [charge.decision for charge in exchange.charges if charge.decision is not None] if exchange else []
 
 
 def close_charges(request: object, limit: object, cost: int | None) -> None:
     """Implements `RateLimit.settle`, and `RateLimit.refund` if `cost` is None."""
     held = carrier(request)
     if exchange := held.get(NAME) or held.get(FINISHED):
-        exchange.close(limit, cost)
+        exchange.charges.correct(limit, cost)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

@@ -58,8 +58,8 @@ async def rate_limited(connection: HTTPConnection, raised: Exception) -> Any:
     exchange = connection.scope.setdefault(NAME, Exchange())
     if isinstance(raised, (RefusedRequest, AnsweredRequest)):
         return DenialResponse(raised.refusal, exchange)
-    denial = await exchange.deny_raised(raised, AsgiRequest(connection.scope, connection))
-    return DenialResponse(with_handler(denial, exchange, connection.scope), exchange)
+    denial = exchange.deny_raised(raised, AsgiRequest(connection.scope, connection))
+    return DenialResponse(with_handler(denial, connection.scope), exchange)
 
 
 class Dependency(params.Depends):
@@ -90,11 +90,11 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
         given = connection if scope["type"] == "http" else with_method(connection)
         denial = await limit.decide(AsgiRequest(scope, given), exchange, is_default)
         if denial is not None:
-            denial = with_handler(denial, exchange, scope)
+            denial = with_handler(denial, scope)
             handlers = scope.get(HANDLERS, ({},))[0]
             handlers.setdefault(RateLimited, rate_limited)
             handlers.setdefault(AnsweredRequest, rate_limited)
-            raise RefusedRequest(denial, exchange) if denial.custom is None else AnsweredRequest(denial)
+            raise RefusedRequest(denial) if denial.custom is None else AnsweredRequest(denial)
 
     # Not cached: a limit that is attached twice counts twice.
     dependency = Dependency(check_limit, use_cache=False)

@@ -21,7 +21,7 @@ from ._request import EnvironRequest
 from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, NAMES, Denial, Exchange, as_text
 from .limit import RateLimit
-from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view
+from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view, handler_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -35,7 +35,9 @@ bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 class FlaskRequest(EnvironRequest):
     """The current request."""
 
-    __slots__ = ("group",)
+    __slots__ = ("function", "group")
+    function: Any
+    """The function that the limit decorates, if any."""
     group: Flask | Blueprint | None
     """The application or blueprint that the limit is attached to. Only blueprints nested in it can be exempt."""
 
@@ -52,7 +54,15 @@ class FlaskRequest(EnvironRequest):
                 break
             exemption = max(exemption, exemption_of(blueprint))
         is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
-        return Route(endpoint, exemption, is_static)
+        return Route(endpoint, exemption, is_static, str(request.url_rule))
+
+    def is_on_way_in(self) -> bool:
+        if self.function is None:
+            return True
+        view = current_app.view_functions.get(request.endpoint or "")
+        view_class = getattr(view, "view_class", None)
+        handlers = (view, getattr(view_class, "dispatch_request", None), handler_of(view_class, self.method))
+        return any(undecorated(handler) is undecorated(self.function) for handler in handlers)
 
 
 class RefusedRequest(TooManyRequests):
@@ -166,16 +176,23 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         if not has_request_context():
             name = getattr(view, "__qualname__", view)
             raise RuntimeError(f"{name} has @limit.flask, but was called outside a Flask request. {FOR_ONE_VIEW}")
-        exchange, flask_request = current()
-        first_entry = len(exchange.attached)
+        exchange, flask_request = current(function=view)
+        first_charge, earlier = len(exchange.charges), exchange.denial
         if denial := run(limit.decide(flask_request, exchange)):
             # The limit may have been attached after this request started.
             bypass_error_handlers(cast(Any, current_app)._get_current_object())
+            answered = AnsweredRequest(denial)
+            if not flask_request.is_on_way_in():
+                exchange.withdraw(denial, answered.response, earlier)
+                # For a WSGI middleware around Flask, which sees no response object.
+                after_this_request(exchange.recognize)
             # Not returned: the caller may not be Flask, and would take the response for a truthy result.
-            raise AnsweredRequest(denial)
-        with exchange.serving(first_entry):
+            raise answered
+        try:
             # In an async view, the caller awaits an async function itself.
             return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
+        finally:
+            exchange.charges.mark_served(first_charge)
 
     request_started.connect(bypass_error_handlers)
     limit._mark(limited)
@@ -203,6 +220,12 @@ def layers(view: Any) -> Iterator[Any]:
         view = getattr(view, "__wrapped__", None)
 
 
+def undecorated(function: Any) -> Any:
+    """Returns the function behind all decorators, and behind a bound method."""
+    inner = inspect.unwrap(function)
+    return getattr(inner, "__func__", inner)
+
+
 def check(limit: RateLimit, group: Flask | Blueprint) -> Denial | None:
     """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
     exchange, flask_request = current(group)
@@ -222,27 +245,29 @@ def rate_limited(raised: Exception) -> Response:
     if isinstance(raised, RefusedRequest):
         return default_response(raised.refusal)
     exchange, flask_request = current()
-    return response_of(run(exchange.deny_raised(raised, flask_request)))
+    return response_of(exchange.deny_raised(raised, flask_request))
 
 
-def current(group: Flask | Blueprint | None = None) -> tuple[Exchange, EnvironRequest]:
+def current(group: Flask | Blueprint | None = None, function: Any = None) -> tuple[Exchange, EnvironRequest]:
     """Returns the current request's exchange, and the request in its framework-independent form."""
     environ = request.environ
     exchange = environ.get(NAME)
     if exchange is None:
         exchange = environ[NAME] = Exchange()
-        exchange.has_sender = exchange.will_flush = True
+        exchange.has_sender = exchange.charges.will_flush = True
         after_this_request(functools.partial(add_headers, exchange))
     flask_request = FlaskRequest(environ, request)
-    flask_request.group = group
+    flask_request.group, flask_request.function = group, function
     return exchange, flask_request
 
 
 def add_headers(exchange: Exchange, response: Response) -> Response:
-    if exchange.may_refund:
+    if exchange.inner_denials:
+        exchange.recognize(response)
+    if exchange.charges.may_refund:
         run(exchange.refund(response.status_code, False))
     limit_headers = as_text(exchange.finalize())
-    exchange.stop_flushing()
+    exchange.charges.stop_flushing()
     if any(name.lower() in NAMES for name, _ in response.headers):
         limit_headers = exchange.merge(limit_headers, response.headers)
         response.headers.clear()
@@ -255,7 +280,7 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
 def settle_due_charges(_: Flask, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
     if exchange := request.environ.get(NAME):
-        exchange.stop_flushing()
+        exchange.charges.stop_flushing()
 
 
 def response_of(denial: Denial) -> Response:

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, 
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from .._store import is_async
-from ._charges import check_true_cost
 from ._function import Callback
 from ._limiters import Limiters, Policies, has_async_client
 from ._report import report_once
 from ._request import Request
 from ._rule import Rule
+from ._settling import check_true_cost
 from ._targets import check_target, wrong_target
 from .exchange import Denial, Exchange, close_charges
 from .options import Options, check_options
@@ -163,8 +163,8 @@ class RateLimit:
         """Corrects the current request's cost from within its handler, charging or releasing the difference.
 
         It also works while the response is streaming, and never blocks an event loop on a network store. The headers
-        show the decision before settling. It does nothing if the limit took no permits, or if the request was already
-        settled or refunded.
+        show the decision before settling. Only the first `settle` or `refund` of a request has an effect, and it
+        overrides `refund_if`. It does nothing if the limit did not check the request; after an estimate of 0 it warns.
 
         Args:
             request: The framework's request object, an ASGI scope or a WSGI environ.

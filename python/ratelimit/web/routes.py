@@ -37,6 +37,8 @@ class Route(NamedTuple):
     """Identical in all processes, and independent of the values of path parameters."""
     exemption: Exemption = Exemption.NONE
     is_static: bool = False
+    pattern: str = ""
+    """The path as the route declares it, for logs."""
 
 
 NO_ROUTE = Route("-")
@@ -89,5 +91,9 @@ def exemption_of_view(view: Any, view_class: Any, method: str) -> Exemption:
     """Returns the exemption of a view, its class, or the class's handler for the HTTP method."""
     if view_class is None:
         return exemption_of(view)
-    name = "get" if method == "HEAD" and not hasattr(view_class, "head") else method.lower()
-    return exemption_of(view, view_class, getattr(view_class, name, None))
+    return exemption_of(view, view_class, handler_of(view_class, method))
+
+
+def handler_of(view_class: Any, method: str) -> Any:
+    """Returns the function of a view class for an HTTP method, or None."""
+    return getattr(view_class, "get" if method == "HEAD" and not hasattr(view_class, "head") else method.lower(), None)

@@ -50,22 +50,22 @@ class WsgiMiddleware:
         try:
             return self.app(environ, start_response)
         except Exception as raised:
-            run(exchange.flush(False))
+            run(exchange.charges.flush(False))
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
-            denial = run(exchange.deny_raised(raised, EnvironRequest(environ, environ)))
+            denial = exchange.deny_raised(raised, EnvironRequest(environ, environ))
             return respond(denial, environ, start_response)
 
 
 def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:
     """Wraps `start_response` to add the rate limit headers."""
-    exchange.has_sender = exchange.will_flush = True
+    exchange.has_sender = exchange.charges.will_flush = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-        if exchange.may_refund:
+        if exchange.charges.may_refund:
             run(exchange.refund(int(status[:3]), False))
         limit_headers = as_text(exchange.finalize())
-        exchange.stop_flushing()
+        exchange.charges.stop_flushing()
         return start_response(status, exchange.merge(limit_headers, headers), *exc_info)
 
     return start_with_headers

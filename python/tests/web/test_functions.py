@@ -54,6 +54,7 @@ def test_an_async_refund_if_is_awaited_under_every_server(count: Any) -> None:
     ({"skip": lambda _: later(False)}, 2, []),
     ({"skip": lambda _: None}, 2, []),
     ({"skip": lambda _: "/health"}, 5, ["wrong_result"]),
+    ({"skip": lambda _: ""}, 2, ["wrong_result"]),
     ({"refund_if": lambda _: None}, 2, []),
     ({"refund_if": lambda status: status}, 5, ["wrong_result"]),
     ({"refund_if": lambda response: response.status_code}, 2, ["refund_failed"]),

@@ -46,7 +46,7 @@ def test_a_dry_run_counts_and_logs_and_lets_all_pass(ask: Any, caplog: pytest.Lo
     limit = RateLimit("1/day", dry_run=True)
     answers = [ask(limit) for _ in range(2)]
     assert [(answer.status, "ratelimit" in dict(answer.headers)) for answer in answers] == [(200, False)] * 2
-    assert "dry_run: a request would have been refused: denied, policy 0" in caplog.messages
+    assert 'dry_run: a request would have been refused: denied, policy 0; limit "default", GET /' in caplog.messages
     assert limit.limiter is not None
     assert limit.limiter.stats().denied == 1
     assert ask(RateLimit("1/day", key=by_header("x-key"), on_missing_key="deny", dry_run=True)).status == 200

@@ -27,7 +27,7 @@ def test_an_example_is_short(program: str, lines: int) -> None:
 def test_a_login_locks_after_five_failures(redis: Redis) -> None:
     right, wrong = b"name=ada&password=correct horse", b"name=ada&password=wrong"
     with two_servers("django-lockout", "lockout:app", REDIS_URL=f"{redis.url}/2") as servers:
-        forms = [right] * 6 + [wrong] * 6 + [right, b"name=bob"]
+        forms = [right] * 6 + [wrong] * 6 + [right.replace(b"ada", b"%EF%BD%81da+"), b"name=bob"]
         answers = [servers[number % 2].ask("/login", "POST", form) for number, form in enumerate(forms)]
     assert [answer.status for answer in answers] == [200] * 6 + [401] * 5 + [429, 429, 401]
     # Longer than the window.

@@ -220,7 +220,7 @@ def test_a_middleware_may_test_the_first_denial_of_a_view(kind: str, caplog: Any
 
 @pytest.mark.parametrize("framework", ["flask", "django"])
 @pytest.mark.parametrize("fails", [False, True])
-def test_a_denial_does_not_roll_back_the_calls_that_ran(framework: str, fails: bool) -> None:
+def test_a_denial_in_the_handler_rolls_back_nothing(framework: str, fails: bool) -> None:
     site, guesses = RateLimit("sliding 9/day", name="site"), []
 
     @getattr(RateLimit("sliding 2/day"), framework)
@@ -240,4 +240,4 @@ def test_a_denial_does_not_roll_back_the_calls_that_ran(framework: str, fails: b
             app = flask.Flask("app")
             app.get("/")(site.flask(batch))
         assert [call(app).status for _ in range(3)] == [429] * 3
-    assert (len(guesses), site.limiter.remaining("192.0.2.1")) == (2, 9)
+    assert (len(guesses), site.limiter.remaining("192.0.2.1")) == (2, 6)

@@ -248,6 +248,7 @@ def test_a_lockout(load: Load) -> None:
     page = load(LOGIN)
     attempt = functools.partial(log_in, page["app"], "/signin")
     assert attempt("203.0.113.3", RIGHT + WRONG * 5 + RIGHT, "Ada") == [200, *[401] * 5, 429]
+    assert [attempt("203.0.113.3", RIGHT, name) for name in ("ada ", "\uff41da")] == [[429]] * 2
     assert page["per_account"].limiter.peek(("203.0.113.3", "ada")).retry_after > 14 * 60
     assert attempt("203.0.113.4", RIGHT) == [200]
     assert [attempt("203.0.113.3", WRONG, f"user{number}") for number in range(16)] == [[401]] * 15 + [[429]]

@@ -115,10 +115,18 @@ def test_an_async_client_settles(place: str, sites: ExitStack, redis: Redis) -> 
     loop.run_until_complete(client.aclose())
 
 
-@pytest.mark.parametrize("by_status", [False, True])
-def test_a_refund_closes_the_charge(by_status: bool, sites: ExitStack) -> None:
+@pytest.mark.parametrize(("by_status", "left"), [(False, 100), (True, 50)])
+def test_a_true_cost_overrides_refund_if_but_not_a_refund(by_status: bool, left: int, sites: ExitStack) -> None:
     limit = RateLimit(HUNDRED, cost=10, refund_if=[200] if by_status else None)
     call(site("flask", limit, sites, id if by_status else limit.refund, lambda request: limit.settle(request, 50)))
+    assert limit.limiter.remaining(PEER) == left
+
+
+@pytest.mark.parametrize("place", ["wsgi", "flask", "django wsgi"])
+def test_a_refund_does_not_hold_the_thread_while_the_store_hangs(place: str, sites: ExitStack, redis: Redis) -> None:
+    limit = RateLimit(HUNDRED, name=f"hanging {place}", store=redis.url, deadline_ms=3_600_000, refund_if=[200])
+    with ExitStack() as hanging:
+        assert call(site(place, limit, sites, lambda _: hanging.enter_context(redis.stopped()))).status == 200
     assert limit.limiter.remaining(PEER) == 100
 
 

@@ -86,12 +86,12 @@ def test_plans_count_apart_in_a_store_of_your_own() -> None:
 def test_a_request_that_is_cancelled_during_its_rollback_takes_nothing(redis: Redis) -> None:
     outer, remote = ratelimit.Limiter("sliding 5/day"), ratelimit.shared("5/day", name="cancelled", store=redis.url)
 
-    async def handler(*_: Any) -> None:
+    def cancel(_: Any) -> str:
         stack.enter_context(redis.stopped())
         cast(Any, asyncio.current_task()).cancel()
-        raise ratelimit.RateLimited(ratelimit.Limiter("0/day").check("ada"), "ada")
+        return "ada"
 
-    app: Any = handler
+    app = RateLimitMiddleware(lambda *_: pytest.fail("the request is denied"), "0/day", key=cancel)
     for limiter in (remote, outer):
         app = RateLimitMiddleware(app, RateLimit(limiter, key=lambda _: "ada"))
     with ExitStack() as stack, pytest.raises(asyncio.CancelledError):

@@ -1,0 +1,65 @@
+"""What a dry run reports: the requests that it would deny, and counters that it shares with an enforcing limit."""
+
+import logging
+import math
+import time
+from urllib.parse import quote
+
+from .._ratelimit import Decision
+from ._charges import Charge, Charges
+from ._report import report_once
+from ._request import Request
+
+logger = logging.getLogger("ratelimit")
+
+LOG_INTERVAL_S = 1.0
+MAX_ROUTE_LENGTH = 200
+
+
+class DryRunLog:
+    """Logs the would-be denials of one limit, at most one a second. It leaves out the key, which may be a secret."""
+
+    def __init__(self) -> None:
+        self._next_at_s = -math.inf
+        self._omitted = 0
+
+    def write(self, name: str, request: Request, decision: Decision | None) -> None:
+        """Logs a denial, or a missing key if `decision` is None."""
+        if (now_s := time.monotonic()) < self._next_at_s:
+            self._omitted += 1
+            return
+        self._next_at_s, omitted, self._omitted = now_s + LOG_INTERVAL_S, self._omitted, 0
+        route = (request.route().pattern or request.path())[:MAX_ROUTE_LENGTH]
+        logger.info(
+            'dry_run: a request would have been refused: %s; limit "%s", %s %s%s',
+            "it has no key" if decision is None else f"{decision.kind}, policy {decision.policy}",
+            name,
+            quote(request.method),
+            quote(route, safe="/:{}<>()[]^$*+?\\", errors="replace"),
+            f"; {omitted} more since the last line" if omitted else "",
+        )
+
+
+def warn_of_shared_counters(charges: Charges) -> None:
+    """Warns if the newest charge and an earlier one take from one counter, and only one of them is a dry run."""
+    *earlier, newest = charges
+    for other in earlier:
+        if other.decision is not None and other.rule.dry_run != newest.rule.dry_run and has_same_counter(other, newest):
+            dry = newest if newest.rule.dry_run else other
+            report_once(
+                f'shared_counters: the dry run "{dry.rule.name_of(dry.limiter)}" spends the permits of a limit that is '
+                "enforced, because they share a counter. "
+                "Give the dry run its own limiter, with its own name in a store",
+                known=dry.rule.reported,
+            )
+
+
+def has_same_counter(one: Charge, other: Charge) -> bool:
+    return one.limiter._shares_counters(other.limiter) and as_text(one.key) == as_text(other.key)
+
+
+def as_text(key: object) -> object:
+    """Returns a key in one spelling: a header's bytes are the same key as a function's string."""
+    if isinstance(key, tuple):
+        return tuple(map(as_text, key))
+    return key.decode(errors="surrogateescape") if isinstance(key, bytes) else str(key)

@@ -1,0 +1,87 @@
+"""The calls to a limiter that roll back, refund or settle a decision, from sync or async code."""
+
+from .._limiter import Key, Limiter
+from .._ratelimit import Decision
+from .._shared import SharedLimiter
+from .._sleep import finish, finish_in_loop
+from ._function import run, wait_for
+from ._limiters import AnyLimiter, has_async_client, only_counts
+from ._report import report_once
+
+MAX_COST = 2**32 - 1
+
+
+def check_true_cost(cost: int) -> None:
+    """Raises what a limiter's `settle` would raise for this cost."""
+    if type(cost) is not int or not 0 <= cost <= MAX_COST:
+        probe = Limiter("1/day")
+        probe.settle("any", probe.check("any"), cost)
+
+
+async def roll_back(limiter: AnyLimiter, key: Key, decision: Decision, can_wait: bool) -> Decision:
+    """Rolls back the decision for a request that was not served. Returns the decision that its header entry shows."""
+    if can_wait and isinstance(limiter, SharedLimiter):
+        await finish_in_loop(limiter._undo(key, decision), limiter)
+    elif has_async_client(limiter):
+        # Under ASGI, Django runs a sync view in a thread.
+        return wait_for(roll_back(limiter, key, decision, True))
+    elif limiter._clients:
+        finish(limiter._undo(key, decision), limiter)
+    else:
+        # The store completes a call that is dropped, so the thread need not wait.
+        limiter._undo(key, decision)
+    if decision.decided_by == "nobody":
+        return decision
+    return Decision(
+        kind=decision.kind,
+        policy=decision.policy,
+        limit=decision.limit,
+        remaining=min(decision.limit, decision.remaining + decision.cost),
+        cost=decision.cost,
+        reset_after_ms=decision.reset_after_ms,
+        retry_after_ms=decision.retry_after_ms,
+        at_ms=decision.at_ms,
+    )
+
+
+async def settle(limiter: AnyLimiter, key: Key, decision: Decision, cost: int | None, can_wait: bool) -> None:
+    """Settles a decision at `cost`, or refunds it if that is None. An error must not discard the handler's response."""
+    try:
+        if only_counts(limiter):
+            name = "refund" if cost is None else "settle"
+            report_once(f"ignored_option: {name} has no effect, because the store only counts. Use another store")
+        elif can_wait and isinstance(limiter, SharedLimiter):
+            await (limiter.arefund(key, decision) if cost is None else limiter.asettle(key, decision, cost))
+        elif has_async_client(limiter):
+            wait_for(settle(limiter, key, decision, cost, True))
+        elif cost is not None:
+            limiter.settle(key, decision, cost)
+        elif limiter._clients or not limiter._is_shared:
+            limiter.refund(key, decision)
+        else:
+            # The store completes a call that is dropped, so the thread need not wait.
+            limiter._refund(key, decision)
+    except Exception as error:
+        report_once(f"refund_failed: the limiter raised {type(error).__name__}, so a request keeps its cost", error)
+
+
+def settle_now(limiter: AnyLimiter, key: Key, decision: Decision, cost: int | None) -> None:
+    """Settles a decision from sync code: in a new task if that would block an event loop, and otherwise in place."""
+    if would_block_loop(limiter):
+        from .._tasks import current
+
+        current().start(settle, limiter, key, decision, cost, True)
+    else:
+        run(settle(limiter, key, decision, cost, False))
+
+
+def would_block_loop(limiter: AnyLimiter) -> bool:
+    """Returns whether the limiter has a store and this thread runs an event loop."""
+    from .._tasks import running
+
+    return isinstance(limiter, SharedLimiter) and running() is not None
+
+
+def needs_loop(limiter: AnyLimiter) -> bool:
+    """Returns whether a decision is best settled by the middleware, which can await the store."""
+    return has_async_client(limiter) or would_block_loop(limiter)
