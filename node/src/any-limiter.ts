@@ -20,6 +20,19 @@ export function originalOf<L>(limiter: L): L {
   return (countsOf(limiter)?.original.limiter as L | undefined) ?? limiter;
 }
 
+/** Returns whether both are views of one limiter, or have the same store, name and policies. */
+export function sharesCounters(one: { readonly name?: string }, other: { readonly name?: string }): boolean {
+  const [own, its] = [originalOf(one), originalOf(other)];
+  const source = countsOf(own)?.traits.source;
+  const isInSameStore = source !== undefined && source === countsOf(its)?.traits.source;
+  return own === its || (isInSameStore && own.name === its.name && String(own) === String(its));
+}
+
+/** Returns whether this package has created the limiter. */
+export function isOwn(limiter: unknown): boolean {
+  return countsOf(limiter) !== undefined;
+}
+
 /** Rolls back everything that a decision took, because another limit denied the request. */
 export function undo<T>(
   limiter: { refund(key: Key, decision: Decision): T }, key: Key, decision: Decision,

@@ -69,6 +69,8 @@ export interface Traits {
   readonly clock?: Clock | undefined;
   /** `"memory"` is `memory://`. `"file"` is the file store of a `Limiter`. `"counter"` is an increment function. */
   readonly store?: "memory" | "file" | "counter" | "other" | undefined;
+  /** The `store` option of `shared`. */
+  readonly source?: unknown;
   /** The store's callback, referenced here so that it lives as long as the limiter and its calls. */
   readonly sender?: object | undefined;
 }

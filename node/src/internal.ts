@@ -1,6 +1,6 @@
 // What the middleware in `web/` needs from this package. `index.ts` exports it under one non-public name, so that
 // middleware and the program's own limiters run on the same engine.
-export { countsOnly, isShared, originalOf, undo } from "./any-limiter.js";
+export { countsOnly, isOwn, isShared, originalOf, sharesCounters, undo } from "./any-limiter.js";
 export { attached } from "./attached.js";
 export { asWritten, checkOptions, misuse, show, wrongType } from "./error.js";
 export { client, headerKey, makeClient, missingKey, refunds, respond, template, termsOf } from "./http.js";

@@ -216,7 +216,8 @@ export function shared(policies: string | Policy | readonly Policy[], options: S
   const names = ["name", "store", "deadlineMs", "onStoreError", "refusalMemoryMs", "maxIdentities", "maxWaiters"];
   checkOptions(options, ...names, "lockoutMs");
   const [open, traits] = readStore(options.store);
-  return new StoredLimiter(options.name, adopt(openStore(policies, options, open), { store: "other", ...traits }));
+  const counts = adopt(openStore(policies, options, open), { store: "other", source: options.store, ...traits });
+  return new StoredLimiter(options.name, counts);
 }
 
 /** Returns whether `shared` accepts this value as its store. */

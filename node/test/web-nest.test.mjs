@@ -46,6 +46,13 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
         controller({ c: [], d: [RateLimit(ONE)], e: [UseGuards(rateLimit(ONE))] }, SkipRateLimit()),
       ],
     }, { a: [200], b: [429], own: [200, 200, 429], free: [200, 200], both: [200, 429], c: [200, 200], d: [200, 429], e: [200, 429] });
+
+    // Each of these tests has an application with the same name and limit.
+    const named = () => [RateLimit(ONE, { name: "codes" })];
+    each(`routes share a named limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot("0/day")] : [],
+      controllers: [controller({ send: named() }), controller({ resend: named() })],
+    }, { send: [200], resend: [429] });
   }
 
   each("perRoute counts by pattern", {

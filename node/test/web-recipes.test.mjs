@@ -234,6 +234,7 @@ const LOGINS = {
     await passes(app, "/signin", 6, from("203.0.113.3", RIGHT));
     await limits(app, "/signin", 5, guess("203.0.113.3", "Ada"));
     assert.equal((await app.ask("/signin", from("203.0.113.3", RIGHT))).headers["retry-after"], "900");
+    await limits(app, "/signin", 0, guess("203.0.113.3", "\uff41da "));
     await passes(app, "/signin", 1, from("203.0.113.4", RIGHT));
     for (const name of ["bob", "eve", "joe"]) await limits(app, "/signin", 5, guess("203.0.113.3", name));
     await limits(app, "/signin", 0, guess("203.0.113.3", "kim"));

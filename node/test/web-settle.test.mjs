@@ -80,7 +80,7 @@ for (const [name, [entry]] of Object.entries(frameworks)) {
     const outer = [HUNDRED, { key, name: "site", cost: 3 }];
     const app = await start(context, name, () => [
       { path: "/", limits: [outer, ["sliding 1/day", { key, onDenied: WITH_RETRY_AFTER[entry] }]] },
-      { path: "/keyless", limits: [outer, [HUNDRED, { key: () => null, onMissingKey: "deny" }]] },
+      { path: "/keyless", limits: [[HUNDRED, { ...outer[1], name: "other" }], [HUNDRED, { key: () => null, onMissingKey: "deny" }]] },
     ]);
     await app.ask("/");
     const { headers } = await app.ask("/");

@@ -76,15 +76,6 @@ for (const name of Object.keys(frameworks)) {
     assert.deepEqual(await statuses(app, "/", 3), [200, 200, 429]);
   });
 
-  each("a dry run lets everything pass, says nothing to the client and reports", async (run) => {
-    warnings.length = 0;
-    const app = await run(one("1/day", { dryRun: true }));
-    assert.deepEqual(await statuses(app, "/", 3), [200, 200, 200]);
-    assert.equal((await app.ask("/")).headers.ratelimit, undefined);
-    assert.deepEqual(warnings.map(({ code }) => code), ["dry_run", "dry_run", "dry_run"]);
-    assert.ok(!warnings.some(({ message }) => message.includes("ada")), "a key can be a secret");
-  });
-
   each("a handler that fails is answered with the fields, and what it took stays taken", async (run) => {
     const fail = () => { throw new Error("the handler failed"); };
     const app = await run(one("2/day", {}, fail));

@@ -3,10 +3,11 @@ import { asWritten, attached, originalOf, show, wrongType } from "../internal.js
 import { type CompatibleLimit, type CompatibleOptions, UNLIMITED, isCompatible, separated, translated } from "./compatible.js";
 import { type Denial, FixedLimit } from "./limit.js";
 import { type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
+import type { NamedLimits } from "./named.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { Plans } from "./plans.js";
 import { type MaybePromise, type Platform, then } from "./platform.js";
-import { type Settlement, settleCharges } from "./settle.js";
+import { type Settlement, refundCharges, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
 /**
@@ -34,12 +35,14 @@ const LIMIT = Symbol.for("ratelimit-rs.limit");
 type Choose<R, C> = (request: R, context: C) => unknown;
 
 /**
- * Validates a middleware's arguments and creates its limit. `defaults` are what a route inherits from the application.
+ * Validates a middleware's arguments and creates its limit. `defaults` are what a route inherits from the application,
+ * and `named` has the application's other limits.
  */
 export function attach<R, C, O extends Options<R, C>>(
   platform: Platform<R, C>,
   [first, second]: readonly unknown[],
   defaults: Options<R, C> = {},
+  named?: NamedLimits,
 ): AttachedLimit<R, C, O> {
   if (second !== undefined && (typeof second !== "object" || second === null)) wrongType("options", second, "an object");
   const { limit, ...given } = isCompatible(first) ? separated(first) : { limit: first };
@@ -48,10 +51,14 @@ export function attach<R, C, O extends Options<R, C>>(
   const options = optionsOf(platform, all, warn);
   const isMax = isCompatible(first) && "max" in first && first.limit === undefined;
   const written = isMax ? { limit: ["max", first.max] as const } : {};
-  const source = typeof limit === "function" ? (limit as Choose<R, C>)
-    : isLimiter(limit) ? checkLimiter(limit, options, warn)
-    : asWritten(written, () => makeLimiter(limit as Policies, options));
-  return new AttachedLimit(platform, source, options, warn, "store" in all);
+  const share = <T>(policies: string, own: T) => named?.share(policies, options, warn, own) ?? own;
+  if (typeof limit === "function") {
+    const plans = share("", new Plans(warn, options.store));
+    return new AttachedLimit(platform, limit as Choose<R, C>, options, warn, "store" in all, [], plans);
+  }
+  if (isLimiter(limit)) return new AttachedLimit(platform, checkLimiter(limit, options, warn), options, warn, "store" in all);
+  const limiter = asWritten(written, () => makeLimiter(limit as Policies, options));
+  return new AttachedLimit(platform, share(String(limiter), limiter), options, warn, "store" in all);
 }
 
 /** Lets the metrics exporters take `target` in place of a middleware. `limits` may be filled later. */
@@ -89,11 +96,12 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     readonly warn: Warn,
     hasStore: boolean,
     choosers: readonly AttachedLimit<R, C, O>[] = [],
+    plans = new Plans(warn, options.store),
   ) {
     this.#hasStore = hasStore;
     this.#owners = [...choosers, this];
     this.#platform = platform;
-    this.#plans = new Plans(warn, options.store);
+    this.#plans = plans;
     if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn, this.#owners);
     else if (LIMIT in source) wrongType("limit", source, "a limit, not a middleware. Attach the middleware itself");
     else FixedLimit.checkOptions(platform, options, warn);
@@ -101,8 +109,8 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
 
   /** Adds `settle` and `refund` to the middleware, and lets a plan function return it. */
   mark<M extends object>(middleware: M): M & Settlement<R> {
-    const settle = (request: R, cost: number) => settleCharges(this, request, cost);
-    return Object.assign(middleware, { [LIMIT]: this, settle, refund: (request: R) => settle(request, 0) });
+    const settle = (request: R, cost: number) => settleCharges([this], request, cost);
+    return Object.assign(middleware, { [LIMIT]: this, settle, refund: (request: R) => refundCharges([this], request) });
   }
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
@@ -112,8 +120,10 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     if (!countPreflight && this.#isPreflight(request)) return this.#pass(request);
     if (skip === undefined) return this.#decide(request, context);
     return then(skip(request, context), (isSkipped: unknown) => {
-      if (typeof isSkipped === "function") {
-        this.warn("wrong_result", "skip returned a function, so the request is not limited. Return true or false", "skip");
+      if (typeof isSkipped !== "boolean" && isSkipped !== undefined && isSkipped !== null) {
+        // Without the value, which may be a header's secret.
+        const result = `${typeof isSkipped === "object" ? "an" : "a"} ${typeof isSkipped}`;
+        this.warn("wrong_result", `skip returned ${result}, so the request is ${isSkipped ? "not " : ""}limited. Return true or false`, "skip");
       }
       return isSkipped ? this.#pass(request) : this.#decide(request, context);
     });

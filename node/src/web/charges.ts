@@ -2,7 +2,8 @@
 import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import type { Key } from "../key.js";
-import { countsOnly, refunds, undo } from "../internal.js";
+import { countsOnly, isOwn, misuse, refunds, undo } from "../internal.js";
+import { warnOfSharedCounters } from "./dry-run.js";
 import type { RefundIf, RequestLimiter } from "./options.js";
 import { isPromise, then } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
@@ -10,6 +11,9 @@ import { type Warn, ignored } from "./warnings.js";
 /** What a refund needs from a limit. */
 export interface Charged {
   readonly limiter: RequestLimiter;
+  /** For messages, and for settling by name. */
+  readonly name: string;
+  readonly isDryRun: boolean;
   readonly refundIf: RefundIf<never, never> | undefined;
   readonly warn: Warn;
   /** The middleware's limit, and the plans through which it chose this one. Each of them can settle the charge. */
@@ -23,9 +27,14 @@ export interface Charge {
   /** Referenced even if it took nothing, because its terms are freed when it is collected. */
   readonly limit: Charged;
   readonly terms: number;
-  /** What the headers show, or `null` if the limit was not checked, or only as a dry run. */
+  /** What the headers show, or `null` if the limit was not checked. */
   decision: Decision | null;
   readonly taken: Taken | null;
+  /**
+   * A checked request is `held`, and one that costs 0 is `free`. It is `released` by a rollback or by `refundIf`, and
+   * `closed` for good by the handler's first `settle` or `refund`. A request that is not checked is closed at once.
+   */
+  state: "held" | "free" | "released" | "closed";
 }
 
 /** What a limiter decided about a request. */
@@ -34,8 +43,6 @@ export interface Taken<R = unknown, C = unknown> {
   readonly context: C;
   readonly key: Key;
   readonly decision: Decision;
-  /** Whether the permits can still be refunded or settled. */
-  isOpen: boolean;
 }
 
 /** Holds what the limits of a request took, the outermost first. */
@@ -47,6 +54,7 @@ export class Charges {
   stale: readonly string[] = [];
   /** Whether the response status can trigger a refund. If so, `refundByStatus` must be called. */
   hasRefunds = false;
+  hasDryRun = false;
   /** Refunds in flight. An edge worker must await them, because sending the response cancels all its work. */
   pending: PromiseLike<unknown> | undefined;
   #isEntered = false;
@@ -58,6 +66,18 @@ export class Charges {
     const isOutermost = !this.#isEntered;
     this.#isEntered = true;
     return isOutermost;
+  }
+
+  /** Returns the limits that the headers show. A dry run is absent from them, so it takes no name there. */
+  shown(): readonly Charge[] {
+    return this.hasDryRun ? this.all.filter(({ limit }) => !limit.isDryRun) : this.all;
+  }
+
+  /** Records a limit. */
+  add(charge: Charge): void {
+    if (charge.limit.isDryRun) this.hasDryRun = true;
+    if (this.hasDryRun) warnOfSharedCounters(this.all, charge);
+    this.all.push(charge);
   }
 
   /** Replaces the headers with those computed by an inner limit, which cover all limits so far. */
@@ -77,9 +97,9 @@ export class Charges {
     for (const charge of this.all) {
       const { limit, taken, decision } = charge;
       if (taken === null) continue;
-      const isRestored = taken.isOpen && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
-      this.close(limit, taken, () => undo(limit.limiter, taken.key, taken.decision));
-      if (decision === null) continue;
+      const isRestored = holdsPermits(charge) && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
+      this.#release(charge, () => undo(limit.limiter, taken.key, taken.decision));
+      if (decision === null || limit.isDryRun) continue;
       const remaining = Math.min(decision.limit, decision.remaining + decision.cost);
       charge.decision = isRestored ? { ...decision, remaining } : decision;
       limit.publish({ ...taken, decision: charge.decision });
@@ -88,15 +108,14 @@ export class Charges {
 
   /**
    * Applies each limit's `refundIf`, once, to the status of the handler's response. The status is `undefined` if the
-   * middleware cannot see the response, as in Next middleware. A charge that is not refunded stays open, because a
-   * streaming handler settles it later.
+   * middleware cannot see the response, as in Next middleware.
    */
   refundByStatus(status: number | undefined): void {
     const unseen = this.all.slice(this.#seen);
     this.#seen = this.all.length;
-    for (const { limit, taken } of unseen) {
-      const { limiter, refundIf, warn } = limit;
-      if (!taken?.isOpen || refundIf === undefined) continue;
+    for (const charge of unseen) {
+      const { limit: { limiter, refundIf, warn }, taken } = charge;
+      if (!holdsPermits(charge) || refundIf === undefined) continue;
       if (status === undefined) {
         ignored(warn, "refundIf", "this limit does not see the response. Limit the route's handler");
         continue;
@@ -107,16 +126,47 @@ export class Charges {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && this.close(limit, taken, () => limiter.refund(key, decision));
+        return isRefunded && this.#release(charge, () => limiter.refund(key, decision));
       }));
     }
   }
 
-  /** Closes a charge with a call to its limiter, unless it is closed already. Returns a promise if the call is async. */
-  close({ warn }: Charged, taken: Taken, call: () => unknown): Promise<unknown> | undefined {
-    if (!taken.isOpen) return undefined;
-    taken.isOpen = false;
-    return this.#attempt(warn, call);
+  /** Settles the charges of a limit at `cost`, or refunds them if that is `null`. Returns the calls in flight. */
+  correct(owner: object, cost: number | null): unknown[] {
+    const open = this.all.filter(({ limit, state }) => state !== "closed" && limit.owners.includes(owner));
+    return open.map((charge) => {
+      const call = this.#correction(charge, cost);
+      charge.state = "closed";
+      return call && this.#attempt(charge.limit.warn, call);
+    });
+  }
+
+  /** Returns the call that gives a request its true cost, or `undefined` if there is nothing to change. */
+  #correction(charge: Charge, cost: number | null): (() => unknown) | undefined {
+    const { limit: { limiter, name, warn }, taken, state } = charge;
+    if (!cost && !holdsPermits(charge)) return undefined;
+    if (taken === null) {
+      const instead = "Let the cost function return at least 1";
+      return void warn("zero_estimate", `settle charged nothing, because the limit "${name}" took a cost of 0 for the request. ${instead}`);
+    }
+    if (countsOnly(limiter)) {
+      return void ignored(warn, cost ? "settle" : "refund", 'a function as store only counts requests. Write store: "redis://…"');
+    }
+    const { key, decision } = taken;
+    // The `settle` of a user's own limiter is promised an allowed decision, and a cost of at least 1.
+    if (cost === null || (cost === 0 && !isOwn(limiter))) return () => limiter.refund(key, decision);
+    if (!decision.allowed && !isOwn(limiter)) return undefined;
+    if (limiter.settle === undefined) misuse("limit", "the limiter has no method settle. Add settle(key, decision, cost) to it");
+    // The limiter subtracts the estimate, which a released request has got back already.
+    const estimate = state === "released" && decision.decidedBy !== "nobody" ? decision.cost : 0;
+    return () => limiter.settle?.(key, decision, Math.min(cost + estimate, 2 ** 32 - 1));
+  }
+
+  /** Returns a charge's permits with a call to its limiter, if it holds any. Returns a promise if the call is async. */
+  #release(charge: Charge, call: () => unknown): Promise<unknown> | undefined {
+    if (!holdsPermits(charge)) return undefined;
+    charge.state = "released";
+    return this.#attempt(charge.limit.warn, call);
   }
 
   /** Runs an action and adds it to `pending`. An error becomes a warning, because it must not break the response. */
@@ -132,6 +182,10 @@ export class Charges {
       return void fail(error);
     }
   }
+}
+
+function holdsPermits({ state, taken }: Charge): boolean {
+  return state === "held" && taken?.decision.allowed === true;
 }
 
 /** The property under which a request carries its charges. Every loaded copy of this code uses the same one. */

@@ -50,6 +50,7 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
 
 const express: Platform<Request, Response> = {
   ...node,
+  path: ({ route, baseUrl, originalUrl, url }) => (route ? baseUrl + route.path : (originalUrl ?? url)),
   address: (request) => request.ip ?? request.socket?.remoteAddress,
   checkTrust,
   translate,
@@ -78,8 +79,9 @@ export function rateLimit(
   const limit = attach<Request, Response, ExpressOptions>(express, [first, given[1]]);
 
   function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
-    if (response.headersSent) return; // Something else responded while the limit was being checked.
     const charges = chargesOf(request);
+    // Something else, such as a timeout, responded while the limit was being checked.
+    if (response.headersSent) return refundLater(charges, response);
     setHeaders(charges, response);
     if (denial !== null) return deny(denial, request, response, next);
     refundLater(charges, response);

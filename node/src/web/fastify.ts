@@ -5,6 +5,7 @@ import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import type { Denial } from "./limit.js";
+import { namedLimitsOf } from "./named.js";
 import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
 import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
@@ -65,6 +66,7 @@ declare module "fastify" {
 const fastify: Platform<FastifyRequest, FastifyReply> = {
   hasAddress: true,
   method: ({ method }) => method,
+  path: ({ routeOptions, url }) => routeOptions.url ?? url,
   lines: ({ raw }, name) => node.lines(raw, name),
   address: ({ ip }) => ip,
   peer: ({ raw }) => node.peer(raw),
@@ -92,17 +94,20 @@ function withOptions(given: unknown): Partial<FastifyLimit> {
   return (isCompatible(given) ? given : { limit: given }) as Partial<FastifyLimit>;
 }
 
-function hookOf(given: unknown, defaults: RouteDefaults = {}, route = ""): Hook & { readonly limit: Attached } {
+function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly limit: Attached } {
+  const defaults = (route === undefined ? undefined : scope[LIMITED]) ?? {};
   const { limit: own, hook: name = defaults.hook ?? "onRequest", ...options } = withOptions(given);
   if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
-  const limit = attach<FastifyRequest, FastifyReply, FastifyOptions>(fastify, [own, options], inherited(defaults, route));
+  // All scopes of an application have the same server.
+  const limit: Attached = attach(fastify, [own, options], inherited(defaults, route ?? ""), namedLimitsOf(scope.server));
 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
-    if (hasUnlimitedRoutes && request.routeOptions.config.rateLimit === false) return done();
+    if ((hasUnlimitedRoutes || request.is404) && request.routeOptions.config.rateLimit === false) return done();
     notePassed(request, limit);
     const evaluated = then(limit.evaluate(request, reply), (denial) => {
-      if (reply.sent) return; // Something else responded while the limit was being checked.
       const charges = chargesOf(request.raw);
+      // Something else, such as a timeout, responded while the limit was being checked.
+      if (reply.sent) return refundLater(charges, reply.raw);
       for (const name of charges.stale) reply.removeHeader(name);
       for (const [name, value] of charges.fields) reply.header(name, value);
       if (denial !== null) return deny(request, reply, denial, limit.warn);
@@ -158,7 +163,7 @@ function limitRoutes(app: FastifyInstance, warn: Warn): void {
     if (own === false) hasUnlimitedRoutes = true;
     if (own === undefined || own === false) return;
     // Fastify adds a HEAD route after each GET route. The two share a limit.
-    const hook = route.method === "HEAD" && last?.name === name ? last.hook : hookOf(own, this[LIMITED], name);
+    const hook = route.method === "HEAD" && last?.name === name ? last.hook : hookOf(own, this, name);
     last = { name, hook };
     route.config = Object.assign({ [HOOKED]: true }, route.config);
     route[hook.name] = [route[hook.name] ?? [], handlerOf(hook)].flat() as never;
@@ -166,41 +171,44 @@ function limitRoutes(app: FastifyInstance, warn: Warn): void {
 }
 
 /**
- * Limits routes that were added before the plugin ran, as happens after `register` without `await`. Fastify exposes
- * those only through their requests. `preParsing` is the first hook after the route's own `onRequest`, which may
- * authenticate.
+ * Limits what Fastify exposes only through its requests: the not-found handlers, and routes that were added before the
+ * plugin ran, as happens after `register` without `await`.
  */
-function limitEarlierRoutes(app: FastifyInstance, warn: Warn): void {
+function limitUnseenRoutes(app: FastifyInstance, warn: Warn): void {
+  const hasEarlierRoutes = app.printRoutes() !== "(empty tree)";
   const hooks = new Map<unknown, Map<string, Hook | null>>();
   const instead = "Write await app.register(rateLimit) before the route";
 
-  function make(own: unknown, scope: Scope, name: string): Hook | null {
+  function make(own: unknown, scope: Scope, name: string, isNotFound: boolean): Hook | null {
     try {
-      const hook = hookOf(own, scope[LIMITED], name);
+      const hook = hookOf(own, scope, name);
+      // `reply.callNotFound` runs no other hook.
+      if (isNotFound) return { ...hook, name: "preHandler" };
+      // The first hook after the route's own `onRequest`, which may authenticate.
       if (hook.name === "onRequest") return { ...hook, name: "preParsing" };
       warn("not_attached", `the limit of ${name} is asked before the route's own ${hook.name}. ${instead}`, name);
       return hook;
     } catch (error) {
-      warn("not_attached", `the limit of ${name} is off: ${error}. ${instead} to see this at start`, name);
+      warn("not_attached", `the limit of ${name} is off: ${error}${isNotFound ? "" : `. ${instead} to see this at start`}`, name);
       return null;
     }
   }
 
-  function find({ routeOptions: { config, method, url }, server }: FastifyRequest): Hook | null | undefined {
+  function find({ routeOptions: { config, method, url }, server, is404 }: FastifyRequest): Hook | null | undefined {
     const own = config.rateLimit;
     if (own === undefined || own === false || HOOKED in config) return null;
-    const name = routeName(method, url);
+    const name = is404 ? `not found ${server.prefix || "/"}` : routeName(method, url);
     const routes = hooks.get(own) ?? new Map<string, Hook | null>();
-    if (!routes.has(name)) hooks.set(own, routes.set(name, make(own, server, name)));
+    if (!routes.has(name)) hooks.set(own, routes.set(name, make(own, server, name, is404)));
     return routes.get(name);
   }
 
-  hasUnlimitedRoutes = true;
-  for (const name of HOOKS.slice(1)) {
+  hasUnlimitedRoutes ||= hasEarlierRoutes;
+  for (const name of HOOKS.slice(hasEarlierRoutes ? 1 : -1)) {
     addHook(app, {
       name,
       run(request, reply, done) {
-        const hook = find(request);
+        const hook = hasEarlierRoutes || request.is404 ? find(request) : null;
         return hook?.name === name ? hook.run(request, reply, done) : done();
       },
     });
@@ -221,7 +229,7 @@ function register(app: Scope, options: Partial<FastifyLimit>): void {
   const warn = options.enabled === false ? () => {} : warnOnce();
   const unused = Object.keys(options).filter((name) => !WITHOUT_LIMIT.includes(name));
   if (options.limit !== undefined) {
-    const hook = hookOf(options);
+    const hook = hookOf(options, app);
     const limits = [...(limitsOf.get(app) ?? []), hook.limit];
     limitsOf.set(measurable(app, limits), limits);
     addHook(app, hook);
@@ -231,7 +239,7 @@ function register(app: Scope, options: Partial<FastifyLimit>): void {
   }
   if (app[LIMITED] === undefined) {
     limitRoutes(app, warn);
-    if (app.printRoutes() !== "(empty tree)") limitEarlierRoutes(app, warn);
+    limitUnseenRoutes(app, warn);
   }
   if (Object.hasOwn(app, LIMITED)) return;
   // A scope inherits its parent's properties. When given with a limit, `enabled` applies to that limit only.

@@ -39,6 +39,7 @@ export type Handler<R, A extends readonly unknown[]> = (request: R, ...others: A
 /** The parts of a platform that are common to all runtimes with a standard `Request`. */
 export const standard = {
   method: ({ method }: Request) => method,
+  path: ({ url }: Request) => new URL(url).pathname,
   lines({ headers }: Request, name: string): string[] {
     const joined = headers.get(name);
     // `Headers` joins repeated values. An empty one leaves only a comma, which is not part of the value.

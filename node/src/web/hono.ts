@@ -54,6 +54,7 @@ function lines({ env, req }: Context, name: string): readonly string[] {
 const hono: Platform<Context, undefined> = {
   hasAddress: true,
   method: ({ req }) => req.method,
+  path: ({ req }) => req.path,
   lines,
   address,
   peer: address,

@@ -27,6 +27,7 @@ const koa: Platform<Context, undefined> = {
   hasAddress: true,
   isWorker: node.isWorker,
   method: ({ method }) => method,
+  path: ({ originalUrl }) => originalUrl,
   lines: ({ req }, name) => node.lines(req, name),
   // Without `maxIpsCount`, Koa uses the leftmost forwarded address, which the client can spoof.
   address: ({ app, ip, req }) => (app.proxy && app.maxIpsCount > 0 ? ip : node.peer(req)),

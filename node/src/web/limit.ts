@@ -2,8 +2,9 @@ import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
-import { hasFileStore, missingKey, originalOf, report, respond, template, termsOf } from "../internal.js";
-import { type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
+import { hasFileStore, missingKey, originalOf, respond, template, termsOf } from "../internal.js";
+import { type Charge, type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
+import { logDryRun } from "./dry-run.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
 import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./options.js";
@@ -26,6 +27,8 @@ const warnProcess = warnOnce();
 /** One limiter with the options of a middleware. */
 export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly terms: number;
+  readonly name: string;
+  readonly isDryRun: boolean;
   readonly refundIf: RefundIf<R, C> | undefined;
   readonly #platform: Platform<R, C>;
   readonly #options: O;
@@ -47,6 +50,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.#platform = platform;
     this.#options = options;
     this.#policies = limiter.policies;
+    this.name = options.name ?? limiter.name ?? options.names?.[0] ?? "default";
+    this.isDryRun = options.dryRun === true;
     this.#key = keyReader(options, platform, warn);
     this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus });
     this.#onlyCounts = onlyCounts(limiter, options, warn);
@@ -77,7 +82,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       const { cost = 1 } = this.#options;
       if (typeof cost === "number") return this.#check(request, context, key, cost);
       return then(cost(request, context), (cost) => {
-        if (cost === 0) return this.pass(request);
+        if (cost === 0) return this.pass(request, "free");
         if (cost !== undefined) return this.#check(request, context, key, cost);
         this.warn("wrong_result", "cost returned nothing, so the request takes 1 permit. Return 0 or more", "cost");
         return this.#check(request, context, key, 1);
@@ -86,8 +91,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** Lets a request through without checking the limiter. The limit's policy names stay reserved. */
-  pass(request: R): null {
-    this.#charges(request).all.push({ limit: this, terms: this.terms, decision: null, taken: null });
+  pass(request: R, state: Charge["state"] = "closed"): null {
+    this.#charges(request).add({ limit: this, terms: this.terms, decision: null, taken: null, state });
     return null;
   }
 
@@ -116,13 +121,12 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
     if (!decision.allowed && !dryRun) charges.rollBack();
-    const taken = { request, context, key, decision, isOpen: decision.allowed };
-    charges.all.push({ limit, terms: this.terms, decision: dryRun ? null : decision, taken });
+    const taken = { request, context, key, decision };
+    charges.add({ limit, terms: this.terms, decision, taken, state: "held" });
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);
     if (dryRun) {
-      // The key is not logged, because it may be a secret.
-      if (!decision.allowed) reportDryRun(`${decision.kind}, policy ${decision.policy}`);
+      if (!decision.allowed) this.#logDryRun(request, `${decision.kind}, policy ${decision.policy}`, decision.policy);
       return null;
     }
     // A degraded decision may have different headers, so it must not use or seed a template.
@@ -136,10 +140,15 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
 
   /** Computes the headers for all limits so far, and returns the default response if one of them denied. */
   #respond(request: R, charges: Charges): Refusal | null {
-    const { fields, refusal, warning } = respond(charges.all, () => this.#platform.lines(request, "accept"));
+    const { fields, refusal, warning } = respond(charges.shown(), () => this.#platform.lines(request, "accept"));
     if (warning !== "") this.warn("duplicate_policy_name", warning);
     charges.show(fields);
     return refusal;
+  }
+
+  #logDryRun(request: R, reason: string, policy: number): void {
+    const name = this.#options.names?.[policy] ?? this.name;
+    logDryRun(this.warn, reason, name, () => [this.#platform.method(request), this.#platform.path(request)]);
   }
 
   #onMissingKey(request: R): Denial<O> | null {
@@ -148,7 +157,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     if (onMissingKey === undefined) this.warn("missing_key", withoutKey(headerOf(key), this.#platform.runLater));
     if (onMissingKey !== "deny") return null;
     if (dryRun) {
-      reportDryRun("it has no key");
+      this.#logDryRun(request, "it has no key", 0);
       return null;
     }
     const charges = this.#charges(request);
@@ -162,8 +171,4 @@ function withoutKey(header: string | undefined, runLater = "attach the limit aft
   const instead = 'Write onMissingKey: "deny" to refuse such requests, or "allow" if they need no limit';
   if (header !== undefined) return `a request without the header ${header} is not limited. ${instead}`;
   return `a request has no key, so it is not limited. ${instead}. If the key comes from a login or the body, ${runLater}`;
-}
-
-function reportDryRun(why: string): void {
-  report({ code: "dry_run", message: `dry_run: a request would have been refused: ${why}` });
 }

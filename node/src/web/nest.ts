@@ -12,6 +12,7 @@ import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
+import { NamedLimits, namedLimitsOf } from "./named.js";
 import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -83,6 +84,7 @@ type NestLimit = AttachedLimit<Routed, unknown, Options>;
 const nest: Platform<Routed, unknown> = {
   hasAddress: true,
   method: (request) => node.method(raw(request)),
+  path: (request) => String(request.route?.path ?? request.routeOptions?.url ?? request.url),
   lines: (request, name) => node.lines(raw(request), name),
   address: (request) => request.ip ?? node.peer(raw(request)),
   peer: (request) => node.peer(raw(request)),
@@ -148,7 +150,8 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   notePassed(request, limit);
   const denial = await limit.evaluate(request, response);
   const charges = chargesOf(raw<IncomingMessage>(request));
-  setHeaders(charges, raw(response));
+  // A timeout may have responded while the limit was being checked.
+  if (!raw(response).headersSent) setHeaders(charges, raw(response));
   if (denial === null) {
     refundLater(charges, raw(response));
     return true;
@@ -164,7 +167,7 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
 }
 
 /** A decorator's limit. It is created lazily, once the module's defaults are known. */
-type Rule = (defaults: Defaults) => NestLimit;
+type Rule = (defaults: Defaults, named: NamedLimits) => NestLimit;
 
 /** The metadata with the rules of a route or a controller. */
 const RULES = "ratelimit-rs.rules";
@@ -173,12 +176,17 @@ const RULES = "ratelimit-rs.rules";
  * checked.
  */
 const WAITING = Symbol.for("ratelimit-rs.waiting");
-const NO_DEFAULTS: Defaults = {};
 const reflector = new Reflector();
 
 /** Checks the limits of a route's decorators, or else its controller's, or else the module's default. */
 class Limits implements CanActivate, NestInterceptor {
-  constructor(readonly byDefault?: NestLimit) {}
+  readonly byDefault: NestLimit | undefined;
+  readonly #named: NamedLimits | undefined;
+
+  /** `given` are the arguments of the module. A decorator's guard has none. */
+  constructor(given?: readonly unknown[]) {
+    if (given !== undefined) this.byDefault = attach(nest, given, {}, (this.#named = new NamedLimits()));
+  }
 
   canActivate(context: ExecutionContext): true | Promise<true> {
     const rules = rulesOf(context);
@@ -192,7 +200,7 @@ class Limits implements CanActivate, NestInterceptor {
     if (request[WAITING] !== undefined) return true;
     const waiting: NestLimit[] = (request[WAITING] = []);
     for (const rule of rules) {
-      const limit = rule(this.byDefault?.options ?? NO_DEFAULTS);
+      const limit = rule(this.byDefault?.options ?? {}, this.#named ?? namedLimitsOf(applicationOf(context)));
       if (limit.options.afterGuards && context.getType() === "http") waiting.push(limit);
       else await enforce(limit, context);
     }
@@ -208,6 +216,12 @@ class Limits implements CanActivate, NestInterceptor {
 
 function rulesOf(context: ExecutionContext): readonly Rule[] | undefined {
   return reflector.get(RULES, context.getHandler()) ?? reflector.get(RULES, context.getClass());
+}
+
+/** Returns the application of Express, or the server that all scopes of Fastify have. */
+function applicationOf(context: ExecutionContext): object {
+  const request = context.getType() === "http" ? context.switchToHttp().getRequest() : {};
+  return request.app ?? request.server?.server ?? context.getClass();
 }
 
 function carrierOf(context: ExecutionContext): { [WAITING]?: NestLimit[] } {
@@ -241,10 +255,10 @@ export function RateLimit<R = any, C = any>(...given: Arguments<R, C, NestOption
   if (store !== undefined) attach(nest, given);
   const limits = new Limits();
   const ruleAt = (place: string): Rule => {
-    const made = new WeakMap<Defaults, NestLimit>();
-    return (defaults) => {
-      if (!made.has(defaults)) made.set(defaults, attach(nest, given, inherited(defaults, place)));
-      return made.get(defaults) as NestLimit;
+    const made = new WeakMap<NamedLimits, NestLimit>();
+    return (defaults, named) => {
+      if (!made.has(named)) made.set(named, attach(nest, given, inherited(defaults, place), named));
+      return made.get(named) as NestLimit;
     };
   };
   return adding((place) => [ruleAt(place)], UseGuards(limits), ...(afterGuards ? [UseInterceptors(limits)] : []));
@@ -298,8 +312,9 @@ export class RateLimitModule {
    * @throws If the limit or an option is invalid.
    */
   static forRoot<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): DynamicModule {
-    const limit: NestLimit = attach(nest, given);
-    const providers = providersOf({ useFactory: () => new Limits(limit) }, limit.options.afterGuards === true);
+    const limits = new Limits(given);
+    const limit = limits.byDefault as NestLimit;
+    const providers = providersOf({ useFactory: () => limits }, limit.options.afterGuards === true);
     return measurable({ module: RateLimitModule, providers }, [limit]);
   }
 
@@ -315,7 +330,11 @@ export class RateLimitModule {
     const { imports = [], inject = [], useFactory } = options;
     if (typeof useFactory !== "function") wrongType("useFactory", useFactory, "a function");
     const latest: NestLimit[] = [];
-    const make = async (...injected: unknown[]) => new Limits((latest[0] = attach(nest, [await useFactory(...injected)])));
+    const make = async (...injected: unknown[]) => {
+      const limits = new Limits([await useFactory(...injected)]);
+      latest[0] = limits.byDefault as NestLimit;
+      return limits;
+    };
     return measurable({ module: RateLimitModule, imports, providers: providersOf({ useFactory: make, inject }, true) }, latest);
   }
 }

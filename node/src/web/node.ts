@@ -38,6 +38,7 @@ export const node = {
   hasAddress: true,
   isWorker: cluster.isWorker,
   method: ({ method }: IncomingMessage) => method ?? "",
+  path: ({ url }: IncomingMessage) => url ?? "",
   lines: linesOf,
   peer: ({ socket }: IncomingMessage) => socket?.remoteAddress,
   identity: (request: IncomingMessage) => request,
@@ -69,9 +70,10 @@ export function sendDenial(response: ServerResponse, { status, contentType, body
 export function refundLater(charges: Charges, response: ServerResponse): void {
   if (!charges.hasRefunds) return;
   charges.hasRefunds = false;
-  response.once("close", () => {
-    if (response.headersSent) charges.refundByStatus(response.statusCode);
-  });
+  const refund = () => response.headersSent && charges.refundByStatus(response.statusCode);
+  // A timeout of the server can end the response while the limit waits for its store.
+  if (response.writableEnded) refund();
+  else response.once("close", refund);
 }
 
 /** How long `onDenied` may take to start its response after returning, as with `response.render`. */

@@ -135,8 +135,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    */
   readonly refundIf?: RefundIf<R, C> | undefined;
   /**
-   * Counts requests and reports would-be denials as warnings, but denies nothing and sends no headers. Defaults to
-   * `false`.
+   * Counts requests and reports would-be denials as warnings, at most one a second, but denies nothing and sends no
+   * headers. Defaults to `false`.
    */
   readonly dryRun?: boolean | undefined;
   /**

@@ -27,6 +27,8 @@ export interface Platform<R, C> {
   /** Whether requests carry a client address. If not, the `key` option is required. */
   readonly hasAddress: boolean;
   method(request: R): string;
+  /** Returns the pattern of the request's route if that is known, and else its path, perhaps with the query. */
+  path(request: R): string;
   /** Returns the values of a header in order. `name` is lowercase. */
   lines(request: R, name: string): readonly string[];
   /** Returns the client's address as the framework reports it, which may be configured to trust proxies. */

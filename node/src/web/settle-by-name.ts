@@ -1,10 +1,12 @@
 // Settling in Fastify and Nest, whose limits are declared in configuration, so that a handler has no object to call.
 import { wrongType } from "../internal.js";
-import { settleCharges } from "./settle.js";
+import { chargesIn } from "./charges.js";
+import type { LimitOptions } from "./options.js";
+import { refundCharges, settleCharges } from "./settle.js";
 
 /** A limit that a request has passed through. */
 interface Passed {
-  readonly options: { readonly name?: string | undefined };
+  readonly options: Pick<LimitOptions<never, never>, "name" | "dryRun" | "enabled">;
   readonly source: { readonly name?: string } | Function;
 }
 
@@ -25,15 +27,36 @@ export function notePassed(request: object, limit: Passed): void {
   (carrierOf(request)[PASSED] ??= []).push(limit);
 }
 
-/** A shared limiter lends its name to a limit without one. */
-function nameOf({ options, source }: Passed): string | undefined {
-  return options.name ?? (typeof source === "function" ? undefined : source.name);
+/** Returns a limit's name, and that of the plan that it has chosen. A shared limiter lends its name to either. */
+function namesOf(limit: Passed, request: object): string[] {
+  const own = limit.options.name ?? (typeof limit.source === "function" ? undefined : limit.source.name);
+  const charged = chargesIn(request)?.all.filter((charge) => charge.limit.owners.includes(limit)) ?? [];
+  const ofPlans = typeof limit.source === "function" ? charged.map((charge) => charge.limit.name) : [];
+  return [...new Set([own ?? [], ofPlans].flat())];
+}
+
+/** Returns the request's last limit, or else the one with this name together with its dry runs. */
+function find(request: object, name: string | undefined): Passed[] {
+  const passed = carrierOf(request)?.[PASSED] ?? [];
+  if (name === undefined) return passed.slice(-1);
+  const found = [...new Set(passed)].filter((limit) => namesOf(limit, request).includes(name));
+  if (found.filter(({ options }) => !options.dryRun && options.enabled !== false).length > 1) {
+    wrongType("name", name, "the name of only one of this request's limits. Give each its own name");
+  }
+  // A plan function that has chosen no limit for this request may use the name for others.
+  if (found.length > 0 || passed.length === 0 || passed.some(isUndecidedPlan)) return found;
+  const names = passed.flatMap((limit) => namesOf(limit, request));
+  return wrongType("name", name, `the name of one of this request's limits: ${JSON.stringify(names)}`);
+
+  function isUndecidedPlan(limit: Passed): boolean {
+    return typeof limit.source === "function" && namesOf(limit, request).length === 0;
+  }
 }
 
 /**
  * Replaces the cost that a limit took for a request with the actual cost, charging or refunding the difference. Only
- * the first correction of a request counts, including one by `refundIf`. It does nothing if the limit took nothing, and
- * works after the response has started.
+ * the first correction of a request counts, and it overrides `refundIf`. It does nothing if the limit did not check the
+ * request, and works after the response has started. After an estimate of 0 it charges nothing, and warns.
  *
  * ```js
  * await settle(request, completion.tokens);
@@ -43,27 +66,21 @@ function nameOf({ options, source }: Passed): string | undefined {
  * @param cost - The actual number of permits, from 0 to 2^32 - 1. It may exceed the limit.
  * @param name - The `name` of the limit. Defaults to the last limit that ran, usually the route's own.
  * @returns A promise that resolves once the store has replied or failed. It never rejects.
- * @throws If the cost is invalid, or the request has limits but none with this name.
+ * @throws If the cost is invalid, or the request has limits but none or several with this name.
  */
 export function settle(request: object, cost: number, name?: string): Promise<void> {
-  const passed = carrierOf(request)?.[PASSED] ?? [];
-  const limit = passed.filter((limit) => name === undefined || nameOf(limit) === name).at(-1);
-  if (limit === undefined && passed.length > 0) {
-    const names = passed.flatMap((limit) => nameOf(limit) ?? []);
-    wrongType("name", name, `the name of one of this request's limits: ${JSON.stringify(names)}`);
-  }
-  return settleCharges(limit, request, cost);
+  return settleCharges(find(request, name), request, cost);
 }
 
 /**
- * Refunds the permits that a limit took for a request. Only the first correction of a request counts, including one by
- * `refundIf`. It does nothing if the limit took nothing, and works after the response has started.
+ * Refunds the permits that a limit took for a request. Only the first correction of a request counts. It
+ * does nothing if the limit took nothing, and works after the response has started.
  *
  * @param request - The request that your handler received.
  * @param name - The `name` of the limit. Defaults to the last limit that ran, usually the route's own.
  * @returns A promise that resolves once the store has replied or failed. It never rejects.
- * @throws If the request has limits but none with this name.
+ * @throws If the request has limits but none or several with this name.
  */
 export function refund(request: object, name?: string): Promise<void> {
-  return settle(request, 0, name);
+  return refundCharges(find(request, name), request);
 }

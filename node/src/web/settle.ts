@@ -1,18 +1,18 @@
 // Lets a handler correct what a limit took for its request.
-import { Limiter, countsOnly, misuse, wrongType } from "../internal.js";
+import { Limiter, wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
-import { ignored } from "./warnings.js";
 
 /**
  * The methods with which a handler corrects what a limit took for its request. Only the first correction of a request
- * counts, including one by `refundIf`. They do nothing if the limit took nothing, and work after the response has
- * started. The headers show the decision before the correction.
+ * counts, and it overrides `refundIf`. They do nothing if the limit did not check the request, and work after the
+ * response has started. The headers show the decision before the correction.
  *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  */
 export interface Settlement<R> {
   /**
    * Replaces the cost that this limit took for a request with the actual cost, charging or refunding the difference.
+   * After an estimate of 0 it charges nothing, and warns.
    *
    * @param request - The framework's request, or its context in Koa and Hono.
    * @param cost - The actual number of permits, from 0 to 2^32 - 1. It may exceed the limit.
@@ -29,24 +29,26 @@ export interface Settlement<R> {
   refund(request: R): Promise<void>;
 }
 
-/** Settles the open charges of a request that belong to `owner`. */
-export function settleCharges(owner: object | undefined, request: unknown, cost: number): Promise<void> {
-  if (typeof request !== "object" || request === null) wrongType("request", request, "what the handler received");
+/** Settles what these limits took for a request. */
+export function settleCharges(owners: readonly object[], request: unknown, cost: number): Promise<void> {
+  checkRequest(request);
   if (!(Number.isInteger(cost) && cost >= 0 && cost < 2 ** 32)) {
     const limiter = new Limiter("1/second");
     limiter.settle("key", limiter.check("key"), cost); // Throws the error that every limiter has for this cost.
   }
-  const charges = chargesIn(request);
-  const calls = charges?.all.map(({ limit, taken }) => {
-    if (!taken?.isOpen || !limit.owners.includes(owner as object)) return undefined;
-    const [{ limiter, warn }, { key, decision }] = [limit, taken];
-    if (countsOnly(limiter)) {
-      const why = 'a function as store only counts requests. Write store: "redis://…"';
-      return ignored(warn, cost === 0 ? "refund" : "settle", why);
-    }
-    if (cost === 0) return charges.close(limit, taken, () => limiter.refund(key, decision));
-    if (limiter.settle === undefined) misuse("limit", "the limiter has no method settle. Add settle(key, decision, cost) to it");
-    return charges.close(limit, taken, () => limiter.settle?.(key, decision, cost));
-  });
-  return Promise.all(calls ?? []).then(() => {});
+  return correct(owners, request, cost);
+}
+
+/** Refunds what these limits took for a request. */
+export function refundCharges(owners: readonly object[], request: unknown): Promise<void> {
+  checkRequest(request);
+  return correct(owners, request, null);
+}
+
+function checkRequest(request: unknown): asserts request is object {
+  if (typeof request !== "object" || request === null) wrongType("request", request, "what the handler received");
+}
+
+function correct(owners: readonly object[], request: object, cost: number | null): Promise<void> {
+  return Promise.all(owners.flatMap((owner) => chargesIn(request)?.correct(owner, cost))).then(() => {});
 }

@@ -1,0 +1,33 @@
+// Gives a named limit one counter per application, also where it is configured on several routes.
+import type { LimitOptions } from "./options.js";
+import type { Warn } from "./warnings.js";
+
+type Options = LimitOptions<never, never>;
+
+/** The named limits of one application that count in memory. In a store, the name does the same. */
+export class NamedLimits {
+  readonly #first = new Map<string, { readonly options: Options; readonly counters: unknown }>();
+
+  /** Returns the counters of the first limit with this name and these policies, which may be `own`. */
+  share<T>(policies: string, options: Options, warn: Warn, own: T): T {
+    const { name, store, enabled } = options;
+    if (name === undefined || store !== undefined || enabled === false) return own;
+    const id = JSON.stringify([name, policies]);
+    const first = this.#first.get(id) ?? { options, counters: own };
+    this.#first.set(id, first);
+    if ((["lockoutMs", "maxIdentities", "clock"] as const).every((each) => first.options[each] === options[each])) {
+      return first.counters as T;
+    }
+    const instead = "Give both the same lockoutMs, maxIdentities and clock, or different names";
+    warn("split_over_routes", `two limits are named "${name}", but have separate counters. ${instead}`);
+    return own;
+  }
+}
+
+const byApplication = new WeakMap<object, NamedLimits>();
+
+/** Returns the named limits of whatever object identifies an application. */
+export function namedLimitsOf(application: object): NamedLimits {
+  if (!byApplication.has(application)) byApplication.set(application, new NamedLimits());
+  return byApplication.get(application) as NamedLimits;
+}
