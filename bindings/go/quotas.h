@@ -43,6 +43,19 @@ static inline go_counted go_undo(go_limiter limiter, const char *bytes, size_t l
   return (go_counted){error, refunded};
 }
 
+static inline go_counted go_release_nowait(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
+                                           ratelimit_decision decision, uint64_t now_ms, bool is_undo) {
+  ratelimit_key key = {bytes, length, kind};
+  ratelimit_status status = is_undo ? ratelimit_undo_nowait(POINTER(limiter), &key, &decision, now_ms)
+                                    : ratelimit_refund_nowait(POINTER(limiter), &key, &decision, now_ms);
+  return (go_counted){go_failed(status), 0};
+}
+
+static inline bool go_shares_counters(go_limiter limiter, go_limiter other) {
+  bool are_shared = false;
+  return ratelimit_shares_counters(POINTER(limiter), POINTER(other), &are_shared) == RATELIMIT_OK && are_shared;
+}
+
 typedef struct {
   go_error *error;
   size_t count;

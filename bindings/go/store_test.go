@@ -48,6 +48,9 @@ func eachStore(t *testing.T, redis string) []string {
 	return stores
 }
 
+// StartServer is for the tests that import the package web.
+var StartServer = startServer
+
 // startServer starts a Redis server on a free port and returns its address and its process.
 func startServer(t *testing.T) (string, *os.Process) {
 	if _, err := exec.LookPath("redis-server"); err != nil {

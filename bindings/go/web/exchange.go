@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"ratelimit"
@@ -12,7 +13,7 @@ import (
 // exchange collects the decisions for one request. The outermost middleware creates it, and the inner ones find it in
 // the request's context.
 type exchange struct {
-	// request is the context that is cancelled when the client disconnects.
+	// request is cancelled when the client disconnects, and can have a deadline of the server.
 	request context.Context
 	// A handler can keep running after its response was sent, as under http.TimeoutHandler.
 	mutex      sync.Mutex
@@ -35,8 +36,8 @@ type charge struct {
 }
 
 // rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
-func (c *charge) rollBack(decision ratelimit.Decision) uint32 {
-	released := c.key.Undo(decision)
+func (c *charge) rollBack(decision ratelimit.Decision) {
+	c.key.UndoNoWait(decision)
 	// A limit that failed open took nothing, and its remaining permits are unknown.
 	if decision.DecidedBy() != ratelimit.DecidedByNobody {
 		c.shown.Remaining = decision.Limit
@@ -44,12 +45,11 @@ func (c *charge) rollBack(decision ratelimit.Decision) uint32 {
 			c.shown.Remaining = uint32(sum)
 		}
 	}
-	return released
 }
 
 // refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
 // that has since been closed, so that neither breaks the response.
-func (c *charge) refundIf(test func(status int) bool, status int, release func(ratelimit.Decision) uint32) {
+func (c *charge) refundIf(test func(status int) bool, status int, release func(ratelimit.Decision)) {
 	if c.isRefunded || !c.decision.Allowed() {
 		return
 	}
@@ -91,14 +91,21 @@ func Decisions(r *http.Request) []ratelimit.Decision {
 func (e *exchange) add(l *Limit, decided *charge) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
+	if decided != nil {
+		for _, outer := range e.charges {
+			warnOfSharedCounter(outer, decided)
+		}
+		e.charges = append(e.charges, decided)
+	}
+	// A dry run is absent from the headers, so it takes no name there.
+	if l.options.DryRun {
+		return
+	}
 	attached := l.attached
 	if decided != nil {
-		e.charges = append(e.charges, decided)
+		attached.Decision = &decided.shown
 		if decided.limiter != l.limiter {
 			attached.Policies = decided.limiter.Policies()
-		}
-		if !l.options.DryRun {
-			attached.Decision = &decided.shown
 		}
 	}
 	e.limits = append(e.limits, attached)
@@ -124,7 +131,7 @@ func (e *exchange) deny(header http.Header, accept []string) ratelimit.Response 
 }
 
 // finish adds the rate limit headers to a response with this status, and applies RefundIf. Only the first call has an
-// effect.
+// effect. A status of 0 means that the handler has returned without writing, which sends 200.
 func (e *exchange) finish(header http.Header, status int) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
@@ -137,12 +144,23 @@ func (e *exchange) finish(header http.Header, status int) {
 		return
 	}
 	for _, charge := range e.charges {
-		// A handler that aborts because the client disconnected writes nothing, which would look like a success.
-		if test := charge.limit.options.RefundIf; test != nil && e.request.Err() == nil {
-			charge.refundIf(test, status, charge.key.Refund)
+		if test := charge.limit.options.RefundIf; test != nil {
+			if status, hasResponse := e.response(status); hasResponse {
+				charge.refundIf(test, status, charge.key.RefundNoWait)
+			}
 		}
 	}
 	merge(header, e.respond(nil).Fields, false)
+}
+
+// response returns the status that the handler has given to a connected client, if any.
+func (e *exchange) response(status int) (int, bool) {
+	err := e.request.Err()
+	if status == 0 {
+		// A handler that aborts because its context is done writes nothing, which would look like a success.
+		return http.StatusOK, err == nil
+	}
+	return status, !errors.Is(err, context.Canceled)
 }
 
 // hijack notes that the handler took over the connection: there is no response, and no refund.

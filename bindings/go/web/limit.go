@@ -14,6 +14,7 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"net/http"
 	"ratelimit"
@@ -50,7 +51,8 @@ type Options struct {
 	AllowMissingKey bool
 	// CountPreflight limits CORS preflight requests too. By default they always pass and cost nothing.
 	CountPreflight bool
-	// DryRun checks and counts requests, but denies none and sends no headers. Would-be denials are logged.
+	// DryRun checks and counts requests, but denies none and sends no headers. Would-be denials are logged, at most
+	// one a second.
 	DryRun bool
 	// OnWarning receives warnings about probable misconfiguration, once each. The default is the standard logger.
 	OnWarning func(message string)
@@ -64,10 +66,11 @@ type Options struct {
 
 // Limit is rate limiting middleware. Create it once, at startup. All handlers that it wraps share its counters.
 type Limit struct {
-	limiter  *ratelimit.Limiter
-	options  Options
-	attached ratelimit.AttachedLimit
-	warned   sync.Map
+	limiter   *ratelimit.Limiter
+	options   Options
+	attached  ratelimit.AttachedLimit
+	warned    sync.Map
+	dryRunLog dryRunLog
 }
 
 // New creates middleware that checks requests against the limiter. It returns an error if an option is invalid.
@@ -124,8 +127,8 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		}
 		if !isInner {
-			// A handler that writes nothing sends 200. After a panic there is no response.
-			e.finish(w.Header(), http.StatusOK)
+			// After a panic there is no response.
+			e.finish(w.Header(), 0)
 		}
 	})
 }
@@ -176,8 +179,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		return true
 	}
 	if l.options.DryRun {
-		// The key is not logged, because it can be a secret.
-		log.Printf("ratelimit: dry_run: a request would have been refused: %s, policy %d", decision.Kind, decision.Policy)
+		l.logDryRun(r, int(decision.Policy), fmt.Sprintf("%s, policy %d", decision.Kind, decision.Policy))
 		return true
 	}
 	response := e.deny(w.Header(), r.Header.Values("Accept"))
@@ -201,9 +203,12 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 	return l.limiter, nil
 }
 
-// fail sends an error response for a request that cannot be checked, and returns false.
+// fail sends an error response for a request that cannot be checked, and returns false. A dry run lets it pass.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
+	if l.options.DryRun {
+		return true
+	}
 	e.deny(w.Header(), nil)
 	http.Error(w, http.StatusText(status), status)
 	return false
@@ -221,7 +226,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 		return true
 	}
 	if l.options.DryRun {
-		log.Print("ratelimit: dry_run: a request would have been refused: it has no key")
+		l.logDryRun(r, 0, "it has no key")
 		return true
 	}
 	accept := r.Header.Values("Accept")

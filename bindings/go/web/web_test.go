@@ -113,6 +113,30 @@ func TestAClientThatLeavesGetsNoRefund(t *testing.T) {
 	expect(t, limiter.Remaining("ada"), uint32(8))
 }
 
+func TestOnlyAWrittenResponseIsRefundedAfterADeadlineAndNoneAfterADisconnect(t *testing.T) {
+	late, cancelLate := context.WithDeadline(context.Background(), time.UnixMilli(0))
+	defer cancelLate()
+	left, leave := context.WithCancel(context.Background())
+	leave()
+	silent := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	for _, each := range []struct {
+		ctx       context.Context
+		handler   http.Handler
+		remaining uint32
+	}{{late, hello, 9}, {late, silent, 8}, {left, hello, 8}} {
+		limit, limiter := limited(t, "9/day", web.Options{Key: ada, RefundIf: always})
+		request := httptest.NewRequest("GET", "/", nil).WithContext(each.ctx)
+		limit.Handler(each.handler).ServeHTTP(httptest.NewRecorder(), request)
+		expect(t, limiter.Remaining("ada"), each.remaining)
+	}
+}
+
+func TestADryRunWithAClosedLimiterChangesNoResponse(t *testing.T) {
+	limit, limiter := limited(t, "9/day", web.Options{DryRun: true, OnWarning: func(string) {}})
+	limiter.Close()
+	expectStatuses(t, serve(t, limit.Handler(hello)), "GET", "/", nil, 200)
+}
+
 func TestYourOwnRefusalHasStatus429UnlessItSetsOne(t *testing.T) {
 	onDenied := func(w http.ResponseWriter, r *http.Request, decision ratelimit.Decision) {
 		expect(t, decision.Kind, ratelimit.ExceedsLimit)

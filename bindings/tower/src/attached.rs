@@ -1,5 +1,6 @@
 //! The limits that are attached to a request's route.
 
+use crate::key::RequestKey;
 use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
 use ratelimit_core::http::AttachedLimit;
@@ -14,6 +15,8 @@ pub(crate) struct Attached {
     picked: Picked,
     /// `None` if the limit was not checked.
     pub(crate) decision: Option<Decision>,
+    /// Of the key that was checked.
+    fingerprint: u32,
     outer: Option<Arc<Attached>>,
 }
 
@@ -39,10 +42,12 @@ impl Attached {
     pub(crate) fn new(
         settings: &Arc<Settings>,
         picked: Picked,
+        key: Option<&RequestKey>,
         decision: Option<Decision>,
         outer: Option<Arc<Attached>>,
     ) -> Attached {
-        Attached { settings: Arc::clone(settings), picked, decision, outer }
+        let fingerprint = key.map_or(0, RequestKey::fingerprint);
+        Attached { settings: Arc::clone(settings), picked, decision, fingerprint, outer }
     }
 
     /// Removes the enclosing layer's entry from the extensions.
@@ -54,19 +59,27 @@ impl Attached {
         self.outer.is_some()
     }
 
+    /// Returns the enclosing layers, innermost first.
+    pub(crate) fn outer_limits(&self) -> impl Iterator<Item = &Attached> {
+        std::iter::successors(self.outer.as_deref(), |one| one.outer.as_deref())
+    }
+
+    /// Returns whether both have checked the request against one counter.
+    pub(crate) fn has_same_counter(&self, other: &Attached) -> bool {
+        self.decision.is_some()
+            && other.decision.is_some()
+            && self.fingerprint == other.fingerprint
+            && self.limited().zip(other.limited()).is_some_and(|(own, its)| own.shares_counters(its))
+    }
+
     /// Returns the limit; none if the layer chose none for the request.
     pub(crate) fn limited(&self) -> Option<Chosen<'_>> {
         self.settings.picked(&self.picked)
     }
 
-    /// Returns the decision that a response shows. A dry run is not shown.
-    fn shown(&self) -> Option<&Decision> {
-        self.decision.as_ref().filter(|_| !self.settings.dry_run)
-    }
-
     /// Returns the decision that a response shows if an inner limit denies the request, which rolls this one back.
     fn shown_after_rollback(&self) -> Option<Decision> {
-        let mut decision = *self.shown()?;
+        let mut decision = self.decision?;
         let only_counts = matches!(self.limited(), Some(Chosen::Shared(limited)) if limited.only_counts());
         if !only_counts && decision.decided_by != DecidedBy::Nobody {
             decision.remaining = decision.remaining.saturating_add(decision.cost).min(decision.limit);
@@ -74,22 +87,23 @@ impl Attached {
         Some(decision)
     }
 
-    /// Pairs this layer's limit with the decision to show for it.
+    /// Pairs this layer's limit with the decision to show for it. A dry run is not shown, and takes no name.
     fn entry<'a>(&'a self, decision: Option<&'a Decision>) -> Option<AttachedLimit<'a>> {
-        let terms = self.limited()?.terms();
+        let terms = self.limited().filter(|_| !self.settings.dry_run)?.terms();
         Some(decision.map_or(AttachedLimit::not_asked(terms), |decision| AttachedLimit::new(terms, decision)))
     }
 
     /// Calls a function with the limits of all layers, outermost first. `is_denied` is whether this layer denies the
     /// request.
     pub(crate) fn with_all<T>(&self, is_denied: bool, call: impl FnOnce(&[AttachedLimit<'_>]) -> T) -> T {
-        let own = self.entry(self.shown());
+        let own = self.entry(self.decision.as_ref());
         if !self.has_outer() {
             // Most requests have one limit, which needs no allocation.
             return call(own.as_slice());
         }
-        let outer: Vec<_> = std::iter::successors(self.outer.as_deref(), |one| one.outer.as_deref())
-            .map(|one| (one, if is_denied { one.shown_after_rollback() } else { one.shown().copied() }))
+        let outer: Vec<_> = self
+            .outer_limits()
+            .map(|one| (one, if is_denied { one.shown_after_rollback() } else { one.decision }))
             .collect();
         let entries = outer.iter().rev().filter_map(|(one, decision)| one.entry(decision.as_ref()));
         call(&entries.chain(own).collect::<Vec<_>>())

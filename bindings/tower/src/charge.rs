@@ -2,6 +2,7 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
+use crate::dry_run::warn_of_shared_counters;
 use crate::fields;
 use crate::key::RequestKey;
 use crate::limited::Limited;
@@ -28,7 +29,7 @@ pub(crate) struct Charge {
     pub(crate) is_denied: bool,
 }
 
-/// Checks a request against an in-memory limiter. `parts` is needed only if a callback computes the cost.
+/// Checks a request against an in-memory limiter. `parts` is needed only for a cost function or a dry run.
 // Not inlined into the service, which is monomorphized per server type, so each request loads less code.
 #[inline(never)]
 pub(crate) fn decide(
@@ -45,7 +46,7 @@ pub(crate) fn decide(
         }
         _ => None,
     };
-    follow(settings, picked, key, decision, outer)
+    follow(settings, picked, key, decision, parts, outer)
 }
 
 /// Checks a request against a limiter that may have to be awaited.
@@ -66,7 +67,7 @@ pub(crate) async fn decide_async(
         }
         _ => return decide(settings, picked, key, Some(parts), outer),
     };
-    follow(settings, picked, key, decision, outer)
+    follow(settings, picked, key, decision, Some(parts), outer)
 }
 
 /// Works out whether the request is denied. `decision` is `None` if the limit was not checked.
@@ -76,6 +77,7 @@ fn follow(
     picked: Picked,
     key: Option<RequestKey>,
     decision: Option<Decision>,
+    parts: Option<&Parts>,
     outer: Option<Arc<Attached>>,
 ) -> Charge {
     let has_limit = settings.picked(&picked).is_some();
@@ -83,31 +85,24 @@ fn follow(
         Some(decision) => !decision.is_allowed(),
         None => has_limit && key.is_none() && settings.on_missing_key == Some(OnMissingKey::Deny),
     };
-    let is_denied = would_be_denied && !is_dry_run(settings, decision.as_ref());
+    if would_be_denied
+        && settings.dry_run
+        && let (Some(limit), Some(parts)) = (settings.picked(&picked), parts)
+    {
+        settings.dry_run_reports.log(limit, decision.as_ref(), parts);
+    }
     // Update reference counts after the limiter's lock was taken; otherwise the CPU would stall on both writes.
-    Charge { attached: Attached::new(settings, picked, decision, outer), key, is_denied }
+    let attached = Attached::new(settings, picked, key.as_ref(), decision, outer);
+    if attached.has_outer() {
+        warn_of_shared_counters(&attached);
+    }
+    Charge { attached, key, is_denied: would_be_denied && !settings.dry_run }
 }
 
 /// Lets a request pass without checking the limit.
 #[cold]
 pub(crate) fn skip(settings: &Arc<Settings>, picked: Picked, outer: Option<Arc<Attached>>) -> Charge {
-    Charge { attached: Attached::new(settings, picked, None, outer), key: None, is_denied: false }
-}
-
-/// Returns whether this is a dry run, and if so logs the would-be denial.
-#[cold]
-fn is_dry_run(settings: &Settings, decision: Option<&Decision>) -> bool {
-    if !settings.dry_run {
-        return false;
-    }
-    // Without the key, which may be a secret.
-    match decision {
-        Some(Decision { kind, policy, .. }) => {
-            log::info!("dry_run: a request would have been refused: {kind}, policy {policy}");
-        }
-        None => log::info!("dry_run: a request would have been refused: it has no key"),
-    }
-    true
+    Charge { attached: Attached::new(settings, picked, None, None, outer), key: None, is_denied: false }
 }
 
 #[inline(never)]

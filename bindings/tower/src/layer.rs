@@ -150,10 +150,12 @@ impl RateLimitLayer {
         self.set(|settings| settings.enabled = enabled)
     }
 
-    /// Sets dry-run mode: requests are checked and counted, but denials are only logged and no headers are sent.
+    /// Sets dry-run mode: requests are checked and counted, but denials are only logged, at most one a second, and
+    /// no headers are sent.
     #[must_use]
     pub fn dry_run(self, dry_run: bool) -> RateLimitLayer {
-        self.set(|settings| settings.dry_run = dry_run)
+        // The log line needs the request's parts, as a callback does.
+        self.set(|settings| (settings.dry_run, settings.has_callbacks) = (dry_run, settings.has_callbacks || dry_run))
     }
 
     /// Builds a custom response for denied requests. The rate limit headers are added to it, but its own

@@ -39,6 +39,7 @@
 mod attached;
 mod body;
 mod charge;
+mod dry_run;
 mod fields;
 mod key;
 mod layer;

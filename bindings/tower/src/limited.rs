@@ -1,6 +1,7 @@
 //! A limiter and how responses report it.
 
 use crate::warning::Warned;
+use ratelimit_core::driver::Member;
 use ratelimit_core::http::{AttachedLimit, Terms, TermsOptions, respond};
 use ratelimit_core::{Error, Limiter, Policy};
 use std::fmt;
@@ -77,6 +78,14 @@ impl Limited {
     #[must_use]
     pub fn terms(&self) -> &Terms {
         &self.0.terms
+    }
+
+    pub(crate) fn names(&self) -> &[String] {
+        &self.0.options.names
+    }
+
+    pub(crate) fn member(&self) -> Member {
+        Member::Memory(Arc::clone(&self.0.limiter))
     }
 }
 

@@ -1,5 +1,6 @@
 //! What the options of a layer mean for a request.
 
+use crate::dry_run::DryRun;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
 use crate::shared::SharedLimited;
@@ -9,6 +10,7 @@ use http::header::{ACCESS_CONTROL_REQUEST_METHOD, ORIGIN};
 use http::request::Parts;
 use http::{Extensions, HeaderMap, Method, Response, StatusCode};
 use ratelimit_core::Decision;
+use ratelimit_core::driver::Member;
 use ratelimit_core::http::{OnMissingKey, Outcome, Statuses, Terms, missing_header_warning};
 use std::num::NonZeroU32;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -33,6 +35,7 @@ pub(crate) struct Settings {
     pub(crate) cost: CostSource,
     pub(crate) skip: Option<Arc<Skip>>,
     pub(crate) dry_run: bool,
+    pub(crate) dry_run_reports: DryRun,
     pub(crate) on_denied: Option<Arc<OnDenied>>,
     /// None: the request passes with a warning.
     pub(crate) on_missing_key: Option<OnMissingKey>,
@@ -79,6 +82,31 @@ impl<'a> Chosen<'a> {
             Chosen::Shared(limited) => limited.terms(),
         }
     }
+
+    /// Returns the name of the deciding policy for a log, or else that of the first.
+    pub(crate) fn name(self, decision: Option<&Decision>) -> &'a str {
+        let names = match self {
+            Chosen::Memory(limited) => limited.names(),
+            Chosen::Shared(limited) => limited.names(),
+        };
+        names.get(decision.map_or(0, |decision| decision.policy.into())).map_or("default", String::as_str)
+    }
+
+    /// Returns whether both are known to share their counters.
+    pub(crate) fn shares_counters(self, other: Chosen<'_>) -> bool {
+        match (self.member(), other.member(), self, other) {
+            (Some(own), Some(its), ..) => own.shares_counts_with(&its),
+            (.., Chosen::Shared(own), Chosen::Shared(its)) => own.has_same_origin(its),
+            _ => false,
+        }
+    }
+
+    fn member(self) -> Option<Member> {
+        match self {
+            Chosen::Memory(limited) => Some(limited.member()),
+            Chosen::Shared(limited) => limited.member(),
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -107,6 +135,7 @@ impl Settings {
             cost: CostSource::Fixed(NonZeroU32::MIN),
             skip: None,
             dry_run: false,
+            dry_run_reports: DryRun::default(),
             on_denied: None,
             on_missing_key: None,
             refund: Refund::Statuses(Statuses::default()),
@@ -195,11 +224,11 @@ impl Settings {
         ));
     }
 
-    /// Picks the limit of a request. Returns `None`, with a warning, if the callback fails.
+    /// Picks the limit of a request. If the callback fails, it warns, and returns `None` unless this is a dry run.
     pub(crate) fn pick(&self, parts: &Parts) -> Option<Picked> {
         let Limit::Chosen(choose) = &self.limit else { return Some(Picked::None) };
         let warn = |error| self.warned_of_view.warn(&format!("view_failed: a request gets status 500: {error}"));
-        choose(parts).map_err(warn).ok()
+        choose(parts).map_err(warn).ok().or_else(|| self.dry_run.then_some(Picked::None))
     }
 
     /// Returns what was picked; none if the request has no limit.

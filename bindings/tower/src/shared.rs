@@ -3,6 +3,7 @@
 use crate::key::{BoxFuture, RequestKey};
 use crate::limited::terms_of;
 use crate::warning::Warned;
+use ratelimit_core::driver::Member;
 use ratelimit_core::http::{Outcome, Terms, TermsOptions};
 use ratelimit_core::{Decision, Error, Field, Policy};
 use std::fmt;
@@ -49,6 +50,12 @@ pub trait SharedLimiter: Send + Sync + 'static {
     #[doc(hidden)]
     fn is_in_memory(&self) -> bool {
         false
+    }
+
+    /// Returns what identifies the counters of a built-in store.
+    #[doc(hidden)]
+    fn counters(&self) -> Option<Member> {
+        None
     }
 }
 
@@ -108,6 +115,19 @@ impl SharedLimited {
     #[must_use]
     pub fn terms(&self) -> &Terms {
         &self.0.terms
+    }
+
+    pub(crate) fn names(&self) -> &[String] {
+        &self.0.options.names
+    }
+
+    pub(crate) fn member(&self) -> Option<Member> {
+        self.0.limiter.counters()
+    }
+
+    /// Returns whether both have the same limiter, or one is a view of the other.
+    pub(crate) fn has_same_origin(&self, other: &SharedLimited) -> bool {
+        Arc::ptr_eq(&self.0.limiter, &other.0.limiter) || Arc::ptr_eq(&self.0.options, &other.0.options)
     }
 
     pub(crate) async fn check(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {

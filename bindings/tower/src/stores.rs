@@ -4,7 +4,7 @@ use crate::key::{BoxFuture, KeyFrom, RequestKey};
 use crate::layer::RateLimitLayer;
 use crate::shared::{SharedLimited, SharedLimiter, no_views};
 use ratelimit_any::{CallError, Handle, OpenError, Pending};
-use ratelimit_core::driver::Capabilities;
+use ratelimit_core::driver::{Capabilities, Member};
 use ratelimit_core::http::TermsOptions;
 use ratelimit_core::{AsKey, Decision, Error, Policy};
 use ratelimit_host::HostLimiter;
@@ -96,6 +96,10 @@ impl SharedLimiter for Handle {
     fn is_in_memory(&self) -> bool {
         !self.is_shared()
     }
+
+    fn counters(&self) -> Option<Member> {
+        Some(self.member())
+    }
 }
 
 impl SharedLimiter for Shared {
@@ -122,6 +126,10 @@ impl SharedLimiter for Shared {
     fn only_counts(&self) -> bool {
         Handle::from(self).only_counts()
     }
+
+    fn counters(&self) -> Option<Member> {
+        Handle::from(self).counters()
+    }
 }
 
 impl SharedLimiter for HostLimiter {
@@ -145,6 +153,10 @@ impl SharedLimiter for HostLimiter {
 
     fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
         handle_of(self).view(limits)
+    }
+
+    fn counters(&self) -> Option<Member> {
+        handle_of(self).counters()
     }
 }
 

@@ -111,9 +111,10 @@ async fn each_warning_is_written_once_and_each_request_of_a_dry_run_without_its_
     for name in ["x-api-key", "x-api-key", "x-api-key", "x-another"] {
         assert_eq!(ask(&mut service, name, "secret").await, 200);
     }
-    let reasons = ["denied, policy 0", "denied, policy 0", "it has no key"];
-    let texts = reasons.map(|reason| (Level::Info, format!("dry_run: a request would have been refused: {reason}")));
-    assert_eq!(written(), texts);
+    let line = |reason| format!("dry_run: a request would have been refused: {reason}; limit \"default\", GET /");
+    assert_eq!(written()[0], (Level::Info, line("denied, policy 0")));
+    assert_eq!(ask(&mut layer.dry_run(true).layer(Hello), "x-another", "secret").await, 200);
+    assert_eq!(written(), [(Level::Info, line("it has no key"))]);
 
     let key = || KeyFrom::request(|_| Some("key"));
     let mut service = RateLimitLayer::new(limited(&["api", "API"]), key()).layer(Hello);

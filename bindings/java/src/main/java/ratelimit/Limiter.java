@@ -186,6 +186,24 @@ public final class Limiter implements AutoCloseable {
         return open().release(Library::ratelimit_undo, key, decision, now());
     }
 
+    /** Starts a {@link #refund(Key, Decision)}, and returns without waiting for the store. Use it in middleware. */
+    public void refundNoWait(Key key, Decision decision) {
+        open().release(NativeLimiter.REFUND_NO_WAIT, key, decision, now());
+    }
+
+    /** Starts an {@link #undo}, and returns without waiting for the store. Use it in middleware. */
+    public void undoNoWait(Key key, Decision decision) {
+        open().release(NativeLimiter.UNDO_NO_WAIT, key, decision, now());
+    }
+
+    /**
+     * Returns whether both limiters share their counters: they are views of one limiter, or have the same store URL,
+     * name and policies.
+     */
+    public boolean sharesCounters(Limiter other) {
+        return open().sharesCounters(other.open());
+    }
+
     /**
      * Records a cost that is known only afterwards, even if it takes the key over its limit. The decision is allowed
      * unless the limiter has no room for the key or the limit is 0.

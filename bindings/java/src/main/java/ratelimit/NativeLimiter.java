@@ -28,6 +28,13 @@ final class NativeLimiter {
         int call(long limiter, long key, long argument, long nowMs, long result);
     }
 
+    /** Refunds without waiting for the store. It leaves the result unwritten. */
+    static final OnKey REFUND_NO_WAIT =
+            (limiter, key, decision, nowMs, result) -> Library.ratelimit_refund_nowait(limiter, key, decision, nowMs);
+    /** Rolls back without waiting for the store. It leaves the result unwritten. */
+    static final OnKey UNDO_NO_WAIT =
+            (limiter, key, decision, nowMs, result) -> Library.ratelimit_undo_nowait(limiter, key, decision, nowMs);
+
     private NativeLimiter(long address, List<Callback> functions) {
         this.address = address;
         this.functions = functions;
@@ -65,6 +72,15 @@ final class NativeLimiter {
         Reference.reachabilityFence(this);
         RateLimitException.check(status, nowMs);
         return Integer.toUnsignedLong(scratch.getInt(0));
+    }
+
+    boolean sharesCounters(NativeLimiter other) {
+        Scratch scratch = Scratch.begin();
+        int status = Library.ratelimit_shares_counters(address, other.address, scratch.result(1));
+        Reference.reachabilityFence(this);
+        Reference.reachabilityFence(other);
+        RateLimitException.check(status);
+        return scratch.getByte(0) != 0;
     }
 
     long settle(Key key, Decision decision, long cost, long nowMs) {

@@ -7,11 +7,10 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Function;
 import ratelimit.AttachedLimit;
 import ratelimit.Decision;
-import ratelimit.Key;
 import ratelimit.LimitedResponse;
-import ratelimit.Limiter;
 
 /** Collects the decisions for one request. The outermost filter creates it, and the inner ones add to it. */
 final class Exchange {
@@ -21,29 +20,23 @@ final class Exchange {
     private static final List<String> LEGACY_HEADERS =
             List.of("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset");
 
-    private final List<Entry> entries = new ArrayList<>();
-    /** The entries whose permits can still be refunded. */
-    private final List<Entry> charges = new ArrayList<>();
-    /** The entries whose permits were rolled back because an inner limit denied the request. */
-    private final List<Entry> rolledBack = new ArrayList<>();
+    private final List<Charge> charges = new ArrayList<>();
 
     private LimitedResponse denial;
     private boolean hasWrittenHeaders;
 
-    /** One limit on the request. View, key and decision are null if it did not check the request. */
-    private record Entry(RateLimitFilter filter, Limiter view, Key key, Decision decision) {}
-
     /** Records a limit that did not check the request. */
     void add(RateLimitFilter filter) {
-        add(filter, null, null, null);
+        add(new Charge(filter, null, null, null));
     }
 
-    synchronized void add(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
-        Entry entry = new Entry(filter, view, key, decision);
-        entries.add(entry);
-        if (decision != null && decision.isAllowed()) {
-            charges.add(entry);
+    synchronized void add(Charge charge) {
+        for (Charge outer : charges) {
+            if (outer.filter.isDryRun() != charge.filter.isDryRun() && outer.hasSameCounter(charge)) {
+                (outer.filter.isDryRun() ? outer : charge).filter.warnOfSharedCounters();
+            }
         }
+        charges.add(charge);
     }
 
     /**
@@ -51,26 +44,21 @@ final class Exchange {
      * error page of a denial. A filter that skipped the request does run again, because the path has changed.
      */
     synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
-        boolean hasDecided = entries.stream().anyMatch(entry -> entry.filter == filter && entry.decision != null);
+        boolean hasDecided = charges.stream().anyMatch(charge -> charge.filter == filter && charge.decision != null);
         if (hasDecided || type == DispatcherType.ERROR && denial != null) {
             return false;
         }
-        entries.removeIf(entry -> entry.filter == filter);
+        charges.removeIf(charge -> charge.filter == filter);
         return true;
     }
 
     synchronized List<Decision> decisions() {
-        return entries.stream().map(Entry::decision).filter(Objects::nonNull).toList();
+        return charges.stream().map(charge -> charge.decision).filter(Objects::nonNull).toList();
     }
 
     /** Rolls back the permits of the outer limits, and returns the denial response. */
     synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
-        for (Entry charge : charges) {
-            if (charge.filter.refund(charge.view, charge.key, charge.decision, null)) {
-                rolledBack.add(charge);
-            }
-        }
-        charges.clear();
+        close(charge -> charge.filter.refund(charge, null) ? Charge.State.ROLLED_BACK : Charge.State.CLOSED);
         denial = respond(accept);
         denial.fields().forEach((name, value) -> {
             // An earlier dispatch may have set the headers of an allowed request. Retry-After is always set now, so
@@ -84,15 +72,24 @@ final class Exchange {
 
     /** Applies each filter's refundIf to the handler's response. */
     synchronized void settle(HttpServletResponse response) {
-        for (Entry charge : charges) {
-            charge.filter.refund(charge.view, charge.key, charge.decision, response);
-        }
-        charges.clear();
+        close(charge -> {
+            charge.filter.refund(charge, response);
+            return Charge.State.CLOSED;
+        });
     }
 
     /** Notes that the handler gave no response, so there is no refund. */
     synchronized void fail() {
-        charges.clear();
+        close(charge -> Charge.State.CLOSED);
+    }
+
+    /** Ends each charge that holds permits, in the state that the action returns. */
+    private void close(Function<Charge, Charge.State> action) {
+        for (Charge charge : charges) {
+            if (charge.state == Charge.State.HELD) {
+                charge.state = action.apply(charge);
+            }
+        }
     }
 
     /**
@@ -101,7 +98,7 @@ final class Exchange {
      * Retry-After from onDenied is kept.
      */
     synchronized void writeHeaders(HttpServletResponse response) {
-        if (hasWrittenHeaders || entries.isEmpty()) {
+        if (hasWrittenHeaders || charges.isEmpty()) {
             return;
         }
         hasWrittenHeaders = true;
@@ -124,32 +121,16 @@ final class Exchange {
         return joined.toString();
     }
 
+    /** A dry run is absent from the headers, so it takes no name there. */
     private LimitedResponse respond(List<byte[]> accept) {
-        List<AttachedLimit> limits = new ArrayList<>(entries.size());
-        for (Entry entry : entries) {
-            Decision shown = rolledBack.contains(entry) ? afterRollback(entry.decision) : entry.decision;
-            limits.add(entry.filter.shown(entry.view, shown));
+        List<AttachedLimit> limits = new ArrayList<>(charges.size());
+        for (Charge charge : charges) {
+            if (!charge.filter.isDryRun()) {
+                limits.add(charge.filter.shown(charge.view, charge.shown()));
+            }
         }
         LimitedResponse response = LimitedResponse.of(limits, accept);
-        entries.get(entries.size() - 1).filter.warn(response.warning());
+        charges.get(charges.size() - 1).filter.warn(response.warning());
         return response;
-    }
-
-    /** Returns the decision with its cost among the remaining permits again. */
-    private static Decision afterRollback(Decision taken) {
-        if (taken.decidedBy() == Decision.Decider.NOBODY) {
-            // The limit failed open: it took nothing, and its remaining permits are unknown.
-            return taken;
-        }
-        return new Decision(
-                taken.kind(),
-                taken.policy(),
-                taken.limit(),
-                Math.min(taken.limit(), taken.remaining() + taken.cost()),
-                taken.cost(),
-                taken.reserved(),
-                taken.resetAfterMs(),
-                taken.retryAfterMs(),
-                taken.atMs());
     }
 }

@@ -43,6 +43,7 @@ public final class RateLimitFilter implements Filter {
     private final FilterBuilder options;
     private final AttachedLimit attached;
     private final Set<String> warned = ConcurrentHashMap.newKeySet();
+    private final DryRunLog dryRunLog = new DryRunLog();
 
     RateLimitFilter(Limiter limiter, FilterBuilder options) {
         this.limiter = limiter;
@@ -122,6 +123,9 @@ public final class RateLimitFilter implements Filter {
         } catch (LimiterClosedException closed) {
             warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down");
             exchange.add(this);
+            if (options.isDryRun) {
+                return true;
+            }
             exchange.deny(response, List.of());
             response.sendError(HttpServletResponse.SC_SERVICE_UNAVAILABLE);
             return false;
@@ -133,15 +137,12 @@ public final class RateLimitFilter implements Filter {
             warn("failed: a request is not limited: " + error.getMessage());
             return true;
         }
-        exchange.add(this, view, key, decision);
+        exchange.add(new Charge(this, view, key, decision));
         if (decision.isAllowed()) {
             return true;
         }
         if (options.isDryRun) {
-            // The key is not logged, because it can be a secret.
-            LOGGER.log(
-                    System.Logger.Level.INFO,
-                    "dry_run: a request would have been refused: " + decision.kind() + ", policy " + decision.policy());
+            dryRunLog.write(decision.kind() + ", policy " + decision.policy(), name(decision.policy()), request);
             return true;
         }
         LimitedResponse denial = exchange.deny(response, RequestKey.lines(request, "Accept"));
@@ -168,7 +169,7 @@ public final class RateLimitFilter implements Filter {
             return true;
         }
         if (options.isDryRun) {
-            LOGGER.log(System.Logger.Level.INFO, "dry_run: a request would have been refused: it has no key");
+            dryRunLog.write("it has no key", name(0), request);
             return true;
         }
         List<byte[]> accept = RequestKey.lines(request, "Accept");
@@ -187,7 +188,7 @@ public final class RateLimitFilter implements Filter {
 
     /** Returns this limit as a response reports it. View and decision are null if it did not check the request. */
     AttachedLimit shown(Limiter view, Decision decision) {
-        return decision == null || options.isDryRun
+        return decision == null
                 ? attached
                 : new AttachedLimit(view.policies(), options.names, options.fields, options.saturatedStatus, decision);
     }
@@ -196,12 +197,12 @@ public final class RateLimitFilter implements Filter {
      * Refunds if the response passes refundIf. A null response means that an inner limit denied: always roll back.
      * Returns false if that fails.
      */
-    boolean refund(Limiter view, Key key, Decision decision, HttpServletResponse response) {
+    boolean refund(Charge charge, HttpServletResponse response) {
         try {
             if (response == null) {
-                view.undo(key, decision);
+                charge.view.undoNoWait(charge.key, charge.decision);
             } else if (options.refundIf != null && options.refundIf.test(response)) {
-                view.refund(key, decision);
+                charge.view.refundNoWait(charge.key, charge.decision);
             }
             return true;
         } catch (RuntimeException error) {
@@ -209,6 +210,20 @@ public final class RateLimitFilter implements Filter {
                     + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
             return false;
         }
+    }
+
+    boolean isDryRun() {
+        return options.isDryRun;
+    }
+
+    /** Returns the name of a policy for a log. */
+    private String name(int policy) {
+        return options.names.isEmpty() ? "default" : options.names.get(policy);
+    }
+
+    void warnOfSharedCounters() {
+        warn("shared_counters: the dry run \"" + name(0) + "\" spends the permits of a limit that is enforced, because"
+                + " they share a counter; give the dry run its own limiter, with its own name in a store");
     }
 
     /** Warns about a request without a key, unless an option says how to handle it. */
@@ -240,7 +255,7 @@ public final class RateLimitFilter implements Filter {
 
         @Override
         public void onTimeout(AsyncEvent event) {
-            exchange.fail();
+            // The client is still connected, and the application or the server responds before onComplete.
         }
 
         @Override

@@ -27,7 +27,10 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -276,9 +279,19 @@ class RateLimitFilterTest {
     }
 
     @Test
-    void aRequestThatTimesOutIsNotRefunded() throws Exception {
-        serve(RateLimitFilter.builder(limiter("1/day")).refundIf(status -> true).build());
-        expect(List.of(500, 429), "GET", "/late");
+    void refundIfSeesTheStatusOfATimeout() throws Exception {
+        BlockingQueue<Integer> seen = new LinkedBlockingQueue<>();
+        serve(RateLimitFilter.builder(limiter("1/day")).refundIf(seen::add).build());
+        expect(List.of(500), "GET", "/late");
+        assertEquals(500, seen.poll(1, TimeUnit.MINUTES));
+    }
+
+    @Test
+    void aDryRunWithAClosedLimiterChangesNoResponse() throws Exception {
+        Limiter closed = limiter("9/day");
+        serve(RateLimitFilter.builder(closed).dryRun().onWarning(warning -> {}).build());
+        closed.close();
+        expect(List.of(200), "GET", "/");
     }
 
     @Test

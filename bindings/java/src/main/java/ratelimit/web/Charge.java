@@ -1,0 +1,55 @@
+package ratelimit.web;
+
+import ratelimit.Decision;
+import ratelimit.Key;
+import ratelimit.Limiter;
+
+/** What one limit has decided about a request, and what has become of its permits. Its exchange guards it. */
+final class Charge {
+    enum State {
+        /** The request holds permits that can still be rolled back or refunded. */
+        HELD,
+        /** An inner limit has denied the request. */
+        ROLLED_BACK,
+        /** Nothing changes any more: the limit took no permits, or the request has ended. */
+        CLOSED
+    }
+
+    final RateLimitFilter filter;
+    // These three are null if the limit did not check the request.
+    final Limiter view;
+    final Key key;
+    final Decision decision;
+    State state;
+
+    Charge(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
+        this.filter = filter;
+        this.view = view;
+        this.key = key;
+        this.decision = decision;
+        state = decision != null && decision.isAllowed() ? State.HELD : State.CLOSED;
+    }
+
+    /** Returns whether both have checked the request against one counter. */
+    boolean hasSameCounter(Charge other) {
+        return decision != null && other.decision != null && key.equals(other.key) && view.sharesCounters(other.view);
+    }
+
+    /** Returns the decision as the headers show it: after a rollback, with its cost among the remaining permits. */
+    Decision shown() {
+        // A limit that failed open took nothing, and its remaining permits are unknown.
+        if (state != State.ROLLED_BACK || decision.decidedBy() == Decision.Decider.NOBODY) {
+            return decision;
+        }
+        return new Decision(
+                decision.kind(),
+                decision.policy(),
+                decision.limit(),
+                Math.min(decision.limit(), decision.remaining() + decision.cost()),
+                decision.cost(),
+                decision.reserved(),
+                decision.resetAfterMs(),
+                decision.retryAfterMs(),
+                decision.atMs());
+    }
+}
