@@ -98,7 +98,7 @@ test-javascript: ## The npm package in Node.js, as a native addon and as WebAsse
 test-javascript-stores: ## The npm package with the Redis and cluster stores
 test-javascript-folder: ## The npm package with the file store
 test-javascript-pages: ## The JavaScript examples in the manual
-test-web: ## The same HTTP test cases against the Rust, Python and JavaScript middleware
+test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
 test-command: ## The CLI's released flags, and the console examples in the manual
 test-model: ## The Python reference model that generates the test vectors
 test-scripts: ## The scripts that run these tests
@@ -108,7 +108,7 @@ test-scripts: ## The scripts that run these tests
 test-rest: ## All of these
 test-go: ## The Go module
 test-java: ## The Java library
-test-web-languages: ## The HTTP test cases against the Go and Java middleware
+test-web-languages: ## The same requests against the Go and Java middleware
 test-ruby: ## Ruby over the C library
 test-php: ## PHP over the C library
 test-luajit: ## LuaJIT and nginx over the C library

@@ -66,7 +66,10 @@ simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
 simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
 	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation
 
+search-web: build-wheel build-npm build-c ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
+	WEB_PREFIX="$(abspath $(TARGET))/prefix" $(PYTHON) tests/web/run.py --new --requests $(or $(REQUESTS),4000) $(ARGS)
+
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: soak mutants mutants-driver fuzz miri tsan msrv host-kills simulate simulate-cluster
+.PHONY: search-web soak mutants mutants-driver fuzz miri tsan msrv host-kills simulate simulate-cluster

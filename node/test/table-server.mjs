@@ -1,6 +1,7 @@
-// A server for the table of tests/web: node table-server.mjs NAME, with the routes in the file that ROUTES names.
+// A server for tests/web: node table-server.mjs NAME, with the routes in the file that ROUTES names.
 import { readFileSync } from "node:fs";
-import { Limiter } from "ratelimit-rs";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Limiter, ManualClock, RateLimited, pacedFetch, shared } from "ratelimit-rs";
 import { frameworks } from "./servers.mjs";
 
 const NAMES = {
@@ -57,7 +58,7 @@ const WORDS = {
   },
   cost: { function: (request) => Number(header(request, "x-cost")) },
   skip: { function: (request) => header(request, "x-skip") !== undefined },
-  refund_if: { success: (status) => status < 400, throws: fail },
+  refund_if: { success: (status) => status < 400, failure: [[500, 599]], always: () => true, throws: fail },
   on_denied: { body: answering(), status: answering(418), retry: answeringWithWait },
 };
 
@@ -68,24 +69,66 @@ function byPlan({ limit, lockout_ms: lockoutMs, ...members }) {
   return { limit: (request) => viewOf(header(request, "x-plan")), ...members };
 }
 
+const clock = new ManualClock();
+const limiters = new Map();
+
+/** Makes the limit the limiter with this name, or a function that returns a view of it. */
+function onLimiter({ limiter: name, limit, view, store, on_store_error: onStoreError, lockout_ms: lockoutMs, ...members }) {
+  if (!limiters.has(name)) {
+    limiters.set(name, store ? shared(limit, { name, store, onStoreError, lockoutMs }) : new Limiter(limit, { clock, lockoutMs }));
+  }
+  const limiter = limiters.get(name);
+  return { limit: view === undefined ? limiter : () => limiter.withLimits(view), ...members };
+}
+
 function limitOf({ plan, ...given }) {
-  const { limit, ...members } = plan === undefined ? given : byPlan(given);
+  const { limit, ...members } = given.limiter ? onLimiter(given) : plan ? byPlan(given) : given;
   const camelCased = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
   const options = Object.entries(members).map(([name, value]) => [camelCased(name), WORDS[name]?.[value] ?? value]);
   return [limit, Object.fromEntries(options)];
 }
 
-async function answer(_, request, limits) {
-  for (const call of header(request, "x-calls")?.match(/\w[^,]*/g) ?? []) {
-    const [method, index, ...cost] = call.split(" ");
-    await limits[index][method](request, ...cost.map(Number));
+/** A paced client that never has a permit, so it sends nothing. */
+const guard = pacedFetch(new Limiter("0/hour"), { timeoutMs: 0, fetch: fail });
+
+async function makeCalls(request, limits, name) {
+  for (const call of header(request, name)?.match(/\w[^,]*/g) ?? []) {
+    const [method, first, ...cost] = call.split(" ");
+    if (method === "wait") clock.advance(Number(first));
+    else if (method !== "guard") await limits[first][method](request, ...cost.map(Number));
+    else await guard("http://127.0.0.1/").catch((error) => (first && error instanceof RateLimited) || Promise.reject(error));
   }
-  return {
-    status: Number(header(request, "x-status") ?? 200),
-    body: `remaining=${api.decisions(request).map(({ remaining }) => remaining)}`,
-  };
+}
+
+/** What is left to do for the handlers that have outlasted their timeout. */
+const stalled = [];
+
+async function answer(_, request, limits) {
+  await makeCalls(request, limits, "x-calls");
+  const status = Number(header(request, "x-status") ?? 200);
+  const body = `remaining=${api.decisions(request).map(({ remaining }) => remaining)}`;
+  const makeLaterCalls = () => makeCalls(request, limits, "x-later-calls");
+  async function* parts() {
+    yield Buffer.from(body);
+    await nextTurn(); // A stream is read ahead, before its response has started.
+    await makeLaterCalls();
+  }
+  const end = header(request, "x-end");
+  if (end === "throw") fail();
+  if (end === "timeout") stalled.push(makeLaterCalls);
+  return { status: end === "timeout" ? 504 : status, body: end === "stream" ? parts : body };
+}
+
+async function usage(_, request) {
+  while (stalled.length > 0) await stalled.pop()();
+  const named = header(request, "x-limiters")?.match(/\S+/g) ?? [];
+  const all = await Promise.all(named.flatMap((name) => ["ada", "bob"].map((key) => limiters.get(name).usage(key))));
+  return { body: all.map(([{ used }]) => used).join() };
 }
 
 const routes = JSON.parse(readFileSync(process.env.ROUTES, "utf8"));
-const server = await serve(api, routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })));
+const server = await serve(api, [
+  { path: "/usage", limits: [], answer: usage },
+  ...routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })),
+]);
 console.log(`listening on ${server.address().port}`);

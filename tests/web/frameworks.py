@@ -24,6 +24,14 @@ class Framework(NamedTuple):
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
     - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.
     - `cannot_settle`: a handler cannot settle or refund its request, so the server ignores the header `x-calls`.
+    - `sees_errors`: if the handler throws, the 500 has the rate limit headers, and `refund_if` sees it.
+    - `denials_are_errors`: a denial that the handler throws is an error like any other, and does not become a 429.
+    - `refunds_at_end`: `refund_if` runs when the response has ended, not when it starts.
+
+    Two traits only tell the generator what to send:
+
+    - `has_decorators`: a limit can decorate a function that the handler calls.
+    - `slow_timeouts`: the server looks for timeouts once a second, so few requests have one.
     """
 
     command: Callable[[Path], Command]
@@ -36,7 +44,7 @@ def python(name: str, *traits: str) -> Framework:
 
 
 def node(name: str, *traits: str) -> Framework:
-    return Framework(lambda _: ["node", ROOT / "node/test/table-server.mjs", name], traits)
+    return Framework(lambda _: ["node", ROOT / "node/test/table-server.mjs", name], [*traits, "denials_are_errors"])
 
 
 def go(folder: Path) -> Command:
@@ -52,25 +60,28 @@ def tomcat(folder: Path) -> Command:
     return ["java", f"-Djna.library.path={LIBRARY}", "-cp", f"{folder}{os.pathsep}{JARS}", "Server"]
 
 
+FLASK_OR_DJANGO = ("sees_errors", "has_decorators")
+ON_NODE_RESPONSE = ("sees_errors", "refunds_at_end")
+
 FRAMEWORKS = {
     # Python
     "starlette": python("starlette"),
     "fastapi": python("fastapi"),
-    "flask": python("flask", "joins_lines"),
-    "django-wsgi": python("django-wsgi", "joins_lines"),
-    "django-asgi": python("django-asgi"),
-    "drf": python("drf", "joins_lines", "writes_refusals"),
+    "flask": python("flask", *FLASK_OR_DJANGO, "joins_lines"),
+    "django-wsgi": python("django-wsgi", *FLASK_OR_DJANGO, "joins_lines"),
+    "django-asgi": python("django-asgi", *FLASK_OR_DJANGO),
+    "drf": python("drf", *FLASK_OR_DJANGO, "joins_lines", "writes_refusals"),
     # JavaScript
-    "express": node("express"),
-    "fastify": node("fastify"),
-    "hono": node("hono"),
-    "express4": node("express4"),
-    "koa": node("koa"),
+    "express": node("express", *ON_NODE_RESPONSE),
+    "fastify": node("fastify", *ON_NODE_RESPONSE),
+    "hono": node("hono", "sees_errors"),
+    "express4": node("express4", *ON_NODE_RESPONSE),
+    "koa": node("koa", *ON_NODE_RESPONSE),
     "fetch": node("fetch", "joins_lines"),
-    "nest": node("nest"),
-    "nest-fastify": node("nest-fastify"),
+    "nest": node("nest", *ON_NODE_RESPONSE),
+    "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE),
     # Rust, Go and Java
     "axum": Framework(lambda _: [AXUM], ["cannot_settle"]),
     "go": Framework(go, ["cannot_settle"]),
-    "tomcat": Framework(tomcat, ["cannot_settle"]),
+    "tomcat": Framework(tomcat, ["cannot_settle", "slow_timeouts"]),
 }

@@ -1,9 +1,7 @@
-"""The requests that every framework gets, and their answers. README.md says what the options' words stand for."""
+"""Requests and responses that the generated tests do not cover. README.md says what the options' words stand for."""
 
 from row import Burst, Limit, Row, Step
-
-BROKEN_STORE = "BROKEN_STORE"
-"""Stands for the address of a store that hangs up."""
+from server import BROKEN_STORE
 
 JSON = "application/problem+json"
 TEXT = "text/plain; charset=utf-8"
@@ -161,59 +159,23 @@ KEYS = [
 
 COSTS = [
     Row(
-        "cost", [hourly(3, cost=2)], [Step(200, body="remaining=1"), Step(429, fields=shown(("default", 3, 1)) | WAIT)]
-    ),
-    Row(
-        "cost-function",
-        [hourly(3, cost="function", on_missing_key="deny")],
-        [
-            unlimited("x-cost: 0"),
-            Step(200, ["x-cost: 3"], body="remaining=0"),
-            Step(429, ["x-cost: 1"]),
-            unlimited("x-cost: 0"),
-        ],
-    ),
-    Row(
-        "cost-above-limit",
-        [hourly(1, cost="function")],
-        [Step(429, ["x-cost: 2"], fields=POLICY | {"ratelimit": '"default";a=0;r=0'}), *once("x-cost: 1")],
-    ),
-    Row("skip", [hourly(1, skip="function")], [unlimited("x-skip: 1"), *once(), unlimited("x-skip: 1")]),
-    Row(
         "preflight",
         [hourly(1)],
         [Step(200, PREFLIGHT, "OPTIONS", fields={}), *once(*PREFLIGHT), Step(429, PREFLIGHT[:1], "OPTIONS")],
     ),
     Row("preflight-counts", [hourly(1, count_preflight=True)], [Step(200, PREFLIGHT, "OPTIONS"), Step(429)]),
     Row("dry-run", [hourly(2, dry_run=True)], [Step(200, fields={}, body=f"remaining={left}") for left in (1, 0, 0)]),
-    Row("dry-run-missing", [hourly(1, dry_run=True, key="header", on_missing_key="deny")], [unlimited()]),
     Row("disabled", [hourly(1, enabled=False, key="throws")], [unlimited(), unlimited()]),
-    Row(
-        "refund",
-        [hourly(1, refund_if="success")],
-        [Step(200, fields=LAST), Step(200, fields=LAST), Step(401, ["x-status: 401"]), Step(429), Step(429)],
-    ),
     Row(
         "refund-throws",
         [hourly(2, name="outer", refund_if="throws"), hourly(1, name="inner", refund_if="success")],
         [Step(200, body="remaining=1,0"), Step(200, body="remaining=0,0"), Step(429, body=used_up("outer"))],
         warnings=["refund_failed"],
     ),
+    Row("settle-wrong-cost", [hourly(1)], [Step(500, ["x-calls: settle 0 -1"], but={"cannot_settle": 200}), Step(429)]),
 ]
 
 NESTED = [
-    Row(
-        "nested",
-        [hourly(2, name="outer"), hourly(1, name="inner", key="header", on_missing_key="deny")],
-        [
-            Step(200, ["x-key: a"], fields=shown(("outer", 2, 1), ("inner", 1, 0)), body="remaining=1,0"),
-            # The outer limit gets its permit back after each of the next two.
-            Step(429, ["x-key: a"], fields=shown(("outer", 2, 1), ("inner", 1, 0)) | WAIT, body=used_up("inner")),
-            Step(403, fields=shown(("outer", 2, 1))),
-            Step(200, ["x-key: b"], body="remaining=0,0"),
-            Step(429, ["x-key: c"], fields=shown(("outer", 2, 0)) | WAIT, body=used_up("outer")),
-        ],
-    ),
     Row(
         "nested-rolled-back",
         [hourly(100, name="outer", cost=50, fields="legacy"), hourly(2, name="middle"), hourly(1, name="inner")],
@@ -225,20 +187,6 @@ NESTED = [
                 | {"x-ratelimit-limit": "100", "x-ratelimit-remaining": "50", "x-ratelimit-reset": "#"}
                 | WAIT,
             ),
-        ],
-    ),
-    Row(
-        "nested-inner-not-asked",
-        [hourly(1, name="outer", key="header"), hourly(3, name="inner")],
-        [*once("x-key: a"), Step(200, ["x-key: b"], body="remaining=0,1")],
-    ),
-    Row(
-        "nested-without-names",
-        [hourly(5, skip="function"), hourly(2)],
-        [
-            Step(200, fields=shown(("default", 5, 4), ("default-2", 2, 1))),
-            Step(200, ["x-skip: 1"], fields=shown(("default-2", 2, 0)), body="remaining=0"),
-            Step(429, body=used_up("default-2")),
         ],
     ),
     Row(
@@ -278,14 +226,6 @@ QUOTAS = [
         ],
     ),
     Row(
-        "quota-plan-nested",
-        [hourly(1, name="outer", plan="function", cost=2), hourly(1, name="inner", key="header")],
-        [
-            *once(*plan(4), "x-key: a"),
-            Step(200, [*plan(4), "x-key: b"], fields=shown(("outer", 4, 0), ("inner", 1, 0))),
-        ],
-    ),
-    Row(
         "quota-lockout",
         [LOGIN | {"refund_if": "success"}],
         [
@@ -301,92 +241,8 @@ QUOTAS = [
         [LOGIN | {"plan": "function"}],
         [*once("x-key: a", "x-plan: sliding 1/10m"), Step(429, ["x-key: a", "x-plan: sliding 9/10m"])],
     ),
-    # What a fast bucket would lose depends on time. Each language tests that with a clock of its own.
-    Row(
-        "quota-nested-bucket",
-        [{"limit": "bucket 2 + 1/day", "name": "outer"}, hourly(1, name="inner", key="header")],
-        [*once("x-key: a"), Step(200, ["x-key: b"], body="remaining=0,0"), Step(429, ["x-key: c"])],
-    ),
 ]
 
-
-def costing(cost: int, *calls: str) -> list[str]:
-    """A request with an estimated cost, and the calls that its handler makes."""
-    return [f"x-cost: {cost}", f"x-calls: {', '.join(calls)}"]
-
-
-METERED = hourly(10, cost="function")
-# Without settling the estimate stands, so the same request has the opposite result.
-ELSE_DENIED, ELSE_ALLOWED = {"cannot_settle": 429}, {"cannot_settle": 200}
-
-SETTLING = [
-    Row(
-        "settle-lower",
-        [METERED],
-        [
-            Step(200, costing(8, "settle 0 3"), fields=shown(("default", 10, 2)), body="remaining=2"),
-            Step(429, costing(8)),
-            Step(200, costing(7), but=ELSE_DENIED),
-        ],
-    ),
-    Row(
-        "settle-higher",
-        [METERED],
-        [
-            Step(200, costing(2, "settle 0 6"), fields=shown(("default", 10, 8))),
-            Step(429, costing(5), but=ELSE_ALLOWED),
-            Step(200, costing(4), but=ELSE_DENIED),
-        ],
-    ),
-    Row(
-        "settle-refund",
-        [hourly(1)],
-        [
-            Step(200, ["x-calls: refund 0, settle 0 1"], fields=LAST),
-            Step(200, ["x-calls: settle 0 0"], but=ELSE_DENIED),
-            Step(200, but=ELSE_DENIED),
-            Step(429),
-        ],
-    ),
-    Row(
-        "settle-once",
-        [METERED | {"refund_if": "success"}],
-        [
-            Step(200, costing(8, "settle 0 3", "settle 0 1", "refund 0")),
-            Step(429, costing(8), but=ELSE_ALLOWED),
-            Step(200, costing(7)),
-        ],
-    ),
-    Row(
-        "settle-nested",
-        [hourly(1, name="outer"), hourly(2, name="inner")],
-        [
-            Step(200, ["x-calls: refund 0"], fields=shown(("outer", 1, 0), ("inner", 2, 1))),
-            Step(200, ["x-calls: settle 0 0"], but=ELSE_DENIED),
-            # The inner limit has kept its permits.
-            Step(429),
-        ],
-    ),
-    Row(
-        "settle-plan",
-        [hourly(1, cost="function", plan="function")],
-        [
-            Step(200, [*plan(10), *costing(8, "settle 0 3")]),
-            Step(429, [*plan(10), *costing(8)]),
-            Step(200, [*plan(10), *costing(7)], but=ELSE_DENIED),
-        ],
-    ),
-    Row("settle-skipped", [hourly(1, skip="function")], [unlimited("x-skip: 1", "x-calls: settle 0 5"), *once()]),
-    Row("settle-wrong-cost", [hourly(1)], [Step(500, ["x-calls: settle 0 -1"], but=ELSE_ALLOWED), Step(429)]),
-    Row(
-        "settle-store-down",
-        [hourly(1, name="down", store=BROKEN_STORE)],
-        [Step(200, [f"x-calls: {call}"], fields=DOWN) for call in ("settle 0 5", "refund 0")],
-    ),
-]
-
-BEHIND_DOWN = shown(("middle", 2, 1), ("inner", 1, 0))
-BEHIND_DOWN["ratelimit-policy"] = f"{DOWN['ratelimit-policy']}, {BEHIND_DOWN['ratelimit-policy']}"
 
 STORES = [
     Row("store-down", [hourly(1, name="down", store=BROKEN_STORE)], [Step(200, fields=DOWN), Step(200, fields=DOWN)]),
@@ -400,16 +256,6 @@ STORES = [
         [hourly(1, name="local", store=BROKEN_STORE, on_store_error="local")],
         [Step(200, fields=shown(("local", 1, 0))), Step(429, body=used_up("local"))],
     ),
-    # A limit that failed open has nothing to roll back, and no remaining permits to show. One in the fallback has both.
-    Row(
-        "store-down-nested",
-        [
-            hourly(1, name="down", store=BROKEN_STORE),
-            hourly(2, name="middle", store=BROKEN_STORE, on_store_error="local"),
-            hourly(1, name="inner", store=BROKEN_STORE, on_store_error="local"),
-        ],
-        [Step(200), Step(429, fields=BEHIND_DOWN | WAIT), Step(429, fields=BEHIND_DOWN | WAIT)],
-    ),
 ]
 
-ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *SETTLING, *STORES]
+ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *STORES]

@@ -1,43 +1,50 @@
-//! The server for the table in `tests/web`, whose README says what it does.
+//! The server for `tests/web`, whose README says what it does.
 #![allow(clippy::expect_used, clippy::panic, clippy::print_stdout, reason = "this is a part of a test")]
 
 use axum::Router;
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderName, StatusCode};
-use ratelimit_any::Options;
+use ratelimit_any::{Handle, Options};
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
-use ratelimit_core::{Config, DEFAULT_MAX_IDENTITIES, Limiter, Policy};
+use ratelimit_core::{Config, DEFAULT_MAX_IDENTITIES, Limiter, ManualClock, Policy};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, decisions};
 use serde_json::Value;
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::TcpListener;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Limiters = HashMap<String, Handle>;
 
 #[tokio::main]
 async fn main() -> Result<()> {
     let routes: Vec<Value> = serde_json::from_slice(&std::fs::read(std::env::var("ROUTES")?)?)?;
-    let mut app = Router::new();
+    log::set_logger(&Logger).map_err(|error| error.to_string())?;
+    log::set_max_level(log::LevelFilter::Info);
+    let (mut app, mut limiters) = (Router::new(), Limiters::new());
     for route in routes {
-        let mut handler = any(answer);
+        let mut handler = any(answer).layer(from_fn(time_out));
         for limit in route["limits"].as_array().ok_or("no limits")?.iter().rev() {
             let options = limit.as_object().ok_or("no options")?;
-            handler = handler.layer(options.iter().try_fold(layer(limit)?, set)?);
+            handler = handler.layer(options.iter().try_fold(layer(limit, &mut limiters)?, set)?);
         }
         app = app.route(route["path"].as_str().ok_or("no path")?, handler);
     }
+    let app = app.route("/usage", any(usage).with_state(Arc::new(limiters)));
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("listening on {}", listener.local_addr()?.port());
     let service = app.layer(from_fn(recover)).into_make_service_with_connect_info::<SocketAddr>();
     Ok(axum::serve(listener, service).await?)
 }
 
-fn layer(limit: &Value) -> Result<RateLimitLayer> {
+fn layer(limit: &Value, limiters: &mut Limiters) -> Result<RateLimitLayer> {
     let word = |option: &str, default| limit[option].as_str().unwrap_or(default);
     let terms = TermsOptions {
         names: limit["name"].as_str().map(str::to_owned).into_iter().collect(),
@@ -45,23 +52,44 @@ fn layer(limit: &Value) -> Result<RateLimitLayer> {
         saturated_status: limit["saturated_status"].as_u64().unwrap_or(429),
     };
     let (policies, key) = (Policy::parse_stack(word("limit", ""))?, key(word("key", "peer"))?);
+    let (name, own_view) = (word("limiter", word("name", "")), limit["view"].as_str().map(str::to_owned));
+    let plan = move |parts: &Parts| header::<String>(&parts.headers, "x-plan").or_else(|| own_view.clone());
+    let has_plans = !(limit["plan"].is_null() && limit["view"].is_null());
+    let handle = match limiters.get(name).filter(|_| limit["limiter"].is_string()) {
+        Some(known) => known.clone(),
+        None => open(limit, name, policies)?,
+    };
+    limiters.insert(name.to_owned(), handle.clone());
+    if let Some(limiter) = handle.memory() {
+        // Another handle to the same counters.
+        let limited = Limited::new(limiter.with_policies(limiter.policies())?, &terms)?;
+        if !has_plans {
+            return Ok(RateLimitLayer::new(limited, key));
+        }
+        let view = move |parts: &Parts| match plan(parts) {
+            Some(plan) => Some(limited.with_limits(&plan).expect("the plan fits")),
+            None => Some(limited.clone()),
+        };
+        return Ok(RateLimitLayer::choose(view, key));
+    }
+    let limited = SharedLimited::from_handle(handle, &terms)?;
+    Ok(match has_plans {
+        true => RateLimitLayer::choose_shared(move |parts| limited.with_limits(&plan(parts)?).ok(), key),
+        false => RateLimitLayer::shared(limited, key),
+    })
+}
+
+fn open(limit: &Value, name: &str, policies: Vec<Policy>) -> Result<Handle> {
+    let lockout_ms = limit["lockout_ms"].as_u64();
     if let Some(store) = limit["store"].as_str() {
-        let options = Options::new().name(word("name", "")).address(store);
-        let handle = options.on_store_error(word("on_store_error", "allow").parse()?).open(&policies)?;
-        return Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &terms)?, key));
+        let on_store_error = limit["on_store_error"].as_str().unwrap_or("allow").parse()?;
+        let options = Options::new().name(name).address(store).on_store_error(on_store_error);
+        return Ok(lockout_ms.into_iter().fold(options, Options::lockout_ms).open(&policies)?);
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);
-    let mut config = Config::stack(policies).max_identities(cap);
-    config.lockout_ms = limit["lockout_ms"].as_u64();
-    let limited = Limited::new(Limiter::from_config(config)?, &terms)?;
-    if limit["plan"].is_null() {
-        return Ok(RateLimitLayer::new(limited, key));
-    }
-    let view = move |parts: &Parts| match header::<String>(&parts.headers, "x-plan") {
-        Some(plan) => Some(limited.with_limits(&plan).expect("the plan fits")),
-        None => Some(limited.clone()),
-    };
-    Ok(RateLimitLayer::choose(view, key))
+    let mut config = Config::stack(policies).max_identities(cap).clock(ManualClock::default());
+    config.lockout_ms = lockout_ms;
+    Ok(Arc::new(Limiter::from_config(config)?).into())
 }
 
 fn key(word: &str) -> Result<KeyFrom> {
@@ -87,6 +115,8 @@ fn set(layer: RateLimitLayer, (option, value): (&String, &Value)) -> Result<Rate
         ("cost", _) => layer.cost_or_free(|parts| header(&parts.headers, "x-cost").expect("the table sends it")),
         ("skip", _) => layer.skip(|parts| parts.headers.contains_key("x-skip")),
         ("refund_if", Some("success")) => layer.refund_if(|status| status.as_u16() < 400),
+        ("refund_if", Some("failure")) => layer.refund_if(|status| status.is_server_error()),
+        ("refund_if", Some("always")) => layer.refund_if(|_| true),
         ("refund_if", _) => layer.refund_if(|_| panic!("broken")),
         ("on_denied", Some("body")) => layer.on_denied(|_, _| Response::new("slow down".into())),
         ("on_denied", Some("retry")) => layer.on_denied(|_, _| {
@@ -102,8 +132,43 @@ fn header<T: FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
 }
 
 async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, String) {
+    match header::<String>(&headers, "x-end").as_deref() {
+        Some("throw") => panic!("broken"),
+        Some("timeout") => std::future::pending().await,
+        _ => {}
+    }
     let remaining: Vec<_> = decisions(&extensions).iter().map(|decision| decision.remaining.to_string()).collect();
     (header(&headers, "x-status").unwrap_or(StatusCode::OK), format!("remaining={}", remaining.join(",")))
+}
+
+async fn usage(State(limiters): State<Arc<Limiters>>, headers: HeaderMap) -> String {
+    let mut used = Vec::new();
+    for name in header::<String>(&headers, "x-limiters").unwrap_or_default().split_whitespace() {
+        for key in ["ada", "bob"] {
+            used.push(limiters[name].usage(key).await.expect("the store works")[0].used.to_string());
+        }
+    }
+    used.join(",")
+}
+
+/// A timeout inside the limits. One outside would drop them together with the handler.
+async fn time_out(request: Request, next: Next) -> Response {
+    let response = tokio::time::timeout(Duration::from_millis(1), next.run(request)).await;
+    response.unwrap_or_else(|_| StatusCode::GATEWAY_TIMEOUT.into_response())
+}
+
+struct Logger;
+
+impl log::Log for Logger {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        println!("{}", record.args());
+    }
+
+    fn flush(&self) {}
 }
 
 /// Answers a panic with 500. axum alone closes the connection.

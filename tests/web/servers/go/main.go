@@ -1,7 +1,8 @@
-// The table's server for net/http.
+// The server for net/http.
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -17,6 +18,7 @@ import (
 
 type limit struct {
 	Limit, Name, Fields, Key, Skip, Store, Plan string
+	Limiter, View                               string
 	Cost                                        any
 	Enabled                                     *bool
 	OnMissingKey                                string `json:"on_missing_key"`
@@ -42,13 +44,23 @@ var (
 	}
 	refunds = map[string]func(int) bool{
 		"success": func(status int) bool { return status < 400 },
+		"failure": func(status int) bool { return status >= 500 },
+		"always":  func(int) bool { return true },
 		"throws":  func(int) bool { panic("broken") },
 	}
-	styles  = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
-	answers = map[string]ratelimit.StoreErrorAnswer{"deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError}
+	styles   = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
+	answers  = map[string]ratelimit.StoreErrorAnswer{"deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError}
+	limiters = map[string]*ratelimit.Limiter{}
 )
 
 func (l limit) limiter() *ratelimit.Limiter {
+	name := l.Name
+	if l.Limiter != "" {
+		if known := limiters[l.Limiter]; known != nil {
+			return known
+		}
+		name = l.Limiter
+	}
 	var options []ratelimit.Option
 	if l.MaxIdentities != 0 {
 		options = append(options, ratelimit.MaxIdentities(l.MaxIdentities))
@@ -57,9 +69,12 @@ func (l limit) limiter() *ratelimit.Limiter {
 		options = append(options, ratelimit.Lockout(time.Duration(l.LockoutMS)*time.Millisecond))
 	}
 	if l.Store != "" {
-		options = append(options, ratelimit.SharedByServer(l.Store, l.Name), ratelimit.OnStoreError(answers[l.OnStoreError]))
+		options = append(options, ratelimit.Store(l.Store, name), ratelimit.OnStoreError(answers[l.OnStoreError]))
+	} else {
+		options = append(options, ratelimit.Clock(func() time.Time { return time.UnixMilli(0) }))
 	}
-	return ratelimit.MustNew(l.Limit, options...)
+	limiters[l.Limiter] = ratelimit.MustNew(l.Limit, options...)
+	return limiters[l.Limiter]
 }
 
 func (l limit) options(limiter *ratelimit.Limiter) web.Options {
@@ -89,6 +104,9 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 			return nil, nil
 		}
 	}
+	if l.View != "" {
+		options.View = func(*http.Request) (*ratelimit.Limiter, error) { return limiter.WithLimits(l.View) }
+	}
 	if l.Skip != "" {
 		options.Skip = func(r *http.Request) bool { return r.Header.Get("x-skip") != "" }
 	}
@@ -107,6 +125,14 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 }
 
 func answer(w http.ResponseWriter, r *http.Request) {
+	switch r.Header.Get("x-end") {
+	case "throw":
+		panic("broken")
+	case "timeout":
+		<-r.Context().Done()
+		w.WriteHeader(http.StatusGatewayTimeout)
+		return
+	}
 	if status := r.Header.Get("x-status"); status != "" {
 		w.WriteHeader(must(strconv.Atoi(status)))
 	}
@@ -115,6 +141,28 @@ func answer(w http.ResponseWriter, r *http.Request) {
 		remaining = append(remaining, fmt.Sprint(decision.Remaining))
 	}
 	fmt.Fprint(w, "remaining=", strings.Join(remaining, ","))
+}
+
+func usage(w http.ResponseWriter, r *http.Request) {
+	var used []string
+	for _, name := range strings.Fields(r.Header.Get("x-limiters")) {
+		for _, key := range []string{"ada", "bob"} {
+			used = append(used, fmt.Sprint(must(limiters[name].Usage(key))[0].Used))
+		}
+	}
+	fmt.Fprint(w, strings.Join(used, ","))
+}
+
+// timing gives a request that asks for it a short deadline, outside the limits, as the timeouts of routers do.
+func timing(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("x-end") == "timeout" {
+			ctx, cancel := context.WithTimeout(r.Context(), time.Millisecond)
+			defer cancel()
+			r = r.WithContext(ctx)
+		}
+		next.ServeHTTP(w, r)
+	}
 }
 
 // recovering answers a panic with 500, as routers do. net/http alone closes the connection.
@@ -150,8 +198,9 @@ func main() {
 			limiter := route.Limits[i].limiter()
 			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
-		http.Handle(route.Path, recovering(handler))
+		http.Handle(route.Path, recovering(timing(handler)))
 	}
+	http.HandleFunc("/usage", usage)
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	fmt.Println("listening on", listener.Addr().(*net.TCPAddr).Port)
 	log.Fatal(http.Serve(listener, nil))

@@ -1,7 +1,11 @@
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import jakarta.servlet.AsyncContext;
+import jakarta.servlet.AsyncEvent;
+import jakarta.servlet.AsyncListener;
 import jakarta.servlet.Filter;
+import jakarta.servlet.FilterRegistration;
 import jakarta.servlet.ServletContext;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
@@ -9,10 +13,16 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Clock;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.catalina.startup.Tomcat;
 import ratelimit.ClientOptions;
 import ratelimit.FieldStyle;
@@ -23,7 +33,7 @@ import ratelimit.web.FilterBuilder;
 import ratelimit.web.RateLimitFilter;
 import ratelimit.web.RequestKey;
 
-/** The table's server for Tomcat. */
+/** The server for Tomcat. */
 public final class Server extends HttpServlet {
     private static final long serialVersionUID = 1;
     private static final RequestKey BY_USER = RequestKey.by(request -> request.getHeader("x-user"));
@@ -34,6 +44,12 @@ public final class Server extends HttpServlet {
             "function", BY_USER,
             "list", RequestKey.all(RequestKey.byHeader("x-key"), BY_USER),
             "throws", RequestKey.by(request -> broken()));
+    private static final Map<String, IntPredicate> REFUNDS = Map.of(
+            "success", status -> status < 400,
+            "failure", status -> status >= 500,
+            "always", status -> true,
+            "throws", status -> broken());
+    private static final Map<String, Limiter> LIMITERS = new HashMap<>();
 
     public static void main(String[] arguments) throws Exception {
         JsonElement routes = JsonParser.parseString(Files.readString(Path.of(System.getenv("ROUTES"))));
@@ -47,23 +63,30 @@ public final class Server extends HttpServlet {
     }
 
     private static void attach(JsonElement routes, ServletContext context) {
-        context.addServlet("answer", new Server()).addMapping("/");
+        var servlet = context.addServlet("answer", new Server());
+        servlet.addMapping("/");
+        servlet.setAsyncSupported(true);
         for (JsonElement route : routes.getAsJsonArray()) {
             String path = route.getAsJsonObject().get("path").getAsString();
             for (JsonElement limit : route.getAsJsonObject().getAsJsonArray("limits")) {
                 String name = "limit" + context.getFilterRegistrations().size();
-                context.addFilter(name, filter(limit.getAsJsonObject())).addMappingForUrlPatterns(null, true, path);
+                FilterRegistration.Dynamic filter = context.addFilter(name, filter(limit.getAsJsonObject()));
+                filter.addMappingForUrlPatterns(null, true, path);
+                filter.setAsyncSupported(true);
             }
         }
     }
 
     private static Filter filter(JsonObject limit) {
+        JsonElement shared = limit.remove("limiter");
         LimiterBuilder limiter = Limiter.builder(limit.remove("limit").getAsString());
         if (limit.has("max_identities")) {
             limiter.maxIdentities(limit.remove("max_identities").getAsLong());
         }
         if (limit.has("store")) {
-            limiter.sharedByServer(limit.remove("store").getAsString(), limit.get("name").getAsString());
+            limiter.store(limit.remove("store").getAsString(), (shared != null ? shared : limit.get("name")).getAsString());
+        } else {
+            limiter.clock(Clock.fixed(Instant.EPOCH, ZoneOffset.UTC));
         }
         if (limit.has("on_store_error")) {
             String answer = limit.remove("on_store_error").getAsString();
@@ -72,13 +95,18 @@ public final class Server extends HttpServlet {
         if (limit.has("lockout_ms")) {
             limiter.lockout(Duration.ofMillis(limit.remove("lockout_ms").getAsLong()));
         }
-        Limiter made = limiter.build();
+        Limiter made =
+                shared == null ? limiter.build() : LIMITERS.computeIfAbsent(shared.getAsString(), name -> limiter.build());
         FilterBuilder filter = RateLimitFilter.builder(made);
         if (limit.remove("plan") != null) {
             filter.view(request -> {
                 String plan = request.getHeader("x-plan");
                 return plan == null ? null : made.withLimits(plan);
             });
+        }
+        if (limit.has("view")) {
+            String view = limit.remove("view").getAsString();
+            filter.view(request -> made.withLimits(view));
         }
         limit.asMap().forEach((option, value) -> set(filter, option, value.getAsString()));
         return filter.build();
@@ -97,7 +125,7 @@ public final class Server extends HttpServlet {
             case "cost" -> filter.cost(
                     request -> Long.parseLong(word.equals("function") ? request.getHeader("x-cost") : word));
             case "skip" -> filter.skip(request -> request.getHeader("x-skip") != null);
-            case "refund_if" -> filter.refundIf(word.equals("throws") ? status -> broken() : status -> status < 400);
+            case "refund_if" -> filter.refundIf(REFUNDS.get(word));
             case "on_denied" -> filter.onDenied((request, response, decision) -> {
                 if (word.equals("status")) {
                     response.setStatus(418);
@@ -116,10 +144,49 @@ public final class Server extends HttpServlet {
 
     @Override
     protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        if (request.getRequestURI().equals("/usage")) {
+            response.getWriter().print(usage(request.getHeader("x-limiters")));
+        } else if ("throw".equals(request.getHeader("x-end"))) {
+            broken();
+        } else if ("timeout".equals(request.getHeader("x-end"))) {
+            AsyncContext unanswered = request.startAsync();
+            unanswered.setTimeout(1);
+            unanswered.addListener(new GatewayTimeout(response));
+        } else {
+            answer(request, response);
+        }
+    }
+
+    private static String usage(String names) {
+        return Stream.of(names.split(" "))
+                .filter(name -> !name.isEmpty())
+                .flatMap(name -> Stream.of("ada", "bob").map(LIMITERS.get(name)::usage))
+                .map(usage -> Long.toString(usage.get(0).used()))
+                .collect(Collectors.joining(","));
+    }
+
+    private static void answer(HttpServletRequest request, HttpServletResponse response) throws IOException {
         response.setStatus(request.getHeader("x-status") == null ? 200 : request.getIntHeader("x-status"));
         String remaining = RateLimitFilter.decisions(request).stream()
                 .map(decision -> Long.toString(decision.remaining()))
                 .collect(Collectors.joining(","));
         response.getWriter().print("remaining=" + remaining);
+    }
+
+    private record GatewayTimeout(HttpServletResponse response) implements AsyncListener {
+        @Override
+        public void onTimeout(AsyncEvent event) {
+            response.setStatus(504);
+            event.getAsyncContext().complete();
+        }
+
+        @Override
+        public void onComplete(AsyncEvent event) {}
+
+        @Override
+        public void onError(AsyncEvent event) {}
+
+        @Override
+        public void onStartAsync(AsyncEvent event) {}
     }
 }

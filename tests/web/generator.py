@@ -1,0 +1,114 @@
+"""Builds an application with its requests from a seed, and the smaller ones that a failure is reduced to."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import MISSING, fields, replace
+from random import Random
+from typing import Any
+
+from application import KEYS, Application, Counters, Limit, Request
+
+REQUESTS = 8
+"""Per application."""
+
+
+def generate(seed: int, traits: Sequence[str]) -> Application:
+    """Returns an application that a framework with these traits can express."""
+    dice = Random(seed)
+    counters: list[Counters] = []
+    limits: list[Limit] = []
+    for _ in range(dice.randint(1, 3)):
+        if counters and dice.random() < 0.4:
+            limits.append(limit_on(dice, counters, dice.randrange(len(counters))))
+            continue
+        store: Any = dice.choice(["", "", "", "", "memory", "memory", "allow", "deny", "local", "local"])
+        counters.append(Counters(dice.choice([2, 5, 9, 20]), dice.random() < 0.4, store, dice.random() < 0.2))
+        if store or dice.random() < 0.7:
+            limits.append(limit_on(dice, counters, len(counters) - 1))
+        else:
+            limits.append(Limit(len(counters) - 1, is_named=False, dry_run=dice.random() < 0.3))
+    # Fastify finds an outer limit by its name.
+    targets = [index for index, limit in enumerate(limits) if limit.is_named or index == len(limits) - 1]
+    calls = [f"settle {index} {cost}" for index in targets for cost in (0, 0, 1, 3, 7)]
+    calls += [f"refund {index}" for index in targets if counters[limits[index].counters].refunds_exactly]
+    calls += ["wait 1800000"] * 2 * len(targets)
+    requests = [request_to(dice, calls, traits) for _ in range(REQUESTS)]
+    return Application(tuple(counters), tuple(limits), tuple(requests))
+
+
+def limit_on(dice: Random, counters: Sequence[Counters], index: int) -> Limit:
+    refund_if: Any = dice.choice(["", "", "success", "failure", "always"]) if counters[index].refunds_exactly else ""
+    return Limit(
+        index,
+        view=dice.choice([1, 4, 12]) if not counters[index].is_bucket and dice.random() < 0.3 else None,
+        dry_run=dice.random() < 0.2,
+        cost=dice.choice([1, 1, 2, None, None]),
+        can_skip=dice.random() < 0.2,
+        refund_if=refund_if,
+        by_user=dice.random() < 0.2,
+    )
+
+
+def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str]) -> Request:
+    can_settle = "cannot_settle" not in traits
+
+    def corrections() -> list[str]:
+        return dice.choices(possible_calls, k=dice.choice([0, 0, 1, 2, 3]) if can_settle else 0)
+
+    calls = corrections()
+    if can_settle and dice.random() < 0.3:
+        inner = dice.choice(["guard", "function", "view"] if "has_decorators" in traits else ["guard"])
+        calls.insert(dice.randint(0, len(calls)), inner + dice.choice(["", " caught"]))
+    ends = {"respond": 60, "throw": 10, "stream": 20 * can_settle, "timeout": 1 if "slow_timeouts" in traits else 10}
+    end: Any = dice.choices(list(ends), list(ends.values()))[0]
+    return Request(
+        user=dice.choice([KEYS[0], KEYS[0], *KEYS, None]),
+        cost=dice.choice([0, 1, 1, 2, 3]),
+        is_skipped=dice.random() < 0.3,
+        calls=tuple(calls),
+        end=end,
+        status=dice.choice([200, 200, 401, 429, 500]),
+        later_calls=tuple(corrections()) if end in ("stream", "timeout") else (),
+    )
+
+
+def smaller(application: Application) -> Iterator[Application]:
+    """Yields the applications that have one request, limit, call or option less."""
+    counters, limits, requests = application.counters, application.limits, application.requests
+    for count in range(1, len(requests)):
+        yield replace(application, requests=requests[:count])
+    yield from (replace(application, requests=fewer) for fewer in without_one(requests) if fewer)
+    for index in range(len(limits)) if len(limits) > 1 else ():
+        yield without_limit(application, index)
+    yield from (replace(application, counters=simpler) for simpler in with_one_default(counters))
+    yield from (replace(application, limits=simpler) for simpler in with_one_default(limits))
+    yield from (replace(application, requests=simpler) for simpler in with_one_default(requests))
+
+
+def without_one(items: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    return (items[:index] + items[index + 1 :] for index in range(len(items)))
+
+
+def with_one_default(items: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    """Yields the items with one field of one of them at its default, or with one call less."""
+    for index, item in enumerate(items):
+        for field in fields(item):
+            value = getattr(item, field.name)
+            if field.default not in (MISSING, value):
+                for simpler in without_one(value) if isinstance(value, tuple) else [field.default]:
+                    yield (*items[:index], replace(item, **{field.name: simpler}), *items[index + 1 :])
+
+
+def without_limit(application: Application, index: int) -> Application:
+    def renumbered(calls: tuple[str, ...]) -> Iterator[str]:
+        for call in calls:
+            method, *numbers = call.split()
+            if method not in ("settle", "refund") or int(numbers[0]) < index:
+                yield call
+            elif int(numbers[0]) > index:
+                yield " ".join([method, str(int(numbers[0]) - 1), *numbers[1:]])
+
+    requests = tuple(
+        replace(request, calls=tuple(renumbered(request.calls)), later_calls=tuple(renumbered(request.later_calls)))
+        for request in application.requests
+    )
+    return replace(application, limits=application.limits[:index] + application.limits[index + 1 :], requests=requests)

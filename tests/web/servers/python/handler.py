@@ -1,0 +1,141 @@
+"""The limits and the handler of each route, in every framework of Python."""
+
+import json
+import os
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from ratelimit import Limiter, ManualClock, shared
+from ratelimit.web import RateLimit, RateLimited, by_header, by_ip, decisions
+
+Respond = Callable[..., Any]
+"""Creates a response from a body, a status and perhaps headers."""
+
+clock = ManualClock()
+limiters: dict[str, Any] = {}
+limits_by_path: dict[str, list[RateLimit]] = {}
+inner_by_path: dict[str, dict[str, Callable[[Any], Any]]] = {}
+stalled: list[Any] = []
+"""The requests whose handlers have outlasted their timeout."""
+
+
+def fail(_: object) -> None:
+    raise LookupError("the application's own error")
+
+
+def user(request: Any) -> Any:
+    return request.headers.get("x-user")
+
+
+def by_plan(limiter: Any, default: str | None = None) -> Callable[[Any], Any]:
+    return lambda request: limiter.with_limits(text) if (text := request.headers.get("x-plan", default)) else limiter
+
+
+def named_limiter(name: str, given: dict[str, Any]) -> Any:
+    """Returns the limiter with this name, and removes its options from those of the limit."""
+    options = {option: given.pop(option) for option in ("store", "on_store_error", "lockout_ms") if option in given}
+    if name not in limiters and "store" in options:
+        limiters[name] = shared(given["limit"], name=name, **options)
+    elif name not in limiters:
+        limiters[name] = Limiter(given["limit"], clock=clock, **options)
+    return limiters[name]
+
+
+def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[RateLimit]]]:
+    """Returns each path with its limits. `decorator` returns the framework's decorator of a limit."""
+    words: dict[str, dict[str, Any]] = {
+        "key": {
+            "header": by_header("x-key"),
+            "host": by_header("host"),
+            "proxy": by_ip(trusted_proxies=1),
+            "function": user,
+            "list": [by_header("x-key"), user],
+            "throws": fail,
+        },
+        "cost": {"function": lambda request: int(request.headers["x-cost"])},
+        "skip": {"function": lambda request: "x-skip" in request.headers},
+        "refund_if": {
+            "success": lambda status: status < 400,
+            "failure": range(500, 600),
+            "always": lambda _: True,
+            "throws": fail,
+        },
+        "on_denied": {
+            "body": lambda *_: "slow down",
+            "status": lambda *_: respond("slow down", 418, {}),
+            "retry": lambda *_: respond("slow down", 429, {"Retry-After": "120"}),
+        },
+    }
+
+    def limit(given: dict[str, Any]) -> RateLimit:
+        if name := given.pop("limiter", None):
+            limiter = named_limiter(name, given)
+            given["limit"] = by_plan(limiter, given.pop("view")) if "view" in given else limiter
+        elif given.pop("plan", None):
+            given["limit"] = by_plan(Limiter(given["limit"], lockout_ms=given.pop("lockout_ms", None)))
+        return RateLimit(**{name: words.get(name, {}).get(value, value) for name, value in given.items()})
+
+    def is_right(_: Any) -> bool:
+        return False
+
+    for route in json.loads(Path(os.environ["ROUTES"]).read_text("utf-8")):
+        limits_by_path[route["path"]] = list(map(limit, route["limits"]))
+        inner = inner_by_path[route["path"]] = {"guard": guard}
+        if decorator and "inner" in route:
+            decorate = decorator(RateLimit(route["inner"], name="inner", clock=clock))
+            inner.update(function=decorate(is_right), view=decorate(lambda _: respond("", 200, {})))
+    return list(limits_by_path.items())
+
+
+def guard(_: object) -> None:
+    limiter = Limiter("sliding 1/hour", clock=clock)
+    with limiter.guard("ada"), limiter.guard("ada"):
+        pass
+
+
+def make_calls(request: Any, header: str) -> Any:
+    """Makes the calls in a header. Returns the 429 of an inner view, unless that is ignored."""
+    path = getattr(request, "path", None) or request.url.path
+    for call in filter(None, request.headers.get(header, "").split(",")):
+        match call.split():
+            case ["wait", ms]:
+                clock.advance(int(ms))
+            case [inner, "caught"]:
+                with suppress(RateLimited):
+                    inner_by_path[path][inner](request)
+            case [inner]:
+                if getattr(result := inner_by_path[path][inner](request), "status_code", None) == 429:
+                    return result
+            case [method, index, *cost]:
+                getattr(limits_by_path[path][int(index)], method)(request, *map(int, cost))
+    return None
+
+
+def answer(request: Any, respond: Respond, stream: Respond) -> Any:
+    if (denial := make_calls(request, "x-calls")) is not None:
+        return denial
+    body = "remaining=" + ",".join(str(decision.remaining) for decision in decisions(request))
+    status = int(request.headers.get("x-status", 200))
+
+    def parts() -> Iterator[str]:
+        yield body
+        make_calls(request, "x-later-calls")
+
+    match request.headers.get("x-end"):
+        case "throw":
+            fail(request)
+        case "stream":
+            return stream(parts(), status)
+        case "timeout":
+            stalled.append(request)
+            status = 504
+    return respond(body, status)
+
+
+def usage(request: Any) -> str:
+    while stalled:
+        make_calls(stalled.pop(), "x-later-calls")
+    names = request.headers.get("x-limiters", "").split()
+    return ",".join(str(limiters[name].usage(key)[0].used) for name in names for key in ("ada", "bob"))
