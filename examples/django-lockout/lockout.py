@@ -30,8 +30,7 @@ failures = RateLimit(
 
 
 @failures.django
-def login(request: HttpRequest) -> HttpResponse:
-    # A real project calls django.contrib.auth.authenticate here.
+def login(request: HttpRequest) -> HttpResponse:  # A real project calls django.contrib.auth.authenticate here.
     if request.POST.get("name") == "ada" and constant_time_compare(request.POST.get("password", ""), "correct horse"):
         return HttpResponse("hello")
     return HttpResponse("wrong name or password", status=401)
