@@ -90,6 +90,7 @@ test-rust: ## The Rust crates
 test-rust-docs: ## The Rust examples in doc comments and in the manual
 test-redis: ## The Redis store, against servers that the tests start
 test-c: ## C and C++ programs, and the header as FFI tools parse it
+test-c-host: ## The C library with every store, in programs that daemonize, block signals or cancel threads
 test-c-install: ## The installed C library, found by pkg-config and CMake
 test-python: ## The Python wheel
 test-python-web: ## The Python middleware, in real servers

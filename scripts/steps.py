@@ -212,6 +212,7 @@ TEST = {
         "build-venv",
         linux_only=False,
     ),
+    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server"),
     "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
     "test-command": Step(
         unittest("tests/released", "test_command.py")
@@ -288,7 +289,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
-        "$BIN/ruff" check --quiet tests/platforms
+        "$BIN/ruff" check --quiet tests/platforms tests/c/host
         MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
@@ -328,5 +329,8 @@ GROUPS = {
     "test-rest": list(REST),
     "test-platforms": list(PLATFORMS),
     "check": list(CHECK),
-    "release-check": [*PACKAGES, "test-c", "test-c-install", "test-command", "test-python", "test-javascript"],
+    "release-check": [
+        *PACKAGES,
+        *["test-c", "test-c-host", "test-c-install", "test-command", "test-python", "test-javascript"],
+    ],
 }

@@ -254,3 +254,21 @@ def test_a_child_starts_empty_on_memory_also_through_a_cached_view() -> None:
 def test_the_version_is_that_of_the_project() -> None:
     cargo = (Path(__file__).parents[2] / "Cargo.toml").read_text(encoding="utf-8")
     assert f'version = "{ratelimit.__version__}"' in cargo
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="NOT RUN: this system has no fork")
+def test_a_child_does_not_close_the_descriptors_of_an_inherited_notifier() -> None:
+    program = """
+        import os
+        from ratelimit._ratelimit import _Notifier
+
+        notifier = _Notifier()
+        number = notifier.fileno()
+        if os.fork() == 0:
+            os.dup2(1, number)
+            del notifier
+            os.write(number, b"still open")
+            os._exit(0)
+        os.wait()
+    """
+    assert said(program) == "still open"

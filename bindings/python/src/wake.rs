@@ -91,6 +91,15 @@ impl Woken {
     }
 }
 
+impl Drop for Woken {
+    fn drop(&mut self) {
+        if self.process != process_id() {
+            // The child of a fork may have closed the descriptors, and opened its own files under their numbers.
+            mem::forget(self.sockets.take());
+        }
+    }
+}
+
 struct TokenWaker {
     woken: Arc<Woken>,
     token: u64,

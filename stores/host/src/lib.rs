@@ -31,6 +31,8 @@ mod boot;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod clock;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod descriptor;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod grants;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod layout;

@@ -3,6 +3,7 @@
 //! The lock is a robust process-shared mutex: if its owner dies, the next caller gets it. `pthread_mutex_timedlock` is
 //! not used, because it waits by the wall clock, which can be set back.
 
+use crate::descriptor::Descriptor;
 use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
 use crate::lock_wait::{LockWait, Owner};
 use crate::table::Table;
@@ -12,6 +13,7 @@ use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
@@ -40,8 +42,9 @@ pub(crate) struct Map {
     last_owner: AtomicU64,
     /// The owner that died with the lock, or `u64::MAX`. It is kept because a new thread can get the same ID.
     dead_owner: AtomicU64,
-    /// Its shared `flock` shows other processes that the file is in use.
-    file: File,
+    /// Its shared `flock` shows other processes that the file is in use. The header's mapping keeps that lock even if
+    /// the program closes the descriptor.
+    descriptor: Descriptor,
 }
 
 // SAFETY: the header is used through atomic operations of the mutex, and everything else by the owner of the lock only.
@@ -51,8 +54,9 @@ unsafe impl Sync for Map {}
 
 impl Map {
     /// Maps the header of a file that has at least `SLOTS_AT` bytes.
-    pub(crate) fn new(file: File, version: u32) -> io::Result<Map> {
-        let header = map(&file, SLOTS_AT)?;
+    pub(crate) fn new(file: File, path: &Path, version: u32) -> io::Result<Map> {
+        let descriptor = Descriptor::new(file, path)?;
+        let header = map(descriptor.while_opening(), SLOTS_AT)?;
         Ok(Map {
             header,
             file_at: AtomicPtr::default(),
@@ -60,18 +64,20 @@ impl Map {
             version,
             last_owner: AtomicU64::new(0),
             dead_owner: AtomicU64::new(u64::MAX),
-            file,
+            descriptor,
         })
     }
 
+    /// Returns the file. Use it only within the call that opened it.
     pub(crate) fn file(&self) -> &File {
-        &self.file
+        self.descriptor.while_opening()
     }
 
-    /// Reads a field of the state that does not change while the file is shared, so without the lock.
+    /// Reads a field of the state that does not change while the file is shared, so without the lock. Use it only
+    /// within the call that opened the file.
     pub(crate) fn constant<const N: usize>(&self, offset: usize) -> io::Result<[u8; N]> {
         let mut bytes = [0; N];
-        self.file.read_exact_at(&mut bytes, (STATE_AT + offset) as u64).map(|()| bytes)
+        self.file().read_exact_at(&mut bytes, (STATE_AT + offset) as u64).map(|()| bytes)
     }
 
     /// Signals progress to waiters. Only the owner of the lock calls it.
@@ -174,7 +180,12 @@ impl Map {
         if slots <= self.slots.load(Ordering::Relaxed) {
             return Ok(());
         }
-        if self.file.metadata()?.len() < bytes_of(slots as u64) {
+        self.descriptor.with(|file, metadata| self.map_more_slots(file, metadata.len(), slots))
+    }
+
+    #[cold]
+    fn map_more_slots(&self, file: &File, file_bytes: u64, slots: usize) -> io::Result<()> {
+        if file_bytes < bytes_of(slots as u64) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the file is shorter than its header says"));
         }
         let old_slots = self.slots.load(Ordering::Relaxed);
@@ -182,7 +193,7 @@ impl Map {
             self.slots.store(slots, Ordering::Relaxed);
             return Ok(());
         }
-        let new = map(&self.file, mapped_bytes(slots))?;
+        let new = map(file, mapped_bytes(slots))?;
         // In this order a process that is forked between two lines has a mapping of at least `slots`.
         let old = self.file_at.swap(new.as_ptr(), Ordering::SeqCst);
         self.slots.store(slots, Ordering::SeqCst);
@@ -209,7 +220,7 @@ fn map(file: &File, bytes: usize) -> io::Result<NonNull<u8>> {
 /// Unmaps the whole file, if it is mapped.
 fn unmap(at: *mut u8, slots: usize) {
     if !at.is_null() {
-        // SAFETY: `map_slots` made this mapping with this length and has replaced it, or the map is being dropped.
+        // SAFETY: `map_more_slots` made this mapping with this length and has replaced it, or the map is being dropped.
         let _ = unsafe { munmap(at.cast(), mapped_bytes(slots)) };
     }
 }
@@ -252,9 +263,9 @@ impl Locked<'_> {
     /// Enlarges the file to at least this many slots.
     ///
     /// # Errors
-    /// If there is no space. The table is then unchanged.
+    /// If there is no space, or the file is [lost](crate::descriptor::LOST). The table is then unchanged.
     pub(crate) fn grow(&mut self, needed: u64) -> io::Result<()> {
-        let slots = room::grow(&self.0.file, needed)?;
+        let slots = self.0.descriptor.with(|file, metadata| room::grow(file, metadata, needed))?;
         self.0.map_slots(slots as usize)?;
         self.table()?.state.slots = slots;
         Ok(())
@@ -266,7 +277,7 @@ impl Locked<'_> {
         let slots = slots.min(state.slots);
         state.slots = slots;
         unmap(self.0.file_at.swap(ptr::null_mut(), Ordering::SeqCst), self.0.slots.swap(0, Ordering::SeqCst));
-        self.0.file.set_len(bytes_of(slots.into()))
+        self.0.descriptor.with(|file, _| file.set_len(bytes_of(slots.into())))
     }
 }
 

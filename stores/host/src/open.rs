@@ -113,7 +113,7 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
             let is_live = |start: &Start| start.boot_id.is_same(this.boot_id).unwrap_or_else(|| has_boot_time(&file));
             match shareable(read_start(path, &file, &this)?, &this) {
                 Ok(start) if stays_in_use || is_live(&start) => {
-                    return Map::new(file, start.version).map_err(io_error("map", path));
+                    return Map::new(file, path, start.version).map_err(io_error("map", path));
                 }
                 Err(by) if stays_in_use => return Err(in_use(path, by)),
                 // The file is closed before the pause, or it would be in use by this process.

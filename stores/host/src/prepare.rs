@@ -33,14 +33,15 @@ pub(crate) fn prepare(
     let slots = if found.is_some() { stored.max(2) } else { FIRST_SLOTS };
     // A process can have died while it prepared a new file.
     let empty = || if found.is_none() { file.set_len(0) } else { Ok(()) };
-    if let Err(error) = empty().and_then(|()| room::reserve(&file, slots)) {
+    if let Err(error) = empty().and_then(|()| room::reserve(&file, &file.metadata()?, slots)) {
         let _ = empty();
         return Err(io_error("get room for", path)(error));
     }
-    prepare_content(file, slots, found, this, request).map_err(io_error("prepare", path))
+    prepare_content(path, file, slots, found, this, request).map_err(io_error("prepare", path))
 }
 
 fn prepare_content(
+    path: &Path,
     file: File,
     slots: u32,
     found: Option<Start>,
@@ -48,7 +49,7 @@ fn prepare_content(
     request: &OpenRequest<'_>,
 ) -> io::Result<Map> {
     file.write_all_at(&slots.to_le_bytes(), (STATE_AT + offset_of!(State, slots)) as u64)?;
-    let map = Map::new(file, this.version)?;
+    let map = Map::new(file, path, this.version)?;
     map.create_lock()?;
     let mut locked =
         map.lock(&mut LockWait::new(Duration::ZERO)).map_err(|failure| io::Error::other(failure.cause()))?;

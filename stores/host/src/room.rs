@@ -5,7 +5,7 @@ use crate::layout::{SLOTS_AT, bytes_of};
 use crate::map::max_file_bytes;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
@@ -17,18 +17,17 @@ const PAGE: u64 = 32;
 const MAX_STEP: u64 = 8_192;
 
 /// Grows a file to at least this many slots, with headroom if space allows. Returns the new number.
-pub(crate) fn grow(file: &File, needed: u64) -> io::Result<u32> {
+pub(crate) fn grow(file: &File, metadata: &Metadata, needed: u64) -> io::Result<u32> {
     let attempt = |slots: u64| {
         let slots = u32::try_from(slots.next_multiple_of(PAGE)).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        reserve(file, slots).map(|()| slots)
+        reserve(file, metadata, slots).map(|()| slots)
     };
     attempt(needed + (needed / 8).min(MAX_STEP)).or_else(|_| attempt(needed))
 }
 
 /// Reserves space for this many slots.
-pub(crate) fn reserve(file: &File, slots: u32) -> io::Result<()> {
-    let (bytes, metadata) = (bytes_of(slots.into()), file.metadata()?);
-    let length = metadata.len();
+pub(crate) fn reserve(file: &File, metadata: &Metadata, slots: u32) -> io::Result<()> {
+    let (bytes, length) = (bytes_of(slots.into()), metadata.len());
     // A copy of a file can have holes.
     let from = if metadata.blocks() * 512 < length { 0 } else { length };
     if from >= bytes {

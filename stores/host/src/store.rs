@@ -5,6 +5,7 @@ pub(crate) mod list;
 mod tests;
 
 use crate::clock::boot_ms;
+use crate::descriptor::LOST;
 use crate::layout::State;
 use crate::lock_wait::LockWait;
 use crate::map::Map;
@@ -163,6 +164,9 @@ impl Store {
                 Some(Next::Continue) => true,
                 Some(Next::Grow { slots, now_ms, without_space }) => {
                     let Err(cause) = locked.grow(slots) else { continue };
+                    if cause.kind() == LOST {
+                        return Err(error(cause));
+                    }
                     let has_swept = locked.table().map_err(error)?.sweep_for_room(now_ms);
                     if has_swept == Some(false) {
                         drop(locked);

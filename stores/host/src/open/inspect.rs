@@ -17,7 +17,7 @@ pub fn stuck_lock(path: &Path) -> io::Result<Option<String>> {
         return Ok(None);
     }
     file.read_exact_at(&mut bytes, 0)?;
-    let map = Map::new(file, VERSION)?;
+    let map = Map::new(file, path, VERSION)?;
     // The next process resets the lock of an unused file. This test comes last, because it delays such a process.
     let is_in_use = || flock(map.file(), FlockOperation::NonBlockingLockExclusive).is_err();
     let users = match Start::read(&bytes) {

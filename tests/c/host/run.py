@@ -1,0 +1,103 @@
+"""Runs each row of table.c with each store, against the library in RATELIMIT_PREFIX: `run.py [WORD...]`.
+
+Words select the rows or stores whose names contain them all.
+"""
+
+import os
+import random
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from subprocess import PIPE, STDOUT
+
+PREFIX = Path(os.environ["RATELIMIT_PREFIX"])
+PROGRAM = Path(os.environ["CARGO_TARGET_DIR"], "c-host")
+LIMIT_S = int(os.environ["TEST_LIMIT_S"])
+IS_RELEASE = os.environ.get("RELEASE") == "yes"
+SECRET = "a secret that has at least 32 bytes"
+
+# The paths in options are relative, and each run has its own directory.
+STORES = {
+    "no store": "",
+    "memory": "memory://",
+    "path": "limits",
+    "file": "file://{directory}/limits",
+    "redis": "redis://127.0.0.1:{port}",
+    "cluster leader": "cluster://?listen=127.0.0.1:0&secret_file=secret",
+    "cluster follower": "cluster://127.0.0.1:{port}?listen=127.0.0.1:0&secret_file=secret",
+}
+
+# Below the ephemeral ports, which another run could take before the server has started.
+PORTS = iter(random.sample(range(10_000, 30_000), 1_000))
+
+
+def free_port() -> int:
+    while True:
+        with suppress(OSError), socket.create_server(("127.0.0.1", next(PORTS))) as probe:
+            return int(probe.getsockname()[1])
+
+
+@contextmanager
+def started(directory: str, *command: str | Path) -> Iterator["subprocess.Popen[str]"]:
+    """Runs a program, and kills it with its children at the end."""
+    with subprocess.Popen(
+        command, cwd=directory, stdin=PIPE, stdout=PIPE, stderr=STDOUT, text=True, start_new_session=True
+    ) as process:
+        try:
+            yield process
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+@contextmanager
+def server(store: str, directory: str) -> Iterator[int]:
+    """Starts what a store connects to, and returns its port."""
+    port = free_port()
+    command: list[str | Path]
+    if store == "redis":
+        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+    else:
+        command = [PROGRAM, "lead", f"cluster://?listen=127.0.0.1:{port}&secret_file=secret"]
+    with started(directory, *command) as process:
+        assert process.stdout and any("ready" in line.lower() for line in process.stdout), f"{command} did not start"
+        yield port
+
+
+def run(row: str, store: str) -> bool:
+    with ExitStack() as stack:
+        directory = stack.enter_context(tempfile.TemporaryDirectory())
+        Path(directory, "secret").write_text(SECRET)
+        port = stack.enter_context(server(store, directory)) if "{port}" in STORES[store] else None
+        url = STORES[store].format(directory=directory, port=port)
+        process = stack.enter_context(started(directory, PROGRAM, row, url))
+        try:
+            output = process.communicate(timeout=LIMIT_S)[0]
+        except subprocess.TimeoutExpired:
+            output = "it hangs"
+        if process.returncode != 0:
+            print(f"FAILED {row}, {store}: status {process.returncode}\n{output[-1500:]}", flush=True)
+        return process.returncode == 0
+
+
+def main() -> None:
+    flags = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-Wshadow", "-pthread", f"-DIS_RELEASE={IS_RELEASE:d}"]
+    library = [f"-I{PREFIX}/include", f"-L{PREFIX}/lib", "-lratelimit", f"-Wl,-rpath,{PREFIX}/lib"]
+    subprocess.run(["cc", *flags, Path(__file__).with_name("table.c"), *library, "-o", PROGRAM], check=True)
+    rows = subprocess.check_output([PROGRAM], text=True).split()
+    runs = [(row, store) for row in rows for store in STORES if all(word in f"{row} {store}" for word in sys.argv[1:])]
+    # Most of the time is spent waiting for clusters to form.
+    with ThreadPoolExecutor(8) as pool:
+        passed = sum(pool.map(lambda pair: run(*pair), runs))
+    print(f"C hosts: {passed} passed, {len(runs) - passed} failed")
+    sys.exit(passed < len(runs) or not runs)
+
+
+if __name__ == "__main__":
+    main()

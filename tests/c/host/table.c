@@ -1,0 +1,86 @@
+/* What programs do to the process that they share with the library. Each row must hold with every store.
+ *
+ *     table              lists the rows
+ *     table ROW STORE    runs one, in an empty directory
+ *     table lead STORE   leads a cluster until its input ends
+ */
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "calls.h"
+
+enum { DESCRIPTORS = 64 };
+
+static void in_child(void (*run)(ratelimit_limiter *), ratelimit_limiter *limiter) {
+  int status = -1;
+  pid_t child = fork();
+  if (child == 0) {
+    run(limiter);
+    _exit(expect_failed != 0);
+  }
+  EXPECT(waitpid(child, &status, 0) == child && status == 0);
+}
+
+/* A debug build has the features of the whole workspace, and with them tokio's process-wide signal socket. */
+static bool is_signal_socket(int fd) {
+  int domain = 0;
+  socklen_t size = sizeof domain;
+  return !IS_RELEASE && getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &size) == 0 && domain == AF_UNIX;
+}
+
+/* Puts the program's own file in place of every descriptor, then uses and frees the limiter. Returns how many checks
+ * were decided without the store. */
+static int replace_descriptors(ratelimit_limiter *limiter) {
+  static char written[1 << 18], found[sizeof written + 1];
+  int own = open("own", O_RDWR | O_CREAT, 0600);
+  memset(written, 'x', sizeof written);
+  EXPECT(write(own, written, sizeof written) == sizeof written);
+  for (int fd = 3; fd < DESCRIPTORS; fd++) EXPECT(is_signal_socket(fd) || dup2(own, fd) == fd);
+  int degraded = check_new_keys(limiter);
+  OK(ratelimit_free(limiter));
+  for (int fd = 3; fd < DESCRIPTORS; fd++) EXPECT(is_signal_socket(fd) || lseek(fd, 0, SEEK_CUR) == sizeof written);
+  EXPECT(pread(own, found, sizeof found, 0) == sizeof written && memcmp(found, written, sizeof written) == 0);
+  return degraded;
+}
+
+static void daemonize(ratelimit_limiter *limiter) {
+  EXPECT(mkdir("elsewhere", 0700) == 0 && chdir("elsewhere") == 0);
+  EXPECT(replace_descriptors(limiter) == 0);
+}
+
+static void becomes_a_daemon(void) { in_child(daemonize, open_limiter("host")); }
+
+static void lose_the_file(ratelimit_limiter *limiter) { EXPECT((replace_descriptors(limiter) > 0) == has_file()); }
+
+static void closes_descriptors_and_replaces_the_file(void) {
+  ratelimit_limiter *limiter = open_limiter("host");
+  EXPECT(!has_file() || system("mv limits old && cp -R old limits") == 0);
+  in_child(lose_the_file, limiter);
+}
+
+#define ROW(name) {#name, name}
+static const struct {
+  const char *name;
+  void (*run)(void);
+} rows[] = {
+    ROW(becomes_a_daemon),
+    ROW(closes_descriptors_and_replaces_the_file),
+};
+
+int main(int count, char **arguments) {
+  store = count == 3 ? arguments[2] : NULL;
+  if (store && strcmp(arguments[1], "lead") == 0) {
+    open_limiter("host");
+    puts("ready");
+    return fflush(stdout) != 0 || getchar() != EOF;
+  }
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    if (!store) puts(rows[i].name);
+    else if (strcmp(arguments[1], rows[i].name) == 0) rows[i].run();
+  }
+  return store ? expect_report(stdout, "table") : 0;
+}
