@@ -1,11 +1,11 @@
 //! The threads that run the caller's callbacks. They do nothing else, so a callback can block or call the library.
 
 use crate::started::lock;
-use ratelimit_any::PerProcess;
+use ratelimit_any::{PerProcess, spawn_thread};
 use std::cell::OnceCell;
+use std::io;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::{io, thread};
 
 /// Runs the completion callbacks of asynchronous calls.
 pub(crate) static COMPLETIONS: CallbackThread = CallbackThread { name: "ratelimit-done", sender: PerProcess::new() };
@@ -42,7 +42,7 @@ impl CallbackThread {
         }
         let (sender, receiver) = channel();
         let run = || QUEUE.with(|queue| queue.get_or_init(|| receiver).iter().for_each(|callback| callback()));
-        thread::Builder::new().name(self.name.into()).spawn(run)?;
+        spawn_thread(self.name, run)?;
         Ok(started.insert(sender).clone())
     }
 }

@@ -6,7 +6,7 @@ use crate::source::{OpenBackend, OpenRequest};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
 use ratelimit_core::{Limiter, Policy};
-use ratelimit_shared::{OpenError, PerProcess, Store, now_ms};
+use ratelimit_shared::{OpenError, PerProcess, Store, now_ms, spawn_thread};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -135,8 +135,7 @@ fn close_later() {
     };
     with(|registry| {
         registry.needs_cleanup = true;
-        registry.has_thread =
-            registry.has_thread || thread::Builder::new().name("ratelimit".into()).spawn(close).is_ok();
+        registry.has_thread = registry.has_thread || spawn_thread("ratelimit", close).is_ok();
     });
 }
 

@@ -62,8 +62,9 @@ impl Increment {
         Increment(Arc::new(move |hit| {
             let increment = Arc::clone(&increment);
             Box::pin(async move {
-                let count = run_blocking(move || increment(hit).map_err(StoreError::new)).await;
-                count.map_err(StoreError::new)?
+                // In a task, so that a new blocking thread inherits the runtime's signal mask and not the caller's.
+                let count = tokio::spawn(run_blocking(move || increment(hit).map_err(StoreError::new))).await;
+                count.map_err(StoreError::new)?.map_err(StoreError::new)?
             })
         }))
     }

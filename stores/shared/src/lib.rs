@@ -26,6 +26,8 @@ mod remote;
 mod runtime;
 #[cfg(feature = "network")]
 mod store;
+#[allow(unsafe_code, reason = "the standard library has no signal masks")]
+mod threads;
 mod validate;
 
 #[cfg(feature = "network")]
@@ -56,4 +58,5 @@ pub use remote::Remote;
 pub use runtime::{RuntimeThread, runtime};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
+pub use threads::spawn_thread;
 pub use validate::validate;

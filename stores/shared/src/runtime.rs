@@ -2,9 +2,10 @@
 
 use crate::blocking::block_on;
 use crate::process::PerProcess;
+use crate::threads::spawn_thread;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use std::{future, io, thread};
+use std::{future, io};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
@@ -59,7 +60,7 @@ impl RuntimeThread {
             }
             Err(error) => _ = sender.send(Err(error)),
         };
-        thread::Builder::new().name(name.into()).spawn(run)?;
+        spawn_thread(name, run)?;
         let started = block_on(receiver, Duration::MAX).and_then(Result::ok);
         started.ok_or_else(|| io::Error::other("tokio could not create its runtime"))?
     }

@@ -3,6 +3,7 @@
 #define RATELIMIT_TESTS_HOST_CALLS_H
 
 #include <ratelimit.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +48,7 @@ static inline ratelimit_limiter *open_limiter(const char *name) { return open_co
 /* Checks more keys than a new file has room for. Returns how many were decided without the store. */
 static inline int check_new_keys(ratelimit_limiter *limiter) {
   int degraded = 0;
-  for (int i = 0; i < 300; i++) {
+  for (int i = 0; i < (has_file() ? 300 : 10); i++) {
     ratelimit_key key = {(const char *)&i, sizeof i, RATELIMIT_KEY_PLAIN};
     ratelimit_decision decision;
     if (!OK(ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision))) _Exit(1);
@@ -55,6 +56,76 @@ static inline int check_new_keys(ratelimit_limiter *limiter) {
     degraded += ratelimit_is_degraded(&decision);
   }
   return degraded;
+}
+
+/* The result of an asynchronous call. */
+typedef struct {
+  sem_t is_done;
+  int32_t status;
+  void (*in_callback)(void *context);
+} completion;
+
+static inline void complete(void *context, int32_t status, const ratelimit_decision *decision) {
+  completion *call = context;
+  (void)decision;
+  call->status = status;
+  if (call->in_callback) call->in_callback(call);
+  sem_post(&call->is_done);
+}
+
+static inline void start_wait(ratelimit_limiter *limiter, const ratelimit_key *key, completion *call) {
+  sem_init(&call->is_done, 0, 0);
+  OK(ratelimit_consume_start(limiter, key, 1, RATELIMIT_FOREVER, complete, call, NULL));
+}
+
+/* It polls, because sem_wait is a cancellation point. */
+static inline int32_t status_of(completion *call) {
+  while (sem_trywait(&call->is_done) != 0) sched_yield();
+  return call->status;
+}
+
+static inline bool is_kind(ratelimit_decision decision, int32_t kind) {
+  return decision.kind == kind && !ratelimit_is_degraded(&decision);
+}
+
+/* Makes every kind of call that reaches the store, and expects the store's own answers. */
+static inline void call_everything(ratelimit_limiter *limiter) {
+  const ratelimit_key both[] = {ada, {"bob", 3, RATELIMIT_KEY_PLAIN}};
+  const ratelimit_request requests[] = {{limiter, both[0], 1}, {limiter, both[1], 1}};
+  ratelimit_decision decisions[2] = {0}, *first = decisions;
+  ratelimit_usage_t usage;
+  ratelimit_limiter *view = NULL;
+  completion call = {0};
+  uint32_t permits = 0;
+  uint64_t ticket = 0;
+  int64_t change = 0;
+  size_t count = 0;
+
+  EXPECT(check_new_keys(limiter) == 0);
+  OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, first));
+  EXPECT(OK(ratelimit_refund(limiter, &ada, first, RATELIMIT_NOW, &permits)) && permits == 1);
+  EXPECT(OK(ratelimit_peek(limiter, &ada, 1, RATELIMIT_NOW, first)) && is_kind(*first, RATELIMIT_ALLOWED));
+  EXPECT(OK(ratelimit_check_many(limiter, both, 2, 1, RATELIMIT_NOW, decisions)) && is_kind(*first, RATELIMIT_ALLOWED));
+  EXPECT(OK(ratelimit_check_all(requests, 2, RATELIMIT_NOW, decisions, &count)) && count == 2);
+  EXPECT(OK(ratelimit_consume_all(requests, 2, RATELIMIT_FOREVER, decisions, &count)) && count == 2);
+  EXPECT(OK(ratelimit_consume(limiter, &ada, 5, RATELIMIT_FOREVER, first)) && is_kind(*first, RATELIMIT_ALLOWED));
+  EXPECT(OK(ratelimit_settle(limiter, &ada, first, 1, RATELIMIT_NOW, &change)) && change == -4);
+  OK(ratelimit_charge(limiter, &ada, 1, RATELIMIT_NOW, first));
+  EXPECT(OK(ratelimit_usage(limiter, &ada, RATELIMIT_NOW, &usage, 1, &count)) && usage.used == 5);
+  start_wait(limiter, &ada, &call);
+  EXPECT(status_of(&call) == RATELIMIT_OK);
+  OK(ratelimit_check_or_start(limiter, &ada, 1, complete, &call, first, &ticket));
+  EXPECT(ticket == 0 || status_of(&call) == RATELIMIT_OK);
+  EXPECT(OK(ratelimit_remaining(limiter, &ada, RATELIMIT_NOW, &permits)) && permits == LIMIT - 7);
+
+  OK(ratelimit_with_limits(limiter, "sliding 1/hour", 14, &view));
+  EXPECT(OK(ratelimit_check(view, &ada, 1, RATELIMIT_NOW, first)) && is_kind(*first, RATELIMIT_DENIED));
+  OK(ratelimit_consume_or_start(view, &ada, 1, RATELIMIT_FOREVER, complete, &call, first, &ticket));
+  OK(ratelimit_consume_cancel(ticket, NULL));
+  OK(ratelimit_free(view));
+  EXPECT(OK(ratelimit_block(limiter, &ada, 1000, RATELIMIT_NOW, first)) && ratelimit_is_blocked(first));
+  OK(ratelimit_reset(limiter, &ada, NULL));
+  OK(ratelimit_clear(limiter));
 }
 
 #endif

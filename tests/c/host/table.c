@@ -6,6 +6,7 @@
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -62,6 +63,42 @@ static void closes_descriptors_and_replaces_the_file(void) {
   in_child(lose_the_file, limiter);
 }
 
+static void expect_faults_to_be_handled(void *unused) {
+  sigset_t blocked;
+  (void)unused;
+  EXPECT(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && !sigismember(&blocked, SIGSEGV));
+}
+
+static void blocks_signals_to_wait_for_them(void) {
+  ratelimit_limiter *limiter = open_limiter("host");
+  completion call = {.in_callback = expect_faults_to_be_handled};
+  /* These start all kinds of threads. */
+  OK(ratelimit_free(open_limiter("unused")));
+  call_everything(limiter);
+  start_wait(limiter, &ada, &call);
+  EXPECT(status_of(&call) == RATELIMIT_OK);
+
+  const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGALRM, SIGRTMIN};
+  for (size_t i = 0; i < sizeof signals / sizeof *signals; i++) {
+    sigset_t one, before;
+    sigemptyset(&one);
+    sigaddset(&one, signals[i]);
+    EXPECT(pthread_sigmask(SIG_BLOCK, &one, &before) == 0 && !sigismember(&before, signals[i]));
+    EXPECT(kill(getpid(), signals[i]) == 0 && sigwaitinfo(&one, NULL) == signals[i]);
+  }
+}
+
+static void does_not_ignore_sigpipe(void) {
+  ratelimit_limiter *limiter = open_limiter("host");
+  ratelimit_decision decision;
+  signal(SIGPIPE, SIG_DFL);
+  /* Writes now fail as they do after a peer has closed the connection. */
+  for (int fd = 3; fd < DESCRIPTORS; fd++) {
+    if (!is_signal_socket(fd)) shutdown(fd, SHUT_WR);
+  }
+  OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision));
+}
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -69,6 +106,8 @@ static const struct {
 } rows[] = {
     ROW(becomes_a_daemon),
     ROW(closes_descriptors_and_replaces_the_file),
+    ROW(blocks_signals_to_wait_for_them),
+    ROW(does_not_ignore_sigpipe),
 };
 
 int main(int count, char **arguments) {

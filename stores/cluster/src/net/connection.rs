@@ -3,7 +3,7 @@
 use crate::net::fork::NotInherited;
 use crate::net::frame::Frame;
 use socket2::SockRef;
-use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
@@ -225,15 +225,13 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Adapts the socket to `Write` for rustls. It returns an error instead of blocking.
+///
+/// It has no vectored write, because `writev` raises SIGPIPE on a broken connection, and a caller's thread writes too.
 struct Socket<'a>(&'a OwnedWriteHalf);
 
 impl Write for Socket<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.try_write(bytes)
-    }
-
-    fn write_vectored(&mut self, parts: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.0.try_write_vectored(parts)
     }
 
     fn flush(&mut self) -> io::Result<()> {
