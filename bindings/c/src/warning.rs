@@ -2,8 +2,9 @@
 
 use crate::callbacks::WARNINGS;
 use crate::status::ratelimit_status;
-use core::cell::RefCell;
+use core::cell::Cell;
 use core::ffi::{CStr, c_char, c_void};
+use core::mem::ManuallyDrop;
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::ffi::CString;
 use std::io::Write;
@@ -129,16 +130,23 @@ impl ForkWarner {
 }
 
 thread_local! {
-    /// The warnings of the current call, if this thread is in one.
-    static DEFERRED: RefCell<Option<Vec<String>>> = const { RefCell::new(None) };
+    /// The warnings of the current call, if this thread is in one. It has no destructor, so it stays valid for calls
+    /// from the thread's other destructors.
+    static DEFERRED: Cell<ManuallyDrop<Option<Vec<String>>>> = const { Cell::new(ManuallyDrop::new(None)) };
+}
+
+#[inline]
+fn replace_deferred(new: Option<Vec<String>>) -> Option<Vec<String>> {
+    ManuallyDrop::into_inner(DEFERRED.replace(ManuallyDrop::new(new)))
 }
 
 /// Queues a store warning. It must not run the caller's code, because this thread may hold a lock or be an I/O thread.
 pub(crate) fn defer_warning(text: &str) {
-    let deferred =
-        DEFERRED.try_with(|deferred| deferred.borrow_mut().as_mut().map(|deferred| deferred.push(text.to_owned())));
-    if deferred != Ok(Some(())) {
-        let text = text.to_owned();
+    let text = text.to_owned();
+    if let Some(mut deferred) = replace_deferred(None) {
+        deferred.push(text);
+        replace_deferred(Some(deferred));
+    } else {
         WARNINGS.send(move || WarningCallback::NONE.report(&text));
     }
 }
@@ -146,9 +154,8 @@ pub(crate) fn defer_warning(text: &str) {
 /// Runs a step of a call, and returns its warnings too.
 #[inline]
 pub(crate) fn collected<T>(step: impl FnOnce() -> T) -> (T, Vec<String>) {
-    let replace = |new| DEFERRED.try_with(|deferred| deferred.replace(new)).unwrap_or_default();
-    let outer = replace(Some(Vec::new()));
-    (step(), replace(outer).unwrap_or_default())
+    let outer = replace_deferred(Some(Vec::new()));
+    (step(), replace_deferred(outer).unwrap_or_default())
 }
 
 /// Runs a step of a call, and then delivers its warnings.

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::task::unconstrained;
+use tokio::task::{JoinSet, unconstrained};
 use tokio::time::{sleep, timeout};
 
 /// Returns the runtime of a limiter. With `None` each call uses that of its caller.
@@ -39,6 +39,11 @@ impl BackendContext {
             Ok(runtime) => runtime,
             Err(error) => return Sent::Done(Err(Failure::Error(error.to_string()))),
         };
+        if let Some(runtime) = &runtime
+            && Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed())
+        {
+            return poll_in_task(runtime, start());
+        }
         let inside = runtime.as_ref().map(Handle::enter);
         // `unconstrained`, or tokio would hide a reply that has arrived from a task that has used up its budget.
         let mut reply = unconstrained(start());
@@ -59,4 +64,18 @@ impl BackendContext {
             runtime.spawn(async move { timeout(Duration::from_millis(at_most_ms), task).await });
         }
     }
+}
+
+/// Has the runtime poll a reply. A thread that is exiting, as in `atexit` or a destructor, cannot enter a runtime.
+#[cold]
+fn poll_in_task(runtime: &Handle, reply: Answer<Reply>) -> Sent {
+    // Dropping the set drops the reply, as cancelling a call must.
+    let mut task = JoinSet::new();
+    task.spawn_on(reply, runtime);
+    Sent::Later(Box::pin(async move {
+        match task.join_next().await {
+            Some(Ok(reply)) => reply.map_err(|error| error.0),
+            _ => Err(Failure::Error("the store's task has panicked".into())),
+        }
+    }))
 }

@@ -6,6 +6,7 @@
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -99,6 +100,73 @@ static void does_not_ignore_sigpipe(void) {
   OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision));
 }
 
+static void in_thread(void *(*run)(void *), void *argument, const pthread_attr_t *attributes, void *result) {
+  pthread_t thread;
+  void *returned = NULL;
+  EXPECT(pthread_create(&thread, attributes, run, argument) == 0 && pthread_join(thread, &returned) == 0);
+  EXPECT(returned == result);
+}
+
+static int32_t fail_to_count(void *context, const char *key, uint64_t window, uint64_t expires_at_ms, uint64_t *count) {
+  (void)context, (void)key, (void)window, (void)expires_at_ms, (void)count;
+  return 1;
+}
+
+static void count_warning(void *warnings, int32_t warning, const char *message) {
+  (void)warning, (void)message;
+  ++*(int *)warnings;
+}
+
+static void expect_a_warning_from_a_failed_store(void) {
+  int warnings = 0;
+  ratelimit_config config = RATELIMIT_CONFIG_INIT;
+  ratelimit_limiter *limiter;
+  ratelimit_decision decision;
+  config.policies = &(ratelimit_policy){RATELIMIT_FIXED_WINDOW, 1, 1000, 0};
+  config.policy_count = 1;
+  config.name = "failing";
+  config.name_length = 7;
+  config.increment = fail_to_count;
+  config.warning = count_warning;
+  config.warning_context = &warnings;
+  if (!OK(ratelimit_new(&config, &limiter))) return;
+  EXPECT(OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision)) && warnings == 1);
+  OK(ratelimit_free(limiter));
+}
+
+/* Uses a limiter and new ones, after the library's thread-local values were destroyed. */
+static void call_while_exiting(void *limiter) {
+  call_everything(limiter);
+  OK(ratelimit_free(limiter));
+  call_everything(open_limiter("late"));
+  expect_a_warning_from_a_failed_store();
+}
+
+static ratelimit_limiter *for_atexit, *for_destructor;
+
+static void at_exit(void) { call_while_exiting(for_atexit); }
+
+__attribute__((destructor)) static void destructor(void) {
+  if (for_destructor) call_while_exiting(for_destructor);
+  if (expect_failed) _exit(1);
+}
+
+static void calls_in_atexit(void) {
+  call_everything(for_atexit = open_limiter("host"));
+  EXPECT(atexit(at_exit) == 0);
+}
+
+static void calls_in_a_static_destructor(void) { call_everything(for_destructor = open_limiter("host")); }
+
+static void *set_key(void *limiter) {
+  pthread_key_t key;
+  call_everything(limiter);
+  EXPECT(pthread_key_create(&key, call_while_exiting) == 0 && pthread_setspecific(key, limiter) == 0);
+  return NULL;
+}
+
+static void calls_in_the_destructor_of_a_thread_key(void) { in_thread(set_key, open_limiter("host"), NULL, NULL); }
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -108,6 +176,9 @@ static const struct {
     ROW(closes_descriptors_and_replaces_the_file),
     ROW(blocks_signals_to_wait_for_them),
     ROW(does_not_ignore_sigpipe),
+    ROW(calls_in_atexit),
+    ROW(calls_in_a_static_destructor),
+    ROW(calls_in_the_destructor_of_a_thread_key),
 };
 
 int main(int count, char **arguments) {
