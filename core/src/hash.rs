@@ -29,18 +29,27 @@ impl HashSeed {
     }
 }
 
+/// Returns the randomness from which all seeds are derived. The first call asks the operating system, where
+/// `pthread_cancel` can end the thread, so the C library makes that call before any check.
+#[cfg(feature = "std")]
+pub fn process_randomness() -> &'static std::hash::RandomState {
+    static STATE: std::sync::OnceLock<std::hash::RandomState> = std::sync::OnceLock::new();
+    STATE.get_or_init(std::hash::RandomState::new)
+}
+
 /// The seed of one limiter.
 #[cfg(feature = "std")]
 pub(crate) struct Seed(HashSeed);
 
 #[cfg(feature = "std")]
 impl Default for Seed {
-    /// Uses the randomness that the standard library gets from the operating system.
     #[cfg(not(loom))]
     fn default() -> Seed {
-        use std::hash::{BuildHasher, RandomState};
-        let state = RandomState::new();
-        Seed(HashSeed::new(state.hash_one(0_u8), state.hash_one(1_u8)))
+        use core::hash::BuildHasher;
+        use core::sync::atomic::{AtomicUsize, Ordering};
+        static SEEDS: AtomicUsize = AtomicUsize::new(0);
+        let (state, number) = (process_randomness(), SEEDS.fetch_add(1, Ordering::Relaxed));
+        Seed(HashSeed::new(state.hash_one((number, 0_u8)), state.hash_one((number, 1_u8))))
     }
 
     /// Loom compares runs, so they need the same seed.
@@ -116,6 +125,13 @@ mod tests {
 
     fn most(counts: &[u64]) -> u64 {
         counts.iter().copied().max().unwrap_or(0)
+    }
+
+    #[test]
+    #[cfg(all(feature = "std", not(loom)))]
+    fn each_limiter_gets_its_own_seed() {
+        let hash_with_new_seed = || hash(&super::Seed::default().0, "ada");
+        assert_ne!(hash_with_new_seed(), hash_with_new_seed());
     }
 
     #[test]

@@ -59,6 +59,9 @@ mod threads {
                 if yields < YIELDS {
                     yields += 1;
                     thread::yield_now();
+                } else if cfg!(target_os = "linux") {
+                    // Unlike a sleep, this is not a point at which `pthread_cancel` ends the thread.
+                    super::Parker::default().park(BACKOFF_SLEEP);
                 } else {
                     thread::sleep(BACKOFF_SLEEP);
                 }

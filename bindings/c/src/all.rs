@@ -2,7 +2,7 @@
 
 use crate::clock::given_time;
 use crate::decision::ratelimit_decision;
-use crate::failure::{Failure, guarded, report};
+use crate::failure::{Failure, guarded, guarded_check, report};
 use crate::key::{borrow, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
 use crate::memory::{Items, OutPtr};
@@ -12,7 +12,7 @@ use crate::store::HostCallbacks;
 use crate::waiting::timeout;
 use core::ffi::c_void;
 use core::ptr;
-use ratelimit_any::Handle;
+use ratelimit_any::{Handle, uncancellable_if};
 use ratelimit_core::{Decisions, KeyRef};
 
 /// One part of ratelimit_check_all or ratelimit_consume_all: a limiter, a key and a cost.
@@ -63,10 +63,11 @@ pub unsafe extern "C" fn ratelimit_check_all(
     decisions: *mut ratelimit_decision,
     index: *mut usize,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the header requires `count` requests, and memory for as many decisions and a number.
         let all = unsafe { All::new(requests, count, decisions, index) }?;
-        all.put(&all.callbacks.block(|| Handle::start_check_all(&all.parts, given_time(now_ms)))?);
+        let begin = || Handle::start_check_all(&all.parts, given_time(now_ms));
+        all.put(&uncancellable_if(all.is_remote, || all.callbacks.block(begin))?);
         Ok(())
     })
 }
@@ -130,6 +131,7 @@ struct All<'a> {
     requests: Items<ratelimit_request>,
     parts: Vec<(&'a Handle, KeyRef<'a>, u64)>,
     callbacks: HostCallbacks,
+    is_remote: bool,
     decisions: OutPtr<ratelimit_decision>,
     index: OutPtr<usize>,
 }
@@ -148,16 +150,17 @@ impl All<'_> {
             let requests = Items::new(requests, count, ["requests", "count"])?;
             (requests, OutPtr::several(decisions, count, ["decisions", "count"])?, OutPtr::new(index, "index")?)
         };
-        let (mut parts, mut of_stores) = (Vec::new(), None);
+        let (mut parts, mut of_stores, mut is_remote) = (Vec::new(), None, false);
         for request in requests.iter() {
             // SAFETY: the caller promises a limiter and a key in each request.
             let (store, key) = unsafe { (live(request.limiter)?, borrow(request.key)?) };
             parts.push((&store.handle, key, request.cost));
             if store.handle.memory().is_none() {
                 of_stores.get_or_insert(store.callbacks).increment = store.callbacks.increment;
+                is_remote |= store.is_remote;
             }
         }
-        Ok(All { requests, parts, callbacks: of_stores.unwrap_or(HostCallbacks::NONE), decisions, index })
+        Ok(All { requests, parts, callbacks: of_stores.unwrap_or(HostCallbacks::NONE), is_remote, decisions, index })
     }
 
     fn put(&self, decided: &Decisions) {

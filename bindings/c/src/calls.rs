@@ -2,7 +2,7 @@
 
 use crate::clock::{RATELIMIT_NOW, given_time, time};
 use crate::decision::ratelimit_decision;
-use crate::failure::{Failure, guarded};
+use crate::failure::{Failure, guarded, guarded_check};
 use crate::key::{self, key, ratelimit_key};
 use crate::limiter::{fast_path, live, ratelimit_limiter};
 use crate::memory::{self, Items, OutPtr};
@@ -34,7 +34,7 @@ pub unsafe extern "C" fn ratelimit_check(
     now_ms: u64,
     decision: *mut ratelimit_decision,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let given = unsafe { (fast_path(limiter), self::key(key).ok(), OutPtr::new(decision, "decision").ok()) };
         if let ((Some(limiter), Some(key), Some(out)), 1, RATELIMIT_NOW) = (given, cost, now_ms) {
@@ -82,7 +82,7 @@ pub unsafe extern "C" fn ratelimit_check_many(
     now_ms: u64,
     decisions: *mut ratelimit_decision,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the header requires a limiter, `count` keys, and memory for as many decisions.
         let (limiter, keys, outs) = unsafe {
             let keys = Items::new(keys, count, ["keys", "count"])?;
@@ -161,7 +161,7 @@ pub unsafe extern "C" fn ratelimit_peek(
     now_ms: u64,
     decision: *mut ratelimit_decision,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the header requires a limiter, a key, and memory for a decision.
         let (limiter, key, out) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?) };
         decide(limiter, key, cost, false, now_ms, out)

@@ -9,7 +9,8 @@ pub const RATELIMIT_NOW: u64 = u64::MAX;
 /// A custom clock: returns the time in milliseconds. Values above 2^52 - 1 are clamped.
 ///
 /// Each call with RATELIMIT_NOW reads it once, on the calling thread and with no lock held, so it must be thread-safe.
-/// It must return normally: no exception, longjmp or thread exit. `context` is config.clock_context.
+/// It must return normally: no exception, longjmp, thread exit or cancellation point. `context` is
+/// config.clock_context.
 pub type ratelimit_clock_fn = Option<unsafe extern "C" fn(context: *mut c_void) -> u64>;
 
 /// The caller's clock: its function and the function's argument.

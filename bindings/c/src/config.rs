@@ -136,7 +136,7 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
 pub(crate) fn open_with(options: Options, policies: &[Policy], callbacks: HostCallbacks) -> Result<Store, Failure> {
     receive_log();
     let handle = reported(callbacks.on_warning, || options.on_warning(defer_warning).open(policies))?;
-    Ok(Store { handle, callbacks })
+    Ok(Store::new(handle, callbacks))
 }
 
 /// Reads the store's fields. Fields and named options together may select at most one store.

@@ -2,7 +2,7 @@
 
 use crate::error;
 use crate::status::ratelimit_status;
-use ratelimit_any::{CallError, OpenError};
+use ratelimit_any::{CallError, OpenError, uncancellable};
 use ratelimit_core::{Error, RestoreError, WaitError};
 use std::any::Any;
 use std::fmt;
@@ -223,9 +223,16 @@ impl From<RestoreError> for Failure {
     }
 }
 
-/// Runs a call, stores its error for this thread, and turns a panic into an error.
+/// Runs a call with thread cancellation disabled, stores its error for this thread, and turns a panic into an error.
 #[inline(always)]
 pub(crate) fn guarded(call: impl FnOnce() -> Result<(), Failure>) -> ratelimit_status {
+    uncancellable(|| guarded_check(call))
+}
+
+/// As [`guarded`], but for checks, which disabling cancellation would slow down. In memory and in a file, only their
+/// rare paths have cancellation points, and disable it themselves. The call must disable it for a remote store.
+#[inline(always)]
+pub(crate) fn guarded_check(call: impl FnOnce() -> Result<(), Failure>) -> ratelimit_status {
     // After a panic the limiter still works: core's locks are not poisoned.
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(())) => ratelimit_status::RATELIMIT_OK,

@@ -1,6 +1,6 @@
 //! Keys.
 
-use crate::failure::{Failure, guarded};
+use crate::failure::{Failure, guarded_check};
 use crate::memory::{self, Buffer, Items, OutPtr};
 use crate::status::ratelimit_status;
 use core::ffi::c_void;
@@ -99,7 +99,7 @@ pub unsafe extern "C" fn ratelimit_key_join(
     capacity: usize,
     length: *mut usize,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the header requires `count` parts, `capacity` bytes and a length.
         let (parts, buffer, length) = unsafe {
             let parts = Items::new(parts, count, ["parts", "count"])?;

@@ -97,6 +97,7 @@ impl Slot {
 
 /// Moves a limiter into a slot, and returns the pointer that the caller must free.
 pub(crate) fn make(store: Store) -> *mut ratelimit_limiter {
+    ratelimit_core::driver::process_randomness();
     Slot::make(Contents::new(store))
 }
 

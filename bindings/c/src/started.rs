@@ -6,7 +6,7 @@ use crate::limiter::{pending_waits, ratelimit_limiter};
 use crate::pending_waits::{PendingWaits, WaitGuard};
 use crate::store::HostCallbacks;
 use crate::warning::{collected, reported};
-use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking};
+use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking, uncancellable};
 use ratelimit_core::WaitError;
 use ratelimit_core::driver::{Call, Step};
 use std::collections::HashMap;
@@ -74,7 +74,7 @@ pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
         // SAFETY: guaranteed by this function's safety contract.
         let limiters =
             limiters.into_iter().map(|limiter| unsafe { pending_waits(limiter) }).collect::<Result<_, _>>()?;
-        start(limiters, callbacks, call, later)
+        uncancellable(|| start(limiters, callbacks, call, later))
     })
 }
 

@@ -4,7 +4,7 @@ use crate::clock::given_time;
 use crate::failure::Failure;
 use crate::increment::Increment;
 use crate::warning::{WarningCallback, reported};
-use ratelimit_any::{CallError, Handle};
+use ratelimit_any::{CallError, Handle, uncancellable_if};
 use ratelimit_core::driver::{Call, Operation, Parker, Reply, Step};
 use ratelimit_core::{KeyRef, Limiter};
 use std::sync::Arc;
@@ -14,6 +14,8 @@ use std::time::Duration;
 pub(crate) struct Store {
     pub(crate) handle: Handle,
     pub(crate) callbacks: HostCallbacks,
+    /// Whether the counters are neither in memory nor in a file.
+    pub(crate) is_remote: bool,
 }
 
 /// The caller's callbacks that a call can need.
@@ -24,6 +26,10 @@ pub(crate) struct HostCallbacks {
 }
 
 impl Store {
+    pub(crate) fn new(handle: Handle, callbacks: HostCallbacks) -> Store {
+        Store { is_remote: handle.capabilities().max_identities().is_none(), handle, callbacks }
+    }
+
     /// Returns the limiter if it has no store. Others cannot be saved or restored.
     pub(crate) fn in_memory(&self) -> Result<&Limiter, Failure> {
         self.handle.memory().ok_or(Failure::NotInMemory)
@@ -39,7 +45,7 @@ impl Store {
         &self,
         begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
     ) -> Result<T, Failure> {
-        self.callbacks.block(|| begin(&self.handle))
+        uncancellable_if(self.is_remote, || self.callbacks.block(|| begin(&self.handle)))
     }
 
     /// Starts a call that returns permits, and leaves it to the driver, which completes it in the background.
@@ -84,6 +90,6 @@ impl HostCallbacks {
 
 impl From<Limiter> for Store {
     fn from(limiter: Limiter) -> Store {
-        Store { handle: Arc::new(limiter).into(), callbacks: HostCallbacks::NONE }
+        Store { handle: Arc::new(limiter).into(), callbacks: HostCallbacks::NONE, is_remote: false }
     }
 }

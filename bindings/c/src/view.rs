@@ -35,7 +35,7 @@ pub unsafe extern "C" fn ratelimit_with_limits(
             (live(limiter)?, memory::bytes(text.cast(), length, ["text", "length"])?, OutPtr::new(view, "view")?)
         };
         let handle = original.handle.with_limits(&policy::as_text(text))?;
-        view.put(make(Store { handle, callbacks: original.callbacks }));
+        view.put(make(Store { handle, ..*original }));
         Ok(())
     })
 }
@@ -59,7 +59,7 @@ pub unsafe extern "C" fn ratelimit_with_policies(
         let (original, policies, view) = unsafe {
             (live(limiter)?, policy::policies(policies, count, ["policies", "count"])?, OutPtr::new(view, "view")?)
         };
-        view.put(make(Store { handle: original.handle.with_policies(&policies)?, callbacks: original.callbacks }));
+        view.put(make(Store { handle: original.handle.with_policies(&policies)?, ..*original }));
         Ok(())
     })
 }

@@ -1,7 +1,7 @@
 //! Wait for permits.
 
 use crate::decision::ratelimit_decision;
-use crate::failure::{Failure, guarded, report};
+use crate::failure::{Failure, guarded, guarded_check, report};
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, pending_waits, ratelimit_limiter};
 use crate::memory::{OutPtr, put_if_wanted};
@@ -10,7 +10,7 @@ use crate::status::ratelimit_status;
 use crate::warning::reported;
 use core::ffi::c_void;
 use core::ptr;
-use ratelimit_any::{CallError, Handle};
+use ratelimit_any::{CallError, Handle, uncancellable_if};
 use ratelimit_core::driver::Call;
 use ratelimit_core::{Decision, Field, KeyRef};
 use std::time::Duration;
@@ -155,7 +155,7 @@ unsafe fn decide_or_start(
     ticket: *mut u64,
     begin: impl FnOnce(&Handle, KeyRef<'_>) -> Call<Result<Decision, CallError>>,
 ) -> ratelimit_status {
-    guarded(|| {
+    guarded_check(|| {
         // SAFETY: the caller promises a limiter, a key, and memory for a decision and a number.
         let (store, key, decision, ticket) = unsafe {
             (live(limiter)?, self::key(key)?, OutPtr::new(decision, "decision")?, OutPtr::new(ticket, "ticket")?)
@@ -165,7 +165,8 @@ unsafe fn decide_or_start(
         let begin = || begin(&store.handle, key);
         let (now, later) = (|decided: Decision| decision.put((&decided).into()), |result| callback.call(result));
         // SAFETY: the caller promises a limiter.
-        ticket.put(unsafe { started::complete_or_start([limiter], store.callbacks, begin, now, later) }?);
+        let run = || unsafe { started::complete_or_start([limiter], store.callbacks, begin, now, later) };
+        ticket.put(uncancellable_if(store.is_remote, run)?);
         Ok(())
     })
 }

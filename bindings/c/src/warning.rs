@@ -6,6 +6,7 @@ use core::cell::Cell;
 use core::ffi::{CStr, c_char, c_void};
 use core::mem::ManuallyDrop;
 use core::sync::atomic::{AtomicU64, Ordering};
+use ratelimit_any::uncancellable;
 use std::ffi::CString;
 use std::io::Write;
 use std::sync::{PoisonError, RwLock};
@@ -77,14 +78,14 @@ impl WarningCallback {
         let message = CString::new(text.replace('\0', " ")).unwrap_or_default();
         match callback {
             Some(callback) => callback.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, &message),
-            None => _ = std::io::stderr().write_all(format!("ratelimit: {text}\n").as_bytes()),
+            None => _ = uncancellable(|| std::io::stderr().write_all(format!("ratelimit: {text}\n").as_bytes())),
         }
     }
 
     fn warn(self, warning: ratelimit_warning, message: &CStr) {
         if let Some(warn) = self.warn {
             // SAFETY: the header requires a function that takes this context for as long as the limiter lives.
-            unsafe { warn(self.context, warning as i32, message.as_ptr()) }
+            uncancellable(|| unsafe { warn(self.context, warning as i32, message.as_ptr()) });
         }
     }
 }

@@ -38,6 +38,8 @@ mod usage;
 mod wait;
 mod warnings;
 
+#[cfg(feature = "std")]
+pub use crate::hash::process_randomness;
 pub use crate::quota::{parse_lockout, validate_lockout};
 #[cfg(feature = "std")]
 pub use crate::sync::Parker;

@@ -5,7 +5,7 @@ use crate::handle::{Handle, Kind};
 use crate::source::{OpenRequest, Source};
 use ratelimit_core::driver::{Broken, CallError, InMemory, Supervisor};
 use ratelimit_core::{Clock, Policy};
-use ratelimit_shared::{PerProcess, Shared};
+use ratelimit_shared::{PerProcess, Shared, uncancellable};
 use std::mem;
 use std::sync::Arc;
 
@@ -71,8 +71,8 @@ impl Stored {
             return original.with(|original| original.with_policies(parent.policies())).expect("it was a view before");
         }
         let (name, policies, settings) = (parent.name(), parent.policies(), parent.settings());
-        let opened =
-            source.open(&OpenRequest { name, policies, settings, host: &Host, inherited: Some(parent.backend()) });
+        let request = OpenRequest { name, policies, settings, host: &Host, inherited: Some(parent.backend()) };
+        let opened = uncancellable(|| source.open(&request));
         let child = opened.unwrap_or_else(|error| {
             let broken = Broken { store: parent.backend().describe(), cause: error.to_string() };
             Supervisor::alone(name, policies, Arc::new(broken), settings.clone())

@@ -1,6 +1,7 @@
 //! A file descriptor that the program may have closed, as a daemon does. Its number can then belong to another file,
 //! which must be neither written nor closed.
 
+use ratelimit_shared::uncancellable;
 use std::fs::{File, Metadata};
 use std::io;
 use std::mem;
@@ -36,17 +37,22 @@ impl Descriptor {
     /// # Errors
     /// Those of `run`, or [`LOST`].
     pub(crate) fn with<T>(&self, run: impl FnOnce(&File, &Metadata) -> io::Result<T>) -> io::Result<T> {
-        if let Some(file) = &self.file
-            && let Ok(metadata) = self.verify(file)
-        {
-            return run(file, &metadata);
-        }
-        let lost = |cause| {
-            let path = self.path.display();
-            io::Error::new(LOST, format!("the program closed the descriptor of {path}, and reopening failed: {cause}"))
-        };
-        let file = File::options().read(true).write(true).open(&self.path).map_err(lost)?;
-        run(&file, &self.verify(&file).map_err(lost)?)
+        uncancellable(|| {
+            if let Some(file) = &self.file
+                && let Ok(metadata) = self.verify(file)
+            {
+                return run(file, &metadata);
+            }
+            let lost = |cause| {
+                let path = self.path.display();
+                io::Error::new(
+                    LOST,
+                    format!("the program closed the descriptor of {path}, and reopening failed: {cause}"),
+                )
+            };
+            let file = File::options().read(true).write(true).open(&self.path).map_err(lost)?;
+            run(&file, &self.verify(&file).map_err(lost)?)
+        })
     }
 
     fn verify(&self, file: &File) -> io::Result<Metadata> {

@@ -1,6 +1,7 @@
 //! Waiting for the file's lock: backoff, the timeout, and whether a timeout means busy or failed.
 
 use ratelimit_core::driver::Failure;
+use ratelimit_shared::uncancellable;
 use std::time::{Duration, Instant};
 
 /// Spins before the first sleep.
@@ -84,7 +85,7 @@ impl LockWait {
 
     fn sleep(&mut self, pause: Duration) {
         let began = *self.began.get_or_insert_with(Instant::now);
-        std::thread::sleep(pause);
+        uncancellable(|| std::thread::sleep(pause));
         let waited = began.elapsed();
         if waited > std::mem::replace(&mut self.waited, waited) + pause + LATE {
             self.busy = Some("this process was held up while it waited for the lock");

@@ -1,6 +1,7 @@
 //! Detects a lock whose owner has died. The kernel releases such a lock, but qemu-user has no robust futexes.
 
 use ratelimit_core::driver::Failure;
+use ratelimit_shared::uncancellable;
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
 use std::fs;
@@ -13,7 +14,8 @@ pub(crate) fn has_exited(thread: u32) -> bool {
         stat.rsplit(|byte| *byte == b')').next().is_some_and(|after_name| after_name.starts_with(b" Z"))
     };
     // A missing entry in /proc would prove nothing, because `hidepid` hides the processes of other users.
-    test_kill_process(id) == Err(Errno::SRCH) || fs::read(format!("/proc/{thread}/stat")).is_ok_and(is_zombie)
+    test_kill_process(id) == Err(Errno::SRCH)
+        || uncancellable(|| fs::read(format!("/proc/{thread}/stat"))).is_ok_and(is_zombie)
 }
 
 #[cold]

@@ -26,7 +26,7 @@ mod remote;
 mod runtime;
 #[cfg(feature = "network")]
 mod store;
-#[allow(unsafe_code, reason = "the standard library has no signal masks")]
+#[allow(unsafe_code, reason = "the standard library has neither signal masks nor thread cancellation")]
 mod threads;
 mod validate;
 
@@ -58,5 +58,5 @@ pub use remote::Remote;
 pub use runtime::{RuntimeThread, runtime};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
-pub use threads::spawn_thread;
+pub use threads::{spawn_thread, uncancellable, uncancellable_if};
 pub use validate::validate;

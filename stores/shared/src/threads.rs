@@ -14,6 +14,56 @@ pub fn spawn_thread(name: &str, run: impl FnOnce() + Send + 'static) -> io::Resu
     thread::Builder::new().name(name.into()).spawn(run).map(drop)
 }
 
+/// Runs a function with thread cancellation disabled. `pthread_cancel` ends a thread inside such system calls as `write`
+/// and `nanosleep`, which Rust code does not survive. A request stays pending until the program's next cancellation
+/// point.
+#[doc(hidden)]
+#[inline(always)]
+pub fn uncancellable<T>(run: impl FnOnce() -> T) -> T {
+    uncancellable_if(true, run)
+}
+
+/// As [`uncancellable`], for hot paths that do not always have a cancellation point.
+#[doc(hidden)]
+#[inline(always)]
+#[cfg_attr(not(any(target_os = "linux", target_os = "macos")), allow(unused_variables, reason = "nothing is disabled"))]
+pub fn uncancellable_if<T>(is_needed: bool, run: impl FnOnce() -> T) -> T {
+    #[cfg(any(target_os = "linux", target_os = "macos"))]
+    let _disabled = is_needed.then(cancellation::Disabled::new);
+    run()
+}
+
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+mod cancellation {
+    use std::ffi::c_int;
+
+    const PTHREAD_CANCEL_DISABLE: c_int = if cfg!(target_os = "macos") { 0 } else { 1 };
+
+    // SAFETY: POSIX declares it so, and it writes only to `previous`. The crate `libc` lacks it on macOS.
+    unsafe extern "C" {
+        safe fn pthread_setcancelstate(state: c_int, previous: &mut c_int) -> c_int;
+    }
+
+    /// Disables this thread's cancellation until it is dropped.
+    pub(super) struct Disabled {
+        previous: c_int,
+    }
+
+    impl Disabled {
+        pub(super) fn new() -> Disabled {
+            let mut previous = 0;
+            pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &mut previous);
+            Disabled { previous }
+        }
+    }
+
+    impl Drop for Disabled {
+        fn drop(&mut self) {
+            pthread_setcancelstate(self.previous, &mut 0);
+        }
+    }
+}
+
 #[cfg(unix)]
 mod signals {
     use libc::{SIG_BLOCK, SIG_SETMASK, pthread_sigmask, sigdelset, sigfillset, sigset_t};

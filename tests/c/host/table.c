@@ -6,8 +6,10 @@
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -167,6 +169,81 @@ static void *set_key(void *limiter) {
 
 static void calls_in_the_destructor_of_a_thread_key(void) { in_thread(set_key, open_limiter("host"), NULL, NULL); }
 
+static atomic_int finished;
+
+/* A request that is already pending acts at the first cancellation point, wherever that is. */
+static void *call_while_cancelled(void *limiter) {
+  pthread_cancel(pthread_self());
+  call_everything(limiter);
+  OK(ratelimit_free(open_limiter("other")));
+  finished++;
+  pthread_testcancel();
+  return NULL;
+}
+
+static void cancel_a_thread(ratelimit_limiter *limiter) {
+  in_thread(call_while_cancelled, limiter, NULL, PTHREAD_CANCELED);
+  EXPECT(atomic_exchange(&finished, 0) == 1);
+}
+
+static void warn_at_a_cancellation_point(void *context, int32_t warning, const char *message) {
+  (void)context, (void)warning, (void)message;
+  pthread_testcancel();
+}
+
+static void cancels_a_thread(void) {
+  ratelimit_config config = config_of("host");
+  config.warning = warn_at_a_cancellation_point;
+  ratelimit_limiter *limiter = open_config(config);
+  cancel_a_thread(limiter);
+  /* There the first call also reopens the store, or warns of the fork. */
+  in_child(cancel_a_thread, limiter);
+}
+
+static atomic_bool has_stalled_enough;
+
+static void *contend(void *limiter) {
+  ratelimit_decision decision;
+  while (!has_stalled_enough) {
+    if (ratelimit_peek(limiter, &ada, 1, RATELIMIT_NOW, &decision) != RATELIMIT_OK) _exit(1);
+  }
+  return NULL;
+}
+
+static void *contend_while_cancelled(void *limiter) {
+  pthread_cancel(pthread_self());
+  contend(limiter);
+  finished++;
+  pthread_testcancel();
+  return NULL;
+}
+
+static sem_t stalled;
+
+static void stall(int number) {
+  (void)number;
+  poll(NULL, 0, 20);
+  sem_post(&stalled);
+}
+
+/* One thread is stalled again and again, often while it holds a lock, and for longer than the other's deadline. */
+static void cancels_a_thread_that_waits_for_a_lock(void) {
+  ratelimit_config config = config_of("host");
+  config.deadline_ms = 15;
+  config.on_store_error = RATELIMIT_ON_STORE_ERROR_LOCAL;
+  ratelimit_limiter *limiter = open_config(config);
+  pthread_t holder, waiter;
+  EXPECT(sem_init(&stalled, 0, 0) == 0 && signal(SIGUSR1, stall) != SIG_ERR);
+  EXPECT(pthread_create(&holder, NULL, contend, limiter) == 0);
+  EXPECT(pthread_create(&waiter, NULL, contend_while_cancelled, limiter) == 0);
+  for (int i = 0; i < 20; i++) {
+    EXPECT(pthread_kill(holder, SIGUSR1) == 0 && sem_wait(&stalled) == 0);
+    poll(NULL, 0, 1); /* Lets the holder leave its handler, or the next signal would stall it at the same place. */
+  }
+  has_stalled_enough = true;
+  EXPECT(pthread_join(holder, NULL) == 0 && pthread_join(waiter, NULL) == 0 && finished == 1);
+}
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -179,6 +256,8 @@ static const struct {
     ROW(calls_in_atexit),
     ROW(calls_in_a_static_destructor),
     ROW(calls_in_the_destructor_of_a_thread_key),
+    ROW(cancels_a_thread),
+    ROW(cancels_a_thread_that_waits_for_a_lock),
 };
 
 int main(int count, char **arguments) {
