@@ -508,8 +508,8 @@ typedef struct {
  * the one that was passed with the call.
  *
  * It runs once, on a library thread that runs only these callbacks, in order of completion. After an error,
- * ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, but must not free
- * its own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
+ * ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, and may free its
+ * own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
  * normally: no exception, longjmp or thread exit.
  */
 typedef void (*ratelimit_consume_fn)(void *context, int32_t status, const ratelimit_decision *decision);
@@ -783,7 +783,8 @@ ratelimit_status ratelimit_open(const char *text,
 /**
  * Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
  *
- * Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED.
+ * Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED. If a completion
+ * callback frees the limiter, their callbacks run inside this call.
  *
  * No other call may use the limiter concurrently or afterwards. As a safeguard, later calls return RATELIMIT_FREED
  * until at least 1,024 more limiters have been freed. After that, the memory can belong to a new limiter.

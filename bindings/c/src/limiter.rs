@@ -256,7 +256,8 @@ pub unsafe extern "C" fn ratelimit_open(
 
 /// Frees a limiter, and all its keys unless a view or its original still has them. NULL is allowed and does nothing.
 ///
-/// Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED.
+/// Asynchronous calls that were started through this pointer complete first, with RATELIMIT_CLOSED. If a completion
+/// callback frees the limiter, their callbacks run inside this call.
 ///
 /// No other call may use the limiter concurrently or afterwards. As a safeguard, later calls return RATELIMIT_FREED
 /// until at least 1,024 more limiters have been freed. After that, the memory can belong to a new limiter.

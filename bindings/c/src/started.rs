@@ -90,14 +90,11 @@ pub(crate) fn start<T: Send + 'static>(
     let runtime = COMPLETIONS.start().and_then(|_| RUNTIME.handle()).map_err(|_| Failure::NoThread)?;
     let wait = Arc::new(Wait { call: Mutex::new(Some(call)), woken: Notify::new() });
     let ticket = NEXT_TICKET.fetch_add(1, Ordering::Relaxed);
-    let limiter = Arc::new(WaitGuard::new(limiters, callbacks, ticket, &Arc::clone(&wait).into()));
+    let limiter = WaitGuard::new(limiters, callbacks, Arc::clone(&wait).into());
     lock(&started.by_ticket).insert(ticket, Arc::<Wait<T>>::clone(&wait));
     runtime.spawn(async move {
         if let Some(result) = wait.finish(&limiter).await {
-            COMPLETIONS.send(move || {
-                done(result);
-                drop(limiter);
-            });
+            COMPLETIONS.send(move || limiter.complete(|| done(result)));
         }
         lock(&started.by_ticket).remove(&ticket);
     });
@@ -121,13 +118,16 @@ impl<T: Send> Cancel for Wait<T> {
 
 impl<T: Send + 'static> Wait<T> {
     /// Drives the call to its result. Returns `None` if it was cancelled.
-    async fn finish(self: Arc<Self>, limiter: &Arc<WaitGuard>) -> Option<WaitResult<T>> {
+    async fn finish(self: Arc<Self>, limiter: &WaitGuard) -> Option<WaitResult<T>> {
         let waker = Waker::from(Arc::clone(&self));
         loop {
             let (step, warnings) = collected(|| self.poll(&waker, limiter));
             for text in warnings {
-                let limiter = Arc::clone(limiter);
-                WARNINGS.send(move || limiter.callbacks.on_warning.report(&text));
+                let limiter = limiter.clone();
+                WARNINGS.send(move || {
+                    limiter.callbacks.on_warning.report(&text);
+                    drop(limiter);
+                });
             }
             match step? {
                 Step::Done(result) => return Some(result),

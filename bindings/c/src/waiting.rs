@@ -23,8 +23,8 @@ pub const RATELIMIT_FOREVER: u64 = u64::MAX;
 /// the one that was passed with the call.
 ///
 /// It runs once, on a library thread that runs only these callbacks, in order of completion. After an error,
-/// ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, but must not free
-/// its own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
+/// ratelimit_last_error_message works on that thread. It may call any function, even a blocking one, and may free its
+/// own limiter. Later callbacks are delayed until it returns, so it must not wait for one of them. It must return
 /// normally: no exception, longjmp or thread exit.
 pub type ratelimit_consume_fn =
     Option<unsafe extern "C" fn(context: *mut c_void, status: i32, decision: *const ratelimit_decision)>;

@@ -244,6 +244,29 @@ static void cancels_a_thread_that_waits_for_a_lock(void) {
   EXPECT(pthread_join(holder, NULL) == 0 && pthread_join(waiter, NULL) == 0 && finished == 1);
 }
 
+typedef struct {
+  completion call;
+  ratelimit_limiter *limiter;
+} owner;
+
+static void free_limiter(void *context) { OK(ratelimit_free(((owner *)context)->limiter)); }
+
+static void frees_a_limiter_in_its_own_callback(void) {
+  const ratelimit_key bob = {"bob", 3, RATELIMIT_KEY_PLAIN};
+  owner original = {{.in_callback = free_limiter}, open_limiter("host")}, view = {{.in_callback = free_limiter}, NULL};
+  completion blocked = {0};
+  ratelimit_decision decision;
+  OK(ratelimit_with_limits(original.limiter, "sliding 1/hour", 14, &view.limiter));
+  OK(ratelimit_check(view.limiter, &bob, 1, RATELIMIT_NOW, &decision));
+  start_wait(view.limiter, &bob, &blocked);
+  start_wait(view.limiter, &ada, &view.call);
+  EXPECT(status_of(&view.call) == RATELIMIT_OK);
+  /* Freeing still waits for the other callbacks. */
+  EXPECT(sem_trywait(&blocked.is_done) == 0 && blocked.status == RATELIMIT_CLOSED);
+  start_wait(original.limiter, &ada, &original.call);
+  EXPECT(status_of(&original.call) == RATELIMIT_OK);
+}
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -258,6 +281,7 @@ static const struct {
     ROW(calls_in_the_destructor_of_a_thread_key),
     ROW(cancels_a_thread),
     ROW(cancels_a_thread_that_waits_for_a_lock),
+    ROW(frees_a_limiter_in_its_own_callback),
 };
 
 int main(int count, char **arguments) {
