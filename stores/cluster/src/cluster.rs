@@ -8,13 +8,15 @@ use crate::net::lock;
 use crate::status::ClusterStatus;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{Counts, OpenError, PerProcess, Store, StoreError};
+use ratelimit_shared::{Counts, OpenError, PerProcess, Store, StoreError, block_on, spawn_thread};
 use std::any::Any;
+use std::error::Error;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// This process's membership in a cluster. Its limiters share their counters with those of the other processes.
 ///
@@ -107,7 +109,7 @@ impl Cluster {
 
     /// Returns this process as a member. The child of a fork joins now.
     pub(crate) fn joined(&self) -> Result<Arc<Joined>, StoreError> {
-        let Inherited { config, port, has_left, own, .. } = &*self.0;
+        let Inherited { port, has_left, own, .. } = &*self.0;
         let own = own.get(Own::default);
         let mut joined = lock(&own.joined);
         if let Some(joined) = &*joined {
@@ -116,11 +118,21 @@ impl Cluster {
         if has_left.load(Ordering::Relaxed) {
             return Err(StoreError::new("this process has left the cluster"));
         }
-        let parent_port = port.load(Ordering::Relaxed);
-        let child = Joined::start(config, None, own.health.clone(), Some(parent_port))
+        let child = self
+            .join_as_child()
             .map_err(|error| StoreError::new(format!("cannot join the cluster after a fork: {error}")))?;
         port.store(child.address.port(), Ordering::Relaxed);
         Ok(joined.insert(Arc::new(child)).clone())
+    }
+
+    /// Joins on another thread, because generating a TLS key needs more stack than the caller of a check may have.
+    fn join_as_child(&self) -> Result<Joined, Box<dyn Error>> {
+        let (inherited, health, (sender, receiver)) = (Arc::clone(&self.0), self.health(), oneshot::channel());
+        spawn_thread("ratelimit-join", move || {
+            let parent_port = inherited.port.load(Ordering::Relaxed);
+            let _ = sender.send(Joined::start(&inherited.config, None, health, Some(parent_port)));
+        })?;
+        Ok(block_on(receiver, Duration::MAX).and_then(Result::ok).ok_or("its thread has panicked")??)
     }
 
     pub(crate) fn health(&self) -> Arc<Health> {

@@ -6,7 +6,7 @@ use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task, Transport};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
-use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, now_ms};
+use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
 use std::future::ready;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -60,7 +60,8 @@ impl RedisCounts {
     /// Keeps running if the caller cancels, because a partial clear is useless.
     fn clear(&self, deadline_ms: u64) -> Answer<Reply> {
         let pattern = format!("{}*", self.script.prefix);
-        let task = tokio::spawn(clear(self.link.address.clone(), self.link.discovery_nodes(), pattern, deadline_ms));
+        let (address, nodes) = (self.link.address.clone(), self.link.discovery_nodes());
+        let task = tokio::spawn(deferred(move || clear(address, nodes, pattern, deadline_ms)));
         async { task.await?.map(|()| Reply::Done) }.map_err(StoreError::new).boxed()
     }
 }

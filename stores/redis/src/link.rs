@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Health, Reply};
 use ratelimit_redis_script::{Script, ScriptRequest};
-use ratelimit_shared::{Answer, PerProcess, StoreError, Times, now_ms};
+use ratelimit_shared::{Answer, PerProcess, StoreError, Times, deferred, now_ms};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
@@ -58,7 +58,8 @@ impl Link {
         inbox.take_if(|inbox| inbox.is_closed());
         let inbox = inbox.get_or_insert_with(|| {
             let (inbox, calls) = unbounded_channel();
-            tokio::spawn(Router::new(self.address.clone(), process.routes.clone(), calls).run());
+            let (address, routes) = (self.address.clone(), process.routes.clone());
+            tokio::spawn(deferred(|| Router::new(address, routes, calls).run()));
             inbox
         });
         // If the send fails, dropping the call fails it.

@@ -58,5 +58,5 @@ pub use remote::Remote;
 pub use runtime::{RuntimeThread, runtime};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
-pub use threads::{spawn_thread, uncancellable, uncancellable_if};
+pub use threads::{deferred, spawn_thread, uncancellable, uncancellable_if};
 pub use validate::validate;

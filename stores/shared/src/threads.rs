@@ -33,6 +33,13 @@ pub fn uncancellable_if<T>(is_needed: bool, run: impl FnOnce() -> T) -> T {
     run()
 }
 
+/// Creates a large future on the thread that first polls it. Spawning it directly would copy it several times on the
+/// caller's stack, which may be small.
+#[doc(hidden)]
+pub async fn deferred<F: Future>(create: impl FnOnce() -> F) -> F::Output {
+    Box::pin(create()).await
+}
+
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 mod cancellation {
     use std::ffi::c_int;

@@ -6,6 +6,7 @@
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -267,6 +268,28 @@ static void frees_a_limiter_in_its_own_callback(void) {
   EXPECT(status_of(&original.call) == RATELIMIT_OK);
 }
 
+static void *call_and_free(void *limiter) {
+  call_everything(limiter);
+  OK(ratelimit_free(limiter));
+  return NULL;
+}
+
+static void call_on_a_small_stack(ratelimit_limiter *limiter) {
+  /* Unoptimized code has larger frames, and some systems have a higher minimum. */
+  long bytes = (IS_RELEASE ? 32 : 96) * 1024, least = PTHREAD_STACK_MIN;
+  pthread_attr_t small;
+  EXPECT(pthread_attr_init(&small) == 0 && pthread_attr_setstacksize(&small, bytes < least ? least : bytes) == 0);
+  in_thread(call_and_free, limiter, &small, NULL);
+}
+
+static void has_small_stacks(void) {
+  ratelimit_config config = config_of("host");
+  ratelimit_limiter *limiter;
+  /* Without ratelimit_ready, the first check connects. In a child it also reopens the store. */
+  if (OK(ratelimit_new(&config, &limiter))) call_on_a_small_stack(limiter);
+  in_child(call_on_a_small_stack, open_limiter("inherited"));
+}
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -282,6 +305,7 @@ static const struct {
     ROW(cancels_a_thread),
     ROW(cancels_a_thread_that_waits_for_a_lock),
     ROW(frees_a_limiter_in_its_own_callback),
+    ROW(has_small_stacks),
 };
 
 int main(int count, char **arguments) {

@@ -36,9 +36,10 @@ impl Filter {
     /// Removes all other keys. A reader never misses one of these meanwhile.
     pub(super) fn keep_only(&self, hashes: impl Iterator<Item = u64>) {
         let Some(words) = self.words.get().filter(|_| self.is_used()) else { return };
-        let mut kept = [0; WORDS];
+        // On the heap, because the caller's stack may be small.
+        let mut kept = alloc::vec![0; WORDS];
         hashes.map(position).for_each(|(word, bit)| kept[word] |= bit);
-        words.iter().zip(kept).for_each(|(word, kept)| word.store(kept, Ordering::Relaxed));
+        words.iter().zip(&kept).for_each(|(word, kept)| word.store(*kept, Ordering::Relaxed));
         self.is_used.store(kept.iter().any(|word| *word != 0).into(), Ordering::Relaxed);
     }
 }
