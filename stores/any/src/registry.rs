@@ -88,8 +88,15 @@ fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenErro
             if let StoreUrl::Redis = address {
                 warn_of_misplaced_options(text, request);
             }
-            let store = store(&address, text)?;
-            Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
+            match (store(&address, text), request.inherited) {
+                (Ok(store), _) => {
+                    Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
+                }
+                // The child of a fork may have left the directory of the URL's relative paths. Its parent's backend has
+                // resolved them, and opens separate connections in each process.
+                (Err(_), Some(inherited)) => Counts::External { backend: Arc::clone(inherited), _store: None },
+                (Err(error), None) => return Err(error),
+            }
         }
     })
 }

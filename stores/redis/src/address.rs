@@ -197,7 +197,7 @@ impl Options {
 
     /// Returns the file that an option names. One that cannot be read is an error now, not at the first call.
     fn file(&self, name: &str) -> Result<Option<File>, OpenError> {
-        let file = self.get(name).map(|path| File { option: name.to_owned(), path: path.to_owned() });
+        let file = self.get(name).map(|path| File::new(name, path));
         file.as_ref().map(File::read).transpose().map_err(|error| OpenError::Address(error.to_string()))?;
         Ok(file)
     }

@@ -1,6 +1,7 @@
 //! Credentials. Files are reread for each `AUTH`, so a password can be rotated.
 
 use redis::{Cmd, cmd};
+use std::path::{PathBuf, absolute};
 use std::{fs, io};
 
 pub(crate) struct Login {
@@ -23,17 +24,27 @@ impl Login {
 /// A file named by a URL option.
 #[derive(Clone)]
 pub(crate) struct File {
-    pub(crate) option: String,
-    pub(crate) path: String,
+    option: String,
+    path: String,
+    /// The file is read again later, when the program may have changed its directory.
+    absolute: PathBuf,
 }
 
 impl File {
+    pub(crate) fn new(option: &str, path: &str) -> File {
+        File {
+            option: option.to_owned(),
+            path: path.to_owned(),
+            absolute: absolute(path).unwrap_or_else(|_| path.into()),
+        }
+    }
+
     pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
-        fs::read(&self.path).map_err(|error| self.invalid(&format!("cannot be read: {error}")))
+        fs::read(&self.absolute).map_err(|error| self.invalid(&format!("cannot be read: {error}")))
     }
 
     pub(crate) fn invalid(&self, what: &str) -> io::Error {
-        let File { option, path } = self;
+        let File { option, path, .. } = self;
         io::Error::other(format!("the address of the Redis server names {path:?} as {option}, which {what}"))
     }
 }

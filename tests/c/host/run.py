@@ -28,7 +28,7 @@ STORES = {
     "memory": "memory://",
     "path": "limits",
     "file": "file://{directory}/limits",
-    "redis": "redis://127.0.0.1:{port}",
+    "redis": "redis://127.0.0.1:{port}?password_file=secret",
     "cluster leader": "cluster://?listen=127.0.0.1:0&secret_file=secret",
     "cluster follower": "cluster://127.0.0.1:{port}?listen=127.0.0.1:0&secret_file=secret",
 }
@@ -62,7 +62,7 @@ def server(store: str, directory: str) -> Iterator[int]:
     port = free_port()
     command: list[str | Path]
     if store == "redis":
-        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--requirepass", SECRET]
     else:
         command = [PROGRAM, "lead", f"cluster://?listen=127.0.0.1:{port}&secret_file=secret"]
     with started(directory, *command) as process:

@@ -11,8 +11,10 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -290,6 +292,59 @@ static void has_small_stacks(void) {
   in_child(call_on_a_small_stack, open_limiter("inherited"));
 }
 
+static void changes_directory(void) {
+  ratelimit_config config = config_of("host");
+  ratelimit_limiter *limiter;
+  if (!OK(ratelimit_new(&config, &limiter))) return;
+  EXPECT(mkdir("elsewhere", 0700) == 0 && chdir("elsewhere") == 0);
+  call_everything(limiter);
+}
+
+static void has_a_strict_umask(void) {
+  umask(0777);
+  call_everything(open_limiter("host"));
+  /* Root needs no permissions, so they are compared. */
+  EXPECT(!has_file() || system("test \"$(stat -c %a limits limits/* | xargs)\" = '700 600'") == 0);
+}
+
+static void prints_to_a_closed_stream(void) {
+  char written[4096];
+  int output = dup(STDOUT_FILENO);
+  memset(written, 'x', sizeof written);
+  close(STDOUT_FILENO);
+  ratelimit_limiter *limiter = open_limiter("host");
+  EXPECT(write(STDOUT_FILENO, written, sizeof written) == -1);
+  call_everything(limiter);
+  EXPECT(dup2(output, STDOUT_FILENO) == STDOUT_FILENO);
+}
+
+static void runs_out_of_descriptors(void) {
+  struct rlimit usual;
+  EXPECT(getrlimit(RLIMIT_NOFILE, &usual) == 0);
+  for (rlim_t most = 3; most < 12; most++) {
+    ratelimit_config config = config_of("short");
+    ratelimit_limiter *limiter;
+    ratelimit_decision decision;
+    config.deadline_ms = 10;
+    EXPECT(setrlimit(RLIMIT_NOFILE, &(struct rlimit){most, usual.rlim_max}) == 0);
+    ratelimit_status status = ratelimit_new(&config, &limiter);
+    if (status == RATELIMIT_OK) OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision));
+    else EXPECT(status != RATELIMIT_PANICKED);
+  }
+  EXPECT(setrlimit(RLIMIT_NOFILE, &usual) == 0);
+  call_everything(open_limiter("host"));
+}
+
+static void ignore(int number) { (void)number; }
+
+static void interrupts_system_calls(void) {
+  /* Without SA_RESTART they fail with EINTR. */
+  EXPECT(sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore}, NULL) == 0);
+  EXPECT(setitimer(ITIMER_REAL, &(struct itimerval){{0, 500}, {0, 500}}, NULL) == 0);
+  call_everything(open_limiter("host"));
+  EXPECT(setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL) == 0);
+}
+
 #define ROW(name) {#name, name}
 static const struct {
   const char *name;
@@ -306,6 +361,11 @@ static const struct {
     ROW(cancels_a_thread_that_waits_for_a_lock),
     ROW(frees_a_limiter_in_its_own_callback),
     ROW(has_small_stacks),
+    ROW(changes_directory),
+    ROW(has_a_strict_umask),
+    ROW(prints_to_a_closed_stream),
+    ROW(runs_out_of_descriptors),
+    ROW(interrupts_system_calls),
 };
 
 int main(int count, char **arguments) {
