@@ -1,6 +1,9 @@
 """The interpreter exits cleanly while a daemon thread runs Python code that the native module has called."""
 
+import shutil
+import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from interpreter import said
@@ -23,6 +26,9 @@ PROGRAM = """
         entered.release()
         while True:
             sleep(0.001)
+
+    def stay_below(c_frames):
+        list(map(stay_below, [c_frames - 1])) if c_frames else stay()
 
     def staying(method, *bases):
         return type("Staying", bases, {{method: stay}})
@@ -60,6 +66,7 @@ PROGRAM = """
         "shared('5/day', name='a', store=stay).check('ada')",
         "shared('5/day', name='a', store=redis_through(stay)).check('ada')",
         "limits(clock=stay)",
+        "limiter.check_many(stay_below(100) for _ in 'a')",
     ],
 )
 def test_a_daemon_thread_below_the_native_module_does_not_abort_the_exit(call: str) -> None:
@@ -80,6 +87,45 @@ def test_a_native_thread_can_still_end_with_pthread_exit() -> None:
         ids = []
         _thread.start_new_thread(work, ())
         while not ids or os.path.exists(f"/proc/self/task/{ids[0]}"):
+            time.sleep(0.001)
+    """
+    assert said(program) == ""
+
+
+JOINS_AT_EXIT = """
+    #include <pthread.h>
+    #include <stdlib.h>
+    #include <unistd.h>
+    static pthread_t thread;
+    static void *work(void *callback) {
+        ((void (*)(void))callback)();
+        for (;;) pause();
+    }
+    static void join(void) {
+        alarm(60);
+        pthread_cancel(thread);
+        pthread_join(thread, NULL);
+    }
+    void start(void *callback) {
+        pthread_create(&thread, NULL, work, callback);
+        atexit(join);
+    }
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: only Linux has the exit guard")
+@pytest.mark.skipif(not shutil.which("cc"), reason="NOT RUN: there is no C compiler")
+def test_a_c_thread_that_has_left_the_native_module_can_be_joined_at_exit(tmp_path: Path) -> None:
+    library = tmp_path / "joins.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library], input=JOINS_AT_EXIT, text=True, check=True)
+    program = f"""
+        import ctypes, sys, time
+        import ratelimit
+
+        decisions = []
+        callback = ctypes.CFUNCTYPE(None)(lambda: decisions.extend(ratelimit.Limiter("5/day").check_many(["ada"])))
+        ctypes.CDLL({str(library)!r}).start(callback)
+        while not decisions or len(sys._current_frames()) > 1:
             time.sleep(0.001)
     """
     assert said(program) == ""

@@ -87,6 +87,7 @@ mod _ratelimit {
 
     #[pymodule_init]
     fn init(module: &super::Bound<'_, super::PyModule>) -> super::PyResult<()> {
+        super::exit::init(module.py());
         super::shortcut::install(module.py())
     }
 }
