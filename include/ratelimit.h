@@ -55,7 +55,17 @@
  * takes one short lock, and does not allocate for a stored key except when the log of a sliding window grows.
  *
  * Forks. After fork(), an in-memory limiter has separate counters in parent and child. Do not fork while another thread
- * is in a call.
+ * is in a call. The child may close the descriptors that it inherits. In any other process, those of Redis and of a
+ * cluster must stay open.
+ *
+ * Signals. The library's threads block all asynchronous signals, also while they run your callbacks. It installs no
+ * handler, and a signal does not interrupt a call.
+ *
+ * Cancellation. On Linux, no function is a cancellation point: pthread_cancel takes effect after the call has returned.
+ * To end a wait, call ratelimit_close. Asynchronous cancellation is not supported.
+ *
+ * Stacks and exit. In an optimized build, 32 KiB of stack suffice for every call except those that create a limiter or
+ * join a cluster. All functions also work in atexit handlers and in destructors of static objects or thread keys.
  *
  * Versions. A program that was compiled with this header works with every library of the same ABI version. That is the
  * number at the end of the library's name: libratelimit.so.ABI. New fields of ratelimit_config are added at its end.
