@@ -16,82 +16,84 @@ if TYPE_CHECKING:
 Entry: TypeAlias = tuple[_Terms, Decision | None]
 """A limit in the response headers, with its decision if it has checked the request."""
 
-State: TypeAlias = Literal["held", "served", "released", "corrected"]
-"""A charge is `held` at first, and `served` once the function that it paid for has run, which rules out a rollback. It
-is `released` by a rollback or by `refund_if`, and `corrected` for good by the handler's first `settle` or `refund`.
+State: TypeAlias = Literal["held", "released", "corrected"]
+"""A charge is `held` at first. It is `released` by a rollback or by `refund_if`, and `corrected` for good by the
+handler's first `settle` or `refund`.
 """
-UNCORRECTED: tuple[State, ...] = ("held", "served", "released")
+
+Correction: TypeAlias = tuple[AnyLimiter, Key, Decision, int | None]
+"""The arguments of `settle`."""
 
 
 class Charge:
-    """What one limit has decided about a request."""
+    """What one limit has decided about a request. `Rule` sets the fields: an `__init__` would double the time."""
 
-    __slots__ = ("decision", "entry", "key", "limiter", "owners", "rule", "state")
+    __slots__ = ("decision", "entry", "is_served", "key", "limiter", "owners", "rule", "state")
 
-    def __init__(
-        self,
-        rule: "Rule",
-        owners: tuple[object, ...],
-        limiter: AnyLimiter,
-        key: Key,
-        decision: Decision | None,
-        entry: int | None,
-    ) -> None:
-        self.rule = rule
-        self.owners = owners
-        """The RateLimits through which a handler can correct it."""
-        self.limiter = limiter
-        self.key = key
-        self.decision = decision
-        """None if the request costs 0."""
-        self.entry = entry
-        """The index of its header entry, if it has one."""
-        self.state: State = "held"
+    rule: "Rule"
+    owners: tuple[object, ...]
+    """The RateLimits through which a handler can correct it."""
+    limiter: AnyLimiter
+    key: Key
+    decision: Decision | None
+    """None if the request costs 0."""
+    entry: int
+    """The index of its header entry, if it is allowed and not a dry run."""
+    state: State
+    is_served: bool
+    """Whether the decorated function that it paid for has run, which rules out a rollback."""
 
 
-class Charges(list[Charge]):
-    """The charges of one request, outermost first. Most requests change none of these attributes."""
+class Charges:
+    """The charges of one request."""
 
-    due: tuple[tuple[AnyLimiter, Key, Decision, int | None], ...] = ()
-    """The arguments of the calls to `settle` that wait for `flush`."""
-    will_flush = False
-    """Whether a middleware or hook will still call `flush`."""
-    may_refund = False
-    """Whether a charge has a `refund_if` or is due. If not, `Exchange.refund` is skipped."""
-    has_dry_run = False
+    __slots__ = ("_locks", "all", "due", "has_dry_run", "may_refund", "will_flush")
+
+    def __init__(self) -> None:
+        self.all: list[Charge] = []
+        """Outermost first."""
+        self.due: tuple[Correction, ...] = ()
+        """The corrections that wait for `flush`."""
+        self.will_flush = False
+        """Whether a middleware or hook will still call `flush`."""
+        self.may_refund = False
+        """Whether a charge has a `refund_if` or is due. If not, `Exchange.refund` is skipped."""
+        self.has_dry_run = False
+        self._locks: dict[None, Lock] = {}
 
     def mark_served(self, first: int) -> None:
         """Records that a decorated function has run, whose charges begin at `first`.
 
         Otherwise a request that tries passwords until a route's limit denies it would get all its attempts back.
         """
-        for charge in self[first:]:
-            self._change(charge, ("held",), "served")
+        for charge in self.all[first:]:
+            charge.is_served = True
 
     async def roll_back(self, entries: list[Entry], can_wait: bool) -> None:
         """Rolls back the held charges, even if the task is cancelled while one rollback is in flight."""
-        for charge in reversed(self):
-            if charge.decision and not only_counts(charge.limiter) and self._change(charge, ("held",), "released"):
+        for charge in reversed(self.all):
+            can_roll_back = not charge.is_served and not only_counts(charge.limiter)
+            if charge.decision and can_roll_back and self._change(charge, ("held",), "released"):
                 try:
                     shown = await roll_back(charge.limiter, charge.key, charge.decision, can_wait)
-                    if charge.entry is not None:
+                    if not charge.rule.dry_run:
                         entries[charge.entry] = entries[charge.entry][0], shown
                 finally:
                     await self.roll_back(entries, can_wait)
 
     async def refund_by_status(self, status: int, can_wait: bool) -> None:
         """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
-        for charge in self:
-            refund_if, paid = charge.rule.refund_if, ("held", "served")
-            if refund_if is None or not charge.decision or charge.state not in paid:
+        for charge in self.all:
+            refund_if = charge.rule.refund_if
+            if refund_if is None or not charge.decision or charge.state != "held":
                 continue
-            if await should_refund(refund_if, status, can_wait) and self._change(charge, paid, "released"):
+            if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "released"):
                 self._postpone(charge, charge.decision, None)
 
     def correct(self, limit: object, cost: int | None) -> None:
         """Settles the charges of a limit at `cost`, or refunds them if that is None."""
-        for charge in self:
-            if limit in charge.owners and (before := self._change(charge, UNCORRECTED, "corrected")):
+        for charge in self.all:
+            if limit in charge.owners and (before := self._change(charge, ("held", "released"), "corrected")):
                 self._correct(charge, cost, is_released=before == "released")
 
     def _correct(self, charge: Charge, cost: int | None, is_released: bool) -> None:
@@ -129,7 +131,7 @@ class Charges(list[Charge]):
             self.due += ((charge.limiter, charge.key, decision, cost),)
         self.may_refund = True
 
-    def _next_due(self) -> tuple[AnyLimiter, Key, Decision, int | None] | None:
+    def _next_due(self) -> Correction | None:
         with self._lock():
             due, self.due = self.due, self.due[1:]
         return due[0] if due else None
@@ -144,9 +146,8 @@ class Charges(list[Charge]):
         return before
 
     def _lock(self) -> Lock:
-        """Returns the lock against a handler's other threads. It is created at its first use."""
-        lock: Lock = vars(self).setdefault("lock", Lock())
-        return lock
+        """Returns the lock against a handler's other threads. Most requests need none, so it is created late."""
+        return self._locks.setdefault(None, Lock())
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:

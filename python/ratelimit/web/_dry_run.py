@@ -6,7 +6,7 @@ import time
 from urllib.parse import quote
 
 from .._ratelimit import Decision
-from ._charges import Charge, Charges
+from ._charges import Charge
 from ._report import report_once
 from ._request import Request
 
@@ -40,7 +40,7 @@ class DryRunLog:
         )
 
 
-def warn_of_shared_counters(charges: Charges) -> None:
+def warn_of_shared_counters(charges: list[Charge]) -> None:
     """Warns if the newest charge and an earlier one take from one counter, and only one of them is a dry run."""
     *earlier, newest = charges
     for other in earlier:

@@ -44,6 +44,7 @@ class Rule:
         self._missing_key_warning = None if "on_missing_key" in options else self.key.missing_warning()
         self._counts_preflight = options.get("count_preflight", False)
         self.dry_run = options.get("dry_run", False)
+        self._has_seen_workers = False
         self._dry_run_log = DryRunLog()
         self.reported: set[str] = set()
         """The warnings that are logged once for each limit, because limits without a name have the same message."""
@@ -71,7 +72,8 @@ class Rule:
                 return None if plan is None else await plan.decide(request, exchange, (*owners, chosen))
             attached = plan
         limiter, terms, is_shared = attached
-        if not is_shared:
+        if not is_shared and not self._has_seen_workers:
+            self._has_seen_workers = True
             warn_of_workers()
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
         if key is None or (type(key) is tuple and None in key):
@@ -81,35 +83,37 @@ class Rule:
         cost = self._cost
         if not isinstance(cost, int):
             cost = await cost.call(can_wait, request.given())
-        charges = exchange.charges
+        charges, charge = exchange.charges, Charge()
+        charge.rule, charge.owners = self, owners
+        charge.state, charge.is_served = "held", False
+        charge.limiter, charge.key, charge.decision = limiter, key, None
         if cost == 0 and type(cost) is int:
             self._reserve_names(exchange, terms)
-            charges.append(Charge(self, owners, limiter, key, None, None))
+            charges.all.append(charge)
             return None
         if type(limiter) is SharedLimiter:
             # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
             is_async = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
         else:
-            is_async = isinstance(limiter, SharedLimiter)
+            is_async = type(limiter) is not Limiter and isinstance(limiter, SharedLimiter)
         if can_wait and is_async:
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
-        entry = None
-        if self.dry_run:
-            charges.has_dry_run = True
-        elif decision:
-            entry = len(exchange.attached)
-            exchange.attached.append((terms, decision))
-        charges.append(Charge(self, owners, limiter, key, decision, entry))
+        charge.decision = decision
+        charges.all.append(charge)
         if self.refund_if is not None:
             charges.may_refund = True
-        if charges.has_dry_run:
-            warn_of_shared_counters(charges)
-        if decision:
-            return None
+        if self.dry_run or charges.has_dry_run:
+            charges.has_dry_run = True
+            warn_of_shared_counters(charges.all)
         if self.dry_run:
-            self._dry_run_log.write(self.name_of(limiter, decision), request, decision)
+            if not decision:
+                self._dry_run_log.write(self.name_of(limiter, decision), request, decision)
+            return None
+        if decision:
+            charge.entry = len(exchange.attached)
+            exchange.attached.append((terms, decision))
             return None
         denial = await exchange.deny(request, (terms, decision), key)
         if self._on_denied is not None:

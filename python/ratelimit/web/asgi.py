@@ -57,9 +57,11 @@ class Body(list[Message]):
 class AsgiRequest(ScopeRequest):
     """A request in a middleware, or in a route that already has a Starlette request."""
 
-    middleware: "RateLimitMiddleware | None" = None
+    __slots__ = ("body", "middleware", "receive")
+    middleware: "RateLimitMiddleware"
+    """Only a middleware sets these three."""
     receive: Receive
-    body: Body | None = None
+    body: Body | None
 
     def given(self) -> Any:
         """Returns Starlette's request if Starlette is installed, else the scope."""
@@ -76,7 +78,7 @@ class AsgiRequest(ScopeRequest):
         return self._given
 
     def find_route(self) -> Route:
-        support, middleware = starlette_support(), self.middleware
+        support, middleware = starlette_support(), getattr(self, "middleware", None)
         route: Route | None = support and support.find_route(self._scope, middleware and middleware.app)
         if route is None and middleware and middleware.limit and middleware.limit._rule.per_route:
             report_once(NO_ROUTES)
@@ -191,7 +193,7 @@ class RateLimitMiddleware:
             app, app_receive = self.app, receive
             if self.limit is not None:
                 request = AsgiRequest(scope)
-                request.middleware, request.receive = self, receive
+                request.middleware, request.receive, request.body = self, receive, None
                 try:
                     denial = await self.limit.decide(request, exchange, Marks.exist and not is_routed(scope))
                 except Exception as raised:
@@ -217,7 +219,9 @@ class RateLimitMiddleware:
                 await exchange.charges.flush(True)
         finally:
             if is_outermost:
-                exchange.charges.stop_flushing()
+                exchange.charges.will_flush = False
+                if exchange.charges.due:
+                    exchange.charges.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
 
     def _responder(self, denial: Denial, scope: Scope) -> App:

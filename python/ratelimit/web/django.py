@@ -239,7 +239,7 @@ async def handle_request(
         if not is_default:
             check_setting_is_used()
     try:
-        denial, earlier, first_charge = None, exchange.denial, len(charges)
+        denial, earlier, first_charge = None, exchange.denial, len(charges.all)
         if limit is not None:
             denial = await limit.decide(checked, exchange, is_default)
         if denial is None:

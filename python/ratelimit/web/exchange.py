@@ -73,22 +73,32 @@ class Denial(NamedTuple):
 class Exchange:
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
-    denial: Denial | None = None
-    """The denial that is the request's response."""
-    inner_denials: tuple[tuple[object, Denial], ...] = ()
-    """The denials of functions that the handler has called, each after its response. The handler may discard them."""
-    has_default = False
-    """Whether an overridable application-wide limit applies."""
-    has_sender = False
-    """Whether a middleware or hook will add the headers to the response."""
-    is_in_django = False
-    """Whether Django's middleware or a decorated function is running, and will see the response."""
-    is_finalized = False
+    __slots__ = (
+        "attached",
+        "charges",
+        "denial",
+        "has_default",
+        "has_sender",
+        "inner_denials",
+        "is_finalized",
+        "is_in_django",
+    )
 
     def __init__(self) -> None:
         self.attached: list[Entry] = []
         """The limits that the headers of an allowed request show."""
         self.charges = Charges()
+        self.denial: Denial | None = None
+        """The denial that is the request's response."""
+        self.inner_denials: tuple[tuple[object, Denial], ...] = ()
+        """The responses and denials of functions that the handler has called. It may discard them."""
+        self.has_default = False
+        """Whether an overridable application-wide limit applies."""
+        self.has_sender = False
+        """Whether a middleware or hook will add the headers to the response."""
+        self.is_in_django = False
+        """Whether Django's middleware or a decorated function is running, and will see the response."""
+        self.is_finalized = False
 
     async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
         """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
@@ -148,7 +158,8 @@ class Exchange:
         kept, after ours. For the other headers one set wins: ours on a denial, otherwise the application's. A
         `Retry-After` from `on_denied` replaces ours.
         """
-        headers = list(headers)
+        if type(headers) is not list:
+            headers = list(headers)
         for name, _ in headers:
             if name.lower() in NAMES:
                 return self._merge_with_theirs(limit_headers, headers)
@@ -181,7 +192,7 @@ def decisions(request: object) -> list[Decision]:
         request: The framework's request object, an ASGI scope or a WSGI environ.
     """
     exchange = carrier(request).get(NAME)
-    return [charge.decision for charge in exchange.charges if charge.decision is not None] if exchange else []
+    return [charge.decision for charge in exchange.charges.all if charge.decision is not None] if exchange else []
 
 
 def close_charges(request: object, limit: object, cost: int | None) -> None:

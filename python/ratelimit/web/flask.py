@@ -177,7 +177,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             name = getattr(view, "__qualname__", view)
             raise RuntimeError(f"{name} has @limit.flask, but was called outside a Flask request. {FOR_ONE_VIEW}")
         exchange, flask_request = current(function=view)
-        first_charge, earlier = len(exchange.charges), exchange.denial
+        first_charge, earlier = len(exchange.charges.all), exchange.denial
         if denial := run(limit.decide(flask_request, exchange)):
             # The limit may have been attached after this request started.
             bypass_error_handlers(cast(Any, current_app)._get_current_object())
