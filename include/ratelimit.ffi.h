@@ -342,15 +342,19 @@ ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
                                 uint64_t now_ms,
                                 uint32_t *refunded);
 
-ratelimit_status ratelimit_refund_nowait(ratelimit_limiter *limiter,
+ratelimit_status ratelimit_refund_or_start(ratelimit_limiter *limiter,
+                                           const ratelimit_key *key,
+                                           const ratelimit_decision *decision,
+                                           ratelimit_consume_fn done,
+                                           void *context,
+                                           uint64_t *ticket);
+
+ratelimit_status ratelimit_undo_or_start(ratelimit_limiter *limiter,
                                          const ratelimit_key *key,
                                          const ratelimit_decision *decision,
-                                         uint64_t now_ms);
-
-ratelimit_status ratelimit_undo_nowait(ratelimit_limiter *limiter,
-                                       const ratelimit_key *key,
-                                       const ratelimit_decision *decision,
-                                       uint64_t now_ms);
+                                         ratelimit_consume_fn done,
+                                         void *context,
+                                         uint64_t *ticket);
 
 ratelimit_status ratelimit_block(ratelimit_limiter *limiter,
                                  const ratelimit_key *key,

@@ -1104,27 +1104,35 @@ ratelimit_status ratelimit_undo(ratelimit_limiter *limiter,
                                 uint32_t *refunded);
 
 /**
- * Starts a ratelimit_refund, and returns without waiting for a server or a cluster. Use it in middleware, so that a
- * slow store delays no response. The refund reaches the store before this process's next check of the key.
+ * Refunds a decision at the current time, without blocking the thread on a server or a cluster. If that is done
+ * immediately, `ticket` receives 0 and `done` is not called. Otherwise `ticket` receives a number for
+ * ratelimit_consume_cancel, and `done` is called later with `context` and a copy of the decision. Cancelling prevents
+ * that call, but not the refund.
  *
- * Arguments and failures are those of ratelimit_refund. A failure of the store is not reported.
+ * Fails as ratelimit_refund and ratelimit_consume_start do. Then `done` is not called.
  */
 RATELIMIT_API
-ratelimit_status ratelimit_refund_nowait(ratelimit_limiter *limiter,
-                                         const ratelimit_key *key,
-                                         const ratelimit_decision *decision,
-                                         uint64_t now_ms);
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_refund_or_start(ratelimit_limiter *limiter,
+                                           const ratelimit_key *key,
+                                           const ratelimit_decision *decision,
+                                           ratelimit_consume_fn done,
+                                           void *context,
+                                           uint64_t *ticket);
 
 /**
- * Starts a ratelimit_undo, and returns without waiting for a server or a cluster.
+ * Rolls back a decision as ratelimit_undo does, without blocking the thread on a server or a cluster.
  *
- * Arguments and failures are those of ratelimit_refund_nowait.
+ * Arguments and failures are those of ratelimit_refund_or_start.
  */
 RATELIMIT_API
-ratelimit_status ratelimit_undo_nowait(ratelimit_limiter *limiter,
-                                       const ratelimit_key *key,
-                                       const ratelimit_decision *decision,
-                                       uint64_t now_ms);
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_undo_or_start(ratelimit_limiter *limiter,
+                                         const ratelimit_key *key,
+                                         const ratelimit_decision *decision,
+                                         ratelimit_consume_fn done,
+                                         void *context,
+                                         uint64_t *ticket);
 
 /**
  * Denies every check of a key for a time; ratelimit_is_blocked identifies such denials. The key's counters are kept.

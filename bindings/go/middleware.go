@@ -3,21 +3,49 @@ package ratelimit
 // #include "quotas.h"
 import "C"
 
-import "runtime"
+import (
+	"context"
+	"runtime"
+	"runtime/cgo"
+)
 
-// RefundNoWait starts a [Key.Refund] and returns without waiting for the store, so it blocks no OS thread. Use it to
-// write middleware for another framework. It panics if the limiter is closed.
-func (k Key) RefundNoWait(decision Decision) { k.releaseNoWait(decision, false) }
+// RefundContext releases the permits of an allowed decision, as [Key.Refund] does. A round trip to the store blocks only
+// the goroutine, not an OS thread. If the context is done first, it returns the context's error, and the refund goes on.
+func (k Key) RefundContext(ctx context.Context, decision Decision) error {
+	return k.release(ctx, decision, false)
+}
 
-// UndoNoWait starts a [Key.Undo] and returns without waiting for the store, so it blocks no OS thread. It panics if the
-// limiter is closed.
-func (k Key) UndoNoWait(decision Decision) { k.releaseNoWait(decision, true) }
+// UndoContext rolls back an allowed decision, as [Key.Undo] does. A round trip to the store blocks only the goroutine,
+// not an OS thread. If the context is done first, it returns the context's error, and the rollback goes on.
+func (k Key) UndoContext(ctx context.Context, decision Decision) error {
+	return k.release(ctx, decision, true)
+}
 
-func (k Key) releaseNoWait(decision Decision, isUndo bool) {
-	must(k.limiter.count(func(limiter C.go_limiter) C.go_counted {
-		return C.go_release_nowait(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(),
-			k.limiter.now(), C.bool(isUndo))
-	}))
+func (k Key) release(ctx context.Context, decision Decision, isUndo bool) error {
+	h := k.limiter.handle()
+	if h == nil {
+		return newError(ErrClosed)
+	}
+	defer runtime.KeepAlive(h)
+	if !k.limiter.mayBeRemote {
+		_, err := k.limiter.count(func(limiter C.go_limiter) C.go_counted {
+			if isUndo {
+				return C.go_undo(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
+			}
+			return C.go_refund(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
+		})
+		return err
+	}
+	results := make(chan waitResult[Decision], 1)
+	receiver := cgo.NewHandle(results)
+	defer receiver.Delete()
+	started := C.go_release(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), C.bool(isUndo),
+		C.uintptr_t(receiver))
+	if started.ticket == 0 {
+		return takeError(started.error)
+	}
+	_, err := await(ctx, started.ticket, results, errorDecision)
+	return err
 }
 
 // SharesCounter returns whether both keys take their permits from one counter: they are equal, and their limiters are

@@ -43,12 +43,14 @@ static inline go_counted go_undo(go_limiter limiter, const char *bytes, size_t l
   return (go_counted){error, refunded};
 }
 
-static inline go_counted go_release_nowait(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
-                                           ratelimit_decision decision, uint64_t now_ms, bool is_undo) {
+/* Returns the ticket of a refund or a rollback, or 0 if it is done. */
+static inline go_started go_release(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
+                                    ratelimit_decision decision, bool is_undo, uintptr_t handle) {
   ratelimit_key key = {bytes, length, kind};
-  ratelimit_status status = is_undo ? ratelimit_undo_nowait(POINTER(limiter), &key, &decision, now_ms)
-                                    : ratelimit_refund_nowait(POINTER(limiter), &key, &decision, now_ms);
-  return (go_counted){go_failed(status), 0};
+  go_started result = {0};
+  result.error = go_failed((is_undo ? ratelimit_undo_or_start : ratelimit_refund_or_start)(
+      POINTER(limiter), &key, &decision, go_done, (void *)handle, &result.ticket));
+  return result;
 }
 
 static inline bool go_shares_counters(go_limiter limiter, go_limiter other) {

@@ -42,6 +42,8 @@ test("Fastify: routes share a named limit with or without a store, and applicati
   expectWarnings();
   assert.deepEqual(await twoRoutes({ limit: THREE, name: "codes" }, { limit: THREE, name: "codes", lockoutMs: 9 }), [3, 3]);
   expectWarnings(/^split_over_routes: .*"codes".*lockoutMs/);
+  assert.deepEqual(await twoRoutes({ limit: THREE, name: "codes", dryRun: true }, { limit: THREE, name: "codes" }), [5, 3]);
+  expectWarnings(/^split_over_routes/, /^dry_run/);
 });
 
 test("Fastify: the not-found handler has its limit, whenever it is set and however it is reached", async () => {
@@ -57,6 +59,30 @@ test("Fastify: the not-found handler has its limit, whenever it is set and howev
   const free = await Fastify().register(rateLimit, THREE);
   assert.deepEqual(await passed(free.setNotFoundHandler(limited(false), hello), "/missing"), [5]);
   expectWarnings();
+});
+
+test("Fastify: a handler that has called the not-found handler is paid for, even if that is denied", async () => {
+  const app = await Fastify().register(rateLimit);
+  let guesses = 0;
+  app.setNotFoundHandler(limited("0/day"), hello);
+  app.get("/", limited({ limit: THREE, refundIf: (status) => status !== 404 }), (_, reply) => (guesses++, reply.callNotFound()));
+  for (let count = 0; count < 9; count++) await app.inject("/");
+  assert.equal(guesses, 3);
+});
+
+test("Fastify: a hook that settles every response charges no denied request", async () => {
+  const [outer, inner] = [new Limiter(HUNDRED), new Limiter("sliding 10/day")];
+  const app = await Fastify().register(rateLimit, { limit: outer, key, name: "site" });
+  app.addHook("onSend", async (request) => void (await settle(request, 5), await settle(request, 5, "site")));
+  app.get("/", limited({ limit: inner, key }), hello);
+  for (let count = 0; count < 4; count++) await app.inject("/");
+  assert.deepEqual([outer, inner].map((limiter) => limiter.usage("ada")[0].used), [10, 10]);
+});
+
+test("Fastify: a settle without a name that only reaches a dry run warns", async () => {
+  const app = await Fastify().register(rateLimit, HUNDRED);
+  await app.get("/", limited({ limit: HUNDRED, dryRun: true }), (request) => settle(request, 5).then(hello)).inject("/");
+  expectWarnings(/^wrong_option: settle .* the dry run/);
 });
 
 test("Fastify: settle finds a plan's view by its limiter's name, and an ambiguous name is an error", async () => {

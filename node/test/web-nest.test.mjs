@@ -47,6 +47,11 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       ],
     }, { a: [200], b: [429], own: [200, 200, 429], free: [200, 200], both: [200, 429], c: [200, 200], d: [200, 429], e: [200, 429] });
 
+    each(`a dry run replaces no limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot(TWO)] : [],
+      controllers: [controller({ a: [RateLimit(TWO, { dryRun: true })] }, RateLimit(ONE)), controller({ b: [RateLimit(ONE, { dryRun: true })] })],
+    }, { a: [200, 429], b: [200, 200, hasModule ? 429 : 200] }, /^dry_run/);
+
     // Each of these tests has an application with the same name and limit.
     const named = () => [RateLimit(ONE, { name: "codes" })];
     each(`routes share a named limit, ${hasModule ? "with" : "without"} the module`, {

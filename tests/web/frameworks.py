@@ -26,6 +26,7 @@ class Framework(NamedTuple):
     - `cannot_settle`: a handler cannot settle or refund its request, so the server ignores the header `x-calls`.
     - `sees_errors`: if the handler throws, the 500 has the rate limit headers, and `refund_if` sees it.
     - `denials_are_errors`: a denial that the handler throws is an error like any other, and does not become a 429.
+    - `panics_escape`: a dry run does not catch the panic of a function.
     - `refunds_at_end`: `refund_if` runs when the response has ended, not when it starts.
 
     Two traits only tell the generator what to send:
@@ -81,7 +82,7 @@ FRAMEWORKS = {
     "nest": node("nest", *ON_NODE_RESPONSE),
     "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE),
     # Rust, Go and Java
-    "axum": Framework(lambda _: [AXUM], ["cannot_settle"]),
+    "axum": Framework(lambda _: [AXUM], ["cannot_settle", "panics_escape"]),
     "go": Framework(go, ["cannot_settle"]),
     "tomcat": Framework(tomcat, ["cannot_settle", "slow_timeouts"]),
 }

@@ -165,6 +165,11 @@ COSTS = [
     ),
     Row("preflight-counts", [hourly(1, count_preflight=True)], [Step(200, PREFLIGHT, "OPTIONS"), Step(429)]),
     Row("dry-run", [hourly(2, dry_run=True)], [Step(200, fields={}, body=f"remaining={left}") for left in (1, 0, 0)]),
+    Row(
+        "dry-run-throws",
+        [hourly(1, dry_run=True, key="throws")],
+        [Step(200, but={"panics_escape": 500})] * 2,
+    ),
     Row("disabled", [hourly(1, enabled=False, key="throws")], [unlimited(), unlimited()]),
     Row(
         "refund-throws",

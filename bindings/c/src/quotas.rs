@@ -2,12 +2,17 @@
 
 use crate::clock::given_time;
 use crate::decision::ratelimit_decision;
-use crate::failure::guarded;
+use crate::failure::{Failure, guarded};
 use crate::key::{key, ratelimit_key};
 use crate::limiter::{live, ratelimit_limiter};
 use crate::memory::{OutPtr, put_if_wanted, read};
+use crate::started::complete_or_start;
 use crate::status::ratelimit_status;
-use ratelimit_core::driver::Operation;
+use crate::waiting::{DoneCallback, ratelimit_consume_fn};
+use core::ffi::c_void;
+use ratelimit_any::{CallError, Handle};
+use ratelimit_core::driver::{Call, Operation};
+use ratelimit_core::{Decision, KeyRef};
 
 /// Records a cost that is known only afterwards, even if it takes the key over its limit. A token bucket carries the
 /// debt forward; a window forgets it when it ends.
@@ -84,38 +89,66 @@ pub unsafe extern "C" fn ratelimit_undo(
     })
 }
 
-/// Starts a ratelimit_refund, and returns without waiting for a server or a cluster. Use it in middleware, so that a
-/// slow store delays no response. The refund reaches the store before this process's next check of the key.
+/// Refunds a decision at the current time, without blocking the thread on a server or a cluster. If that is done
+/// immediately, `ticket` receives 0 and `done` is not called. Otherwise `ticket` receives a number for
+/// ratelimit_consume_cancel, and `done` is called later with `context` and a copy of the decision. Cancelling prevents
+/// that call, but not the refund.
 ///
-/// Arguments and failures are those of ratelimit_refund. A failure of the store is not reported.
+/// Fails as ratelimit_refund and ratelimit_consume_start do. Then `done` is not called.
+#[must_use]
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn ratelimit_refund_nowait(
+pub unsafe extern "C" fn ratelimit_refund_or_start(
     limiter: *mut ratelimit_limiter,
     key: *const ratelimit_key,
     decision: *const ratelimit_decision,
-    now_ms: u64,
+    done: ratelimit_consume_fn,
+    context: *mut c_void,
+    ticket: *mut u64,
 ) -> ratelimit_status {
-    guarded(|| {
-        // SAFETY: the header requires a limiter, a key and a decision.
-        let (store, key, held) = unsafe { (live(limiter)?, self::key(key)?, read(decision, "decision")?.to_core()?) };
-        store.detach(|handle| handle.start(Operation::Refund { key, decision: held }, given_time(now_ms)))
-    })
+    let begin = |handle: &Handle, key: KeyRef<'_>, decision| handle.start(Operation::Refund { key, decision }, None);
+    // SAFETY: the header requires the same.
+    unsafe { release_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
 }
 
-/// Starts a ratelimit_undo, and returns without waiting for a server or a cluster.
+/// Rolls back a decision as ratelimit_undo does, without blocking the thread on a server or a cluster.
 ///
-/// Arguments and failures are those of ratelimit_refund_nowait.
+/// Arguments and failures are those of ratelimit_refund_or_start.
+#[must_use]
 #[unsafe(no_mangle)]
-pub unsafe extern "C" fn ratelimit_undo_nowait(
+pub unsafe extern "C" fn ratelimit_undo_or_start(
     limiter: *mut ratelimit_limiter,
     key: *const ratelimit_key,
     decision: *const ratelimit_decision,
-    now_ms: u64,
+    done: ratelimit_consume_fn,
+    context: *mut c_void,
+    ticket: *mut u64,
+) -> ratelimit_status {
+    let begin = |handle: &Handle, key: KeyRef<'_>, decision| handle.start_undo(key, &decision, None);
+    // SAFETY: the header requires the same.
+    unsafe { release_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
+}
+
+/// # Safety
+/// As for [`ratelimit_refund_or_start`].
+unsafe fn release_or_start<T: Send + 'static>(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    decision: *const ratelimit_decision,
+    callback: Option<DoneCallback>,
+    ticket: *mut u64,
+    begin: impl FnOnce(&Handle, KeyRef<'_>, Decision) -> Call<Result<T, CallError>>,
 ) -> ratelimit_status {
     guarded(|| {
-        // SAFETY: the header requires a limiter, a key and a decision.
-        let (store, key, held) = unsafe { (live(limiter)?, self::key(key)?, read(decision, "decision")?.to_core()?) };
-        store.detach(|handle| handle.start_undo(key, &held, given_time(now_ms)))
+        // SAFETY: the caller promises a limiter, a key, a decision, and memory for a number.
+        let (store, key, held, ticket) = unsafe {
+            (live(limiter)?, self::key(key)?, read(decision, "decision")?.to_core()?, OutPtr::new(ticket, "ticket")?)
+        };
+        let callback = callback.ok_or(Failure::Null { field: "done" })?;
+        let begin = || begin(&store.handle, key, held);
+        let later = move |result: Result<T, Failure>| callback.call(result.map(|_| held));
+        // SAFETY: the caller promises a limiter.
+        ticket.put(unsafe { complete_or_start([limiter], store.callbacks, begin, drop, later) }?);
+        Ok(())
     })
 }
 

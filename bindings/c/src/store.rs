@@ -47,17 +47,6 @@ impl Store {
     ) -> Result<T, Failure> {
         uncancellable_if(self.is_remote, || self.callbacks.block(|| begin(&self.handle)))
     }
-
-    /// Starts a call that returns permits, and leaves it to the driver, which completes it in the background.
-    pub(crate) fn detach<T: 'static>(
-        &self,
-        begin: impl FnOnce(&Handle) -> Call<Result<T, CallError>>,
-    ) -> Result<(), Failure> {
-        match reported(self.callbacks.on_warning, || begin(&self.handle).poll(Waker::noop())) {
-            Step::Done(Err(error)) => Err(error.into()),
-            _ => Ok(()),
-        }
-    }
 }
 
 impl HostCallbacks {

@@ -200,7 +200,7 @@ pub unsafe extern "C" fn ratelimit_close(limiter: *mut ratelimit_limiter) -> rat
 }
 
 /// The caller's completion callback and its context.
-struct DoneCallback {
+pub(crate) struct DoneCallback {
     done: unsafe extern "C" fn(*mut c_void, i32, *const ratelimit_decision),
     context: *mut c_void,
 }
@@ -209,7 +209,11 @@ struct DoneCallback {
 unsafe impl Send for DoneCallback {}
 
 impl DoneCallback {
-    fn call(self, result: Result<Decision, Failure>) {
+    pub(crate) fn new(done: ratelimit_consume_fn, context: *mut c_void) -> Option<DoneCallback> {
+        done.map(|done| DoneCallback { done, context })
+    }
+
+    pub(crate) fn call(self, result: Result<Decision, Failure>) {
         let (status, decision) = match result {
             Ok(decision) => (ratelimit_status::RATELIMIT_OK, Some(ratelimit_decision::from(&decision))),
             Err(failure) => (report(&failure), None),

@@ -37,6 +37,12 @@ func (l *Limit) logDryRun(r *http.Request, policy int, reason string) {
 		reason, l.name(policy), r.Method, maxRouteLength, r.URL.EscapedPath(), more)
 }
 
+// passDryRun warns that a request cannot be checked, and returns true: a dry run changes no response.
+func (l *Limit) passDryRun(cause any) bool {
+	l.warn(fmt.Sprintf("dry_run_failed: the dry run %q has not checked a request: %v", l.name(0), cause))
+	return true
+}
+
 // name returns the name of a policy for a log.
 func (l *Limit) name(policy int) string {
 	if policy < len(l.options.Names) {

@@ -36,8 +36,10 @@ type charge struct {
 }
 
 // rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
-func (c *charge) rollBack(decision ratelimit.Decision) {
-	c.key.UndoNoWait(decision)
+func (c *charge) rollBack(ctx context.Context, decision ratelimit.Decision) error {
+	if err := c.key.UndoContext(ctx, decision); err != nil {
+		return err
+	}
 	// A limit that failed open took nothing, and its remaining permits are unknown.
 	if decision.DecidedBy() != ratelimit.DecidedByNobody {
 		c.shown.Remaining = decision.Limit
@@ -45,11 +47,12 @@ func (c *charge) rollBack(decision ratelimit.Decision) {
 			c.shown.Remaining = uint32(sum)
 		}
 	}
+	return nil
 }
 
 // refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
 // that has since been closed, so that neither breaks the response.
-func (c *charge) refundIf(test func(status int) bool, status int, release func(ratelimit.Decision)) {
+func (c *charge) refundIf(test func(status int) bool, status int, release func(context.Context, ratelimit.Decision) error) {
 	if c.isRefunded || !c.decision.Allowed() {
 		return
 	}
@@ -61,7 +64,10 @@ func (c *charge) refundIf(test func(status int) bool, status int, release func(r
 	}()
 	if test(status) {
 		c.isRefunded = true
-		release(c.decision)
+		// The response waits for the store, or the client's next request could reach another process first.
+		if err := release(context.Background(), c.decision); err != nil {
+			panic(err)
+		}
 	}
 }
 
@@ -146,7 +152,7 @@ func (e *exchange) finish(header http.Header, status int) {
 	for _, charge := range e.charges {
 		if test := charge.limit.options.RefundIf; test != nil {
 			if status, hasResponse := e.response(status); hasResponse {
-				charge.refundIf(test, status, charge.key.RefundNoWait)
+				charge.refundIf(test, status, charge.key.RefundContext)
 			}
 		}
 	}

@@ -134,7 +134,14 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 }
 
 // decide returns whether the request may pass. If not, it sends the response.
-func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool {
+func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) (passes bool) {
+	if l.options.DryRun {
+		defer func() {
+			if cause := recover(); cause != nil {
+				passes = l.passDryRun(cause)
+			}
+		}()
+	}
 	if l.isExempt(r) {
 		e.add(l, nil)
 		return true
@@ -153,6 +160,9 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 		return true
 	}
 	limiter, err := l.view(r)
+	if err != nil && l.options.DryRun {
+		return l.passDryRun(err)
+	}
 	if errors.Is(err, ratelimit.ErrClosed) {
 		return l.fail(w, e, http.StatusServiceUnavailable, closed)
 	}
@@ -163,6 +173,9 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) bool
 	// CheckContext blocks no OS thread on the store. It must not get the request's context, or a client could avoid
 	// being counted by disconnecting.
 	decision, err := key.CheckContext(context.Background(), cost)
+	if err != nil && l.options.DryRun {
+		return l.passDryRun(err)
+	}
 	if errors.Is(err, ratelimit.ErrClosed) {
 		return l.fail(w, e, http.StatusServiceUnavailable, closed)
 	}
@@ -203,12 +216,9 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 	return l.limiter, nil
 }
 
-// fail sends an error response for a request that cannot be checked, and returns false. A dry run lets it pass.
+// fail sends an error response for a request that cannot be checked, and returns false.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
-	if l.options.DryRun {
-		return true
-	}
 	e.deny(w.Header(), nil)
 	http.Error(w, http.StatusText(status), status)
 	return false

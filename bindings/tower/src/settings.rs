@@ -227,7 +227,11 @@ impl Settings {
     /// Picks the limit of a request. If the callback fails, it warns, and returns `None` unless this is a dry run.
     pub(crate) fn pick(&self, parts: &Parts) -> Option<Picked> {
         let Limit::Chosen(choose) = &self.limit else { return Some(Picked::None) };
-        let warn = |error| self.warned_of_view.warn(&format!("view_failed: a request gets status 500: {error}"));
+        let effect = match self.dry_run {
+            true => "dry_run_failed: a dry run has not checked a request",
+            false => "view_failed: a request gets status 500",
+        };
+        let warn = |error| self.warned_of_view.warn(&format!("{effect}: {error}"));
         choose(parts).map_err(warn).ok().or_else(|| self.dry_run.then_some(Picked::None))
     }
 

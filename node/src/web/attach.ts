@@ -6,7 +6,7 @@ import { type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } fr
 import type { NamedLimits } from "./named.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { Plans } from "./plans.js";
-import { type MaybePromise, type Platform, then } from "./platform.js";
+import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
 import { type Settlement, refundCharges, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
@@ -115,6 +115,24 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
   evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
+    return this.options.dryRun ? this.#tryOut(request, context) : this.#evaluate(request, context);
+  }
+
+  /** Evaluates a dry run, which must not change the response even if one of its functions fails. */
+  #tryOut(request: R, context: C): MaybePromise<Denial<O> | null> {
+    const pass = (error: unknown) => {
+      this.warn("dry_run_failed", `the dry run "${this.options.name ?? "default"}" has not checked a request: ${error}`);
+      return null;
+    };
+    try {
+      const result = this.#evaluate(request, context);
+      return isPromise(result) ? result.then(undefined, pass) : result;
+    } catch (error) {
+      return pass(error);
+    }
+  }
+
+  #evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
     if (!countPreflight && this.#isPreflight(request)) return this.#pass(request);

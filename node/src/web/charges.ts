@@ -31,10 +31,11 @@ export interface Charge {
   decision: Decision | null;
   readonly taken: Taken | null;
   /**
-   * A checked request is `held`, and one that costs 0 is `free`. It is `released` by a rollback or by `refundIf`, and
-   * `closed` for good by the handler's first `settle` or `refund`. A request that is not checked is closed at once.
+   * A checked request is `held`, and one that costs 0 is `free`. If `refundIf` has `refunded` it, the handler can still
+   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by its own denial and by a rollback,
+   * and at once if it is not checked.
    */
-  state: "held" | "free" | "released" | "closed";
+  state: "held" | "free" | "refunded" | "closed";
 }
 
 /** What a limiter decided about a request. */
@@ -55,6 +56,10 @@ export class Charges {
   /** Whether the response status can trigger a refund. If so, `refundByStatus` must be called. */
   hasRefunds = false;
   hasDryRun = false;
+  /** Whether a limit has let the request pass on to a route of Fastify. */
+  isRouted = false;
+  /** Whether a handler has run before the limit that is now checked. */
+  hasRun = false;
   /** Refunds in flight. An edge worker must await them, because sending the response cancels all its work. */
   pending: PromiseLike<unknown> | undefined;
   #isEntered = false;
@@ -94,11 +99,13 @@ export class Charges {
    * would leave out what a bucket has refilled since.
    */
   rollBack(): void {
+    // The work is paid for, and `refundIf` must not see the denial.
+    if (this.hasRun) return void (this.#seen = this.all.length);
     for (const charge of this.all) {
       const { limit, taken, decision } = charge;
       if (taken === null) continue;
       const isRestored = holdsPermits(charge) && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
-      this.#release(charge, () => undo(limit.limiter, taken.key, taken.decision));
+      this.#release(charge, "closed", () => undo(limit.limiter, taken.key, taken.decision));
       if (decision === null || limit.isDryRun) continue;
       const remaining = Math.min(decision.limit, decision.remaining + decision.cost);
       charge.decision = isRestored ? { ...decision, remaining } : decision;
@@ -126,7 +133,7 @@ export class Charges {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && this.#release(charge, () => limiter.refund(key, decision));
+        return isRefunded && this.#release(charge, "refunded", () => limiter.refund(key, decision));
       }));
     }
   }
@@ -157,15 +164,15 @@ export class Charges {
     if (cost === null || (cost === 0 && !isOwn(limiter))) return () => limiter.refund(key, decision);
     if (!decision.allowed && !isOwn(limiter)) return undefined;
     if (limiter.settle === undefined) misuse("limit", "the limiter has no method settle. Add settle(key, decision, cost) to it");
-    // The limiter subtracts the estimate, which a released request has got back already.
-    const estimate = state === "released" && decision.decidedBy !== "nobody" ? decision.cost : 0;
+    // The limiter subtracts the estimate, which a refunded request has got back already.
+    const estimate = state === "refunded" && decision.decidedBy !== "nobody" ? decision.cost : 0;
     return () => limiter.settle?.(key, decision, Math.min(cost + estimate, 2 ** 32 - 1));
   }
 
   /** Returns a charge's permits with a call to its limiter, if it holds any. Returns a promise if the call is async. */
-  #release(charge: Charge, call: () => unknown): Promise<unknown> | undefined {
+  #release(charge: Charge, state: Charge["state"], call: () => unknown): Promise<unknown> | undefined {
     if (!holdsPermits(charge)) return undefined;
-    charge.state = "released";
+    charge.state = state;
     return this.#attempt(charge.limit.warn, call);
   }
 

@@ -102,10 +102,14 @@ function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly
   const limit: Attached = attach(fastify, [own, options], inherited(defaults, route ?? ""), namedLimitsOf(scope.server));
 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
-    if ((hasUnlimitedRoutes || request.is404) && request.routeOptions.config.rateLimit === false) return done();
+    const charges = chargesOf(request.raw);
+    const { is404 } = request;
+    // A route's handler can pass the request on with `reply.callNotFound`.
+    if (is404) charges.hasRun = charges.isRouted;
+    else charges.isRouted = true;
+    if ((hasUnlimitedRoutes || is404) && request.routeOptions.config.rateLimit === false) return done();
     notePassed(request, limit);
     const evaluated = then(limit.evaluate(request, reply), (denial) => {
-      const charges = chargesOf(request.raw);
       // Something else, such as a timeout, responded while the limit was being checked.
       if (reply.sent) return refundLater(charges, reply.raw);
       for (const name of charges.stale) reply.removeHeader(name);

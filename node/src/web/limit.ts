@@ -122,7 +122,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     const { dryRun, onDenied } = this.#options;
     if (!decision.allowed && !dryRun) charges.rollBack();
     const taken = { request, context, key, decision };
-    charges.add({ limit, terms: this.terms, decision, taken, state: "held" });
+    charges.add({ limit, terms: this.terms, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" });
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);
     if (dryRun) {

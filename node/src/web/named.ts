@@ -15,10 +15,10 @@ export class NamedLimits {
     const id = JSON.stringify([name, policies]);
     const first = this.#first.get(id) ?? { options, counters: own };
     this.#first.set(id, first);
-    if ((["lockoutMs", "maxIdentities", "clock"] as const).every((each) => first.options[each] === options[each])) {
+    if ((["lockoutMs", "maxIdentities", "clock", "dryRun"] as const).every((each) => (first.options[each] || 0) === (options[each] || 0))) {
       return first.counters as T;
     }
-    const instead = "Give both the same lockoutMs, maxIdentities and clock, or different names";
+    const instead = "Give both the same lockoutMs, maxIdentities, clock and dryRun, or different names";
     warn("split_over_routes", `two limits are named "${name}", but have separate counters. ${instead}`);
     return own;
   }

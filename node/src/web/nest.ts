@@ -189,22 +189,29 @@ class Limits implements CanActivate, NestInterceptor {
   }
 
   canActivate(context: ExecutionContext): true | Promise<true> {
-    const rules = rulesOf(context);
-    if (rules !== undefined) return this.#checkRules(rules, context);
+    const levels = rulesOf(context);
+    if (levels.length > 0) return this.#checkRules(levels, context);
     return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
   }
 
-  async #checkRules(rules: readonly Rule[], context: ExecutionContext): Promise<true> {
+  async #checkRules(levels: readonly Rule[][], context: ExecutionContext): Promise<true> {
     const request = carrierOf(context);
     // The module and each decorator add a guard. The first to run checks all limits.
     if (request[WAITING] !== undefined) return true;
     const waiting: NestLimit[] = (request[WAITING] = []);
-    for (const rule of rules) {
-      const limit = rule(this.byDefault?.options ?? {}, this.#named ?? namedLimitsOf(applicationOf(context)));
+    for (const limit of this.#limitsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)))) {
       if (limit.options.afterGuards && context.getType() === "http") waiting.push(limit);
       else await enforce(limit, context);
     }
     return true;
+  }
+
+  /** Returns the limits of the first level. They replace those of the further levels, unless all are dry runs. */
+  #limitsOf([rules, ...further]: readonly Rule[][], named: NamedLimits): NestLimit[] {
+    if (rules === undefined) return this.byDefault === undefined ? [] : [this.byDefault];
+    const limits = rules.map((rule) => rule(this.byDefault?.options ?? {}, named));
+    const replaces = limits.length === 0 || limits.some(({ options }) => !options.dryRun);
+    return replaces ? limits : [...this.#limitsOf(further, named), ...limits];
   }
 
   async intercept(...[context, next]: Parameters<NestInterceptor["intercept"]>) {
@@ -214,14 +221,15 @@ class Limits implements CanActivate, NestInterceptor {
   }
 }
 
-function rulesOf(context: ExecutionContext): readonly Rule[] | undefined {
-  return reflector.get(RULES, context.getHandler()) ?? reflector.get(RULES, context.getClass());
+/** Returns the rules of the route and those of its controller, as far as they have decorators. */
+function rulesOf(context: ExecutionContext): Rule[][] {
+  return [context.getHandler(), context.getClass()].map((target) => reflector.get(RULES, target)).filter(Boolean);
 }
 
 /** Returns the application of Express, or the server that all scopes of Fastify have. */
 function applicationOf(context: ExecutionContext): object {
   const request = context.getType() === "http" ? context.switchToHttp().getRequest() : {};
-  return request.app ?? request.server?.server ?? context.getClass();
+  return typeof request.app === "function" ? request.app : (request.server?.server ?? context.getClass());
 }
 
 function carrierOf(context: ExecutionContext): { [WAITING]?: NestLimit[] } {

@@ -3,11 +3,13 @@ import { wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
 import type { LimitOptions } from "./options.js";
 import { refundCharges, settleCharges } from "./settle.js";
+import type { Warn } from "./warnings.js";
 
 /** A limit that a request has passed through. */
 interface Passed {
   readonly options: Pick<LimitOptions<never, never>, "name" | "dryRun" | "enabled">;
   readonly source: { readonly name?: string } | Function;
+  readonly warn: Warn;
 }
 
 const PASSED = Symbol.for("ratelimit-rs.passed");
@@ -35,12 +37,22 @@ function namesOf(limit: Passed, request: object): string[] {
   return [...new Set([own ?? [], ofPlans].flat())];
 }
 
+function isEnforced({ options }: Passed): boolean {
+  return !options.dryRun && options.enabled !== false;
+}
+
 /** Returns the request's last limit, or else the one with this name together with its dry runs. */
 function find(request: object, name: string | undefined): Passed[] {
   const passed = carrierOf(request)?.[PASSED] ?? [];
-  if (name === undefined) return passed.slice(-1);
+  if (name === undefined) {
+    const last = passed.slice(-1);
+    if (last[0]?.options.dryRun && passed.some(isEnforced)) {
+      last[0].warn("wrong_option", "settle or refund without a name corrects the dry run, not the enforced limit. Pass the name", "settle");
+    }
+    return last;
+  }
   const found = [...new Set(passed)].filter((limit) => namesOf(limit, request).includes(name));
-  if (found.filter(({ options }) => !options.dryRun && options.enabled !== false).length > 1) {
+  if (found.filter(isEnforced).length > 1) {
     wrongType("name", name, "the name of only one of this request's limits. Give each its own name");
   }
   // A plan function that has chosen no limit for this request may use the name for others.

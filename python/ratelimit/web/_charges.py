@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 Entry: TypeAlias = tuple[_Terms, Decision | None]
 """A limit in the response headers, with its decision if it has checked the request."""
 
-State: TypeAlias = Literal["held", "released", "corrected"]
-"""A charge is `held` at first. It is `released` by a rollback or by `refund_if`, and `corrected` for good by the
-handler's first `settle` or `refund`.
+State: TypeAlias = Literal["held", "refunded", "closed"]
+"""A charge is `held` at first. If `refund_if` has `refunded` it, the handler can still settle it. It is `closed` for
+good by the handler's first `settle` or `refund`, by its own denial, and by a rollback.
 """
 
 Correction: TypeAlias = tuple[AnyLimiter, Key, Decision, int | None]
@@ -57,7 +57,7 @@ class Charges:
         self.will_flush = False
         """Whether a middleware or hook will still call `flush`."""
         self.may_refund = False
-        """Whether a charge has a `refund_if` or is due. If not, `Exchange.refund` is skipped."""
+        """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
         self.has_dry_run = False
         self._locks: dict[None, Lock] = {}
 
@@ -73,7 +73,7 @@ class Charges:
         """Rolls back the held charges, even if the task is cancelled while one rollback is in flight."""
         for charge in reversed(self.all):
             can_roll_back = not charge.is_served and not only_counts(charge.limiter)
-            if charge.decision and can_roll_back and self._change(charge, ("held",), "released"):
+            if charge.decision and can_roll_back and self._change(charge, ("held",), "closed"):
                 try:
                     shown = await roll_back(charge.limiter, charge.key, charge.decision, can_wait)
                     if not charge.rule.dry_run:
@@ -87,18 +87,18 @@ class Charges:
             refund_if = charge.rule.refund_if
             if refund_if is None or not charge.decision or charge.state != "held":
                 continue
-            if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "released"):
+            if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "refunded"):
                 self._postpone(charge, charge.decision, None)
 
     def correct(self, limit: object, cost: int | None) -> None:
         """Settles the charges of a limit at `cost`, or refunds them if that is None."""
         for charge in self.all:
-            if limit in charge.owners and (before := self._change(charge, ("held", "released"), "corrected")):
-                self._correct(charge, cost, is_released=before == "released")
+            if limit in charge.owners and (before := self._change(charge, ("held", "refunded"), "closed")):
+                self._correct(charge, cost, is_refunded=before == "refunded")
 
-    def _correct(self, charge: Charge, cost: int | None, is_released: bool) -> None:
+    def _correct(self, charge: Charge, cost: int | None, is_refunded: bool) -> None:
         decision = charge.decision
-        if not cost and (is_released or not decision):
+        if not cost and (is_refunded or not decision):
             return
         if decision is None:
             report_once(
@@ -107,7 +107,7 @@ class Charges:
                 known=charge.rule.reported,
             )
             return
-        if cost and is_released and decision.decided_by != "nobody":
+        if cost and is_refunded and decision.decided_by != "nobody":
             # The limiter subtracts the estimate, which the request has got back already.
             cost = min(cost + decision.cost, MAX_COST)
         if self.will_flush and needs_loop(charge.limiter):

@@ -29,10 +29,10 @@ def shared_by_name(rule: Rule, scope: Mapping[str, Any]) -> Rule:
         return rule
     policies = None if isinstance(limit, Callback) else limit.policies
     first = first_rules.setdefault((id(scope["app"]), name, policies), rule)
-    if first.limiters.options != rule.limiters.options:
+    if (first.limiters.options, first.dry_run) != (rule.limiters.options, rule.dry_run):
         report_once(
             f'split_over_routes: two limits are named "{name}", but have separate counters. Give both the same '
-            "lockout_ms, max_identities and clock, or different names"
+            "lockout_ms, max_identities, clock and dry_run, or different names"
         )
         return rule
     return rule if first is rule else Rule(first.limit if policies else limit, first.limiters, rule.options)

@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 from django.views import View
 
 from ._report import report_once
-from .routes import handler_of
+from .routes import handler_of, undecorated
 
 
 class Results:
@@ -87,11 +87,12 @@ def is_entry_of_route(function: Any, first: object, request: Any) -> bool:
     if match is None or any(layer is function for layer in layers(match.func)):
         return True
     view_class, action = class_and_action(match.func, request.method)
-    name = getattr(function, "__name__", None)
     if type(instance_of(function, first)) is view_class:
-        return name in ("dispatch", getattr(handler_of(view_class, action), "__name__", ""))
+        handlers = (getattr(view_class, "dispatch", None), handler_of(view_class, action))
+        return any(undecorated(handler) is undecorated(function) for handler in handlers)
     # The `api_view` of REST framework hides its function in a class of the same name.
-    return view_class is not None and (function.__module__, name) == (view_class.__module__, view_class.__name__)
+    names = [(getattr(each, "__module__", None), getattr(each, "__name__", None)) for each in (function, view_class)]
+    return view_class is not None and names[0] == names[1]
 
 
 def class_and_action(view: Any, method: str) -> tuple[Any, str]:

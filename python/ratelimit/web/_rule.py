@@ -69,7 +69,9 @@ class Rule:
             chosen = await cast(Callback, self.limit).call(can_wait, request.given())
             plan = self._read_plan(chosen)
             if not isinstance(plan, tuple):
-                return None if plan is None else await plan.decide(request, exchange, (*owners, chosen))
+                if plan is None:
+                    return None
+                return await (plan.try_out if plan.dry_run else plan.decide)(request, exchange, (*owners, chosen))
             attached = plan
         limiter, terms, is_shared = attached
         if not is_shared and not self._has_seen_workers:
@@ -115,11 +117,26 @@ class Rule:
             charge.entry = len(exchange.attached)
             exchange.attached.append((terms, decision))
             return None
+        charge.state = "closed"
         denial = await exchange.deny(request, (terms, decision), key)
         if self._on_denied is not None:
             custom = await self._on_denied.call(can_wait, request.given(), decision)
             denial = exchange.denial = denial._replace(custom=custom)
         return denial
+
+    async def try_out(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
+        """Decides as a dry run, which must not change the response even if one of its functions fails."""
+        earlier = exchange.denial
+        try:
+            return await self.decide(request, exchange, owners)
+        except Exception as error:
+            # An enforced plan has denied the request, and its `on_denied` raises the response.
+            if exchange.denial is not earlier:
+                raise
+            name = self.options.get("name") or "default"
+            warning = f'dry_run_failed: the dry run "{name}" has not checked a request: {type(error).__name__}'
+            report_once(warning, error, self.reported)
+            return None
 
     async def bypass(self, exchange: Exchange) -> Denial | None:
         """Lets a request pass without a check."""

@@ -25,11 +25,8 @@ async def roll_back(limiter: AnyLimiter, key: Key, decision: Decision, can_wait:
     elif has_async_client(limiter):
         # Under ASGI, Django runs a sync view in a thread.
         return wait_for(roll_back(limiter, key, decision, True))
-    elif limiter._clients:
-        finish(limiter._undo(key, decision), limiter)
     else:
-        # The store completes a call that is dropped, so the thread need not wait.
-        limiter._undo(key, decision)
+        finish(limiter._undo(key, decision), limiter)
     if decision.decided_by == "nobody":
         return decision
     return Decision(
@@ -54,13 +51,10 @@ async def settle(limiter: AnyLimiter, key: Key, decision: Decision, cost: int | 
             await (limiter.arefund(key, decision) if cost is None else limiter.asettle(key, decision, cost))
         elif has_async_client(limiter):
             wait_for(settle(limiter, key, decision, cost, True))
-        elif cost is not None:
-            limiter.settle(key, decision, cost)
-        elif limiter._clients or not limiter._is_shared:
+        elif cost is None:
             limiter.refund(key, decision)
         else:
-            # The store completes a call that is dropped, so the thread need not wait.
-            limiter._refund(key, decision)
+            limiter.settle(key, decision, cost)
     except Exception as error:
         report_once(f"refund_failed: the limiter raised {type(error).__name__}, so a request keeps its cost", error)
 

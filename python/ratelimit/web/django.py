@@ -32,7 +32,7 @@ from ._results import (
     suspect,
 )
 from ._targets import FOR_ONE_VIEW
-from .exchange import NAME, Denial, Exchange, as_text
+from .exchange import NAME, Denial, Exchange, Withdrawn, as_text
 from .limit import RateLimit, limit_of
 from .routes import NO_ROUTE, Exemption, Route, exemption_of_view
 
@@ -259,7 +259,7 @@ async def handle_request(
             finally:
                 if not is_default:
                     charges.mark_served(first_charge)
-            if exchange.inner_denials and not is_nested:
+            if exchange.withdrawn and not is_nested:
                 exchange.recognize(response)
             if is_suspect(response):
                 # An inner function's denial says nothing about what this one returns.
@@ -274,8 +274,10 @@ async def handle_request(
             raise AnsweredRequest(denial)
         else:
             response = response_of(denial)
-            if is_nested and not checked.is_on_way_in():
-                exchange.withdraw(denial, response, earlier)
+            if not is_outermost and not is_default:
+                # Only Django can tell one response from another. A middleware may rewrite that of a route's denial.
+                own = response if is_nested and not checked.is_on_way_in() else None
+                exchange.withdraw(Withdrawn(denial, response.status_code, own), earlier)
             if results and results.are_responses is None:
                 suspect(response, results, AnsweredRequest(denial))
             # Django renders a template response only if a view returns it.

@@ -10,14 +10,26 @@ from rest_framework.throttling import BaseThrottle
 from ._function import run
 from ._report import report_once
 from ._request import carrier
+from ._results import class_and_action
 from .django import DjangoRequest, response_of
-from .exchange import NAME, Exchange
+from .exchange import NAME, Denial, Exchange, Withdrawn
 from .limit import RateLimit
 
 MISSING_MIDDLEWARE = (
     "missing_middleware: throttles hold, but clients get no RateLimit fields and refund_if is not asked. Add "
     '"ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE'
 )
+
+
+class ThrottledRequest(DjangoRequest):
+    """A request in a throttle."""
+
+    __slots__ = ("view",)
+    view: object
+
+    def is_on_way_in(self) -> bool:
+        match = self._given.resolver_match
+        return match is None or type(self.view) is class_and_action(match.func, self.method)[0]
 
 
 class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework has no types.
@@ -57,7 +69,9 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         if exchange.denial is not None:
             return False
         is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
-        denial = run(self._limit.decide(DjangoRequest(request._request.META, request), exchange, is_default))
+        throttled = ThrottledRequest(request._request.META, request)
+        throttled.view = view
+        denial = run(self._limit.decide(throttled, exchange, is_default))
         if denial is None:
             return True
         wait = dict[bytes, bytes](denial.headers).get(b"retry-after")
@@ -67,9 +81,11 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             # override its handler.
             response = response_of(denial)
             view.handle_exception = lambda _: response
-        elif denial.status == 403:
+        if not throttled.is_on_way_in():
+            withdraw_with_response(view, exchange, denial)
+        if denial.custom is None and denial.status == 403:
             raise PermissionDenied
-        elif denial.status != 429:
+        if denial.custom is None and denial.status != 429:
             saturated = Throttled(self._wait)
             saturated.status_code = denial.status
             raise saturated
@@ -78,3 +94,15 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
     def wait(self) -> float | None:  # pyright: ignore[reportIncompatibleMethodOverride]
         """Returns the seconds until a retry can succeed, or None if waiting cannot help."""
         return self._wait
+
+
+def withdraw_with_response(view: Any, exchange: Exchange, denial: Denial) -> None:
+    """Takes back the denial of a view that the handler has called, once that view has turned it into a response."""
+    handle = view.handle_exception
+
+    def handle_exception(raised: Exception) -> Any:
+        response = handle(raised)
+        exchange.withdraw(Withdrawn(denial, response.status_code, response if exchange.is_in_django else None), None)
+        return response
+
+    view.handle_exception = handle_exception

@@ -70,6 +70,15 @@ class Denial(NamedTuple):
         return self.custom
 
 
+class Withdrawn(NamedTuple):
+    """A denial that the application may catch or discard."""
+
+    denial: Denial
+    status: int
+    response: object | None
+    """None if any response with the status counts as this denial."""
+
+
 class Exchange:
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
@@ -79,9 +88,9 @@ class Exchange:
         "denial",
         "has_default",
         "has_sender",
-        "inner_denials",
         "is_finalized",
         "is_in_django",
+        "withdrawn",
     )
 
     def __init__(self) -> None:
@@ -90,8 +99,7 @@ class Exchange:
         self.charges = Charges()
         self.denial: Denial | None = None
         """The denial that is the request's response."""
-        self.inner_denials: tuple[tuple[object, Denial], ...] = ()
-        """The responses and denials of functions that the handler has called. It may discard them."""
+        self.withdrawn: tuple[Withdrawn, ...] = ()
         self.has_default = False
         """Whether an overridable application-wide limit applies."""
         self.has_sender = False
@@ -118,16 +126,17 @@ class Exchange:
         self.denial = Denial(*(parts or _missing_key_refusal(accept)), headers, None, entry[1], key)
         return self.denial
 
-    def withdraw(self, denial: Denial, response: object, earlier: Denial | None) -> None:
-        """Takes back the denial of an inner function, until `recognize` finds that it has become the response."""
+    def withdraw(self, withdrawn: Withdrawn, earlier: Denial | None) -> None:
+        """Takes back a denial, until `recognize` or `refund` finds that it has become the response."""
         self.denial = earlier
-        self.inner_denials += ((response, denial),)
+        self.withdrawn += (withdrawn,)
+        self.charges.may_refund = True
 
     def recognize(self, response: T) -> T:
-        """Restores the denial of an inner function if this is its response. Returns the argument."""
-        for own, denial in self.inner_denials:
-            if own is response:
-                self.denial = denial
+        """Restores a withdrawn denial if this is its response. Returns the argument."""
+        for each in self.withdrawn:
+            if each.response is response:
+                self.denial = each.denial
         return response
 
     async def refund(self, status: int, can_wait: bool) -> None:
@@ -135,6 +144,9 @@ class Exchange:
         # A WSGI application may call `start_response` again.
         if not self.is_finalized:
             self.is_finalized = True
+            for each in self.withdrawn:
+                if each.response is None and each.status == status:
+                    self.denial = each.denial
             if self.denial is None:
                 await self.charges.refund_by_status(status, can_wait)
         await self.charges.flush(can_wait)

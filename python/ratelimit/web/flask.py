@@ -6,6 +6,7 @@ import inspect
 import math
 import weakref
 from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Any, ParamSpec, TypeVar, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, has_request_context, request
@@ -19,9 +20,9 @@ from ._function import is_loop_running, run
 from ._report import report_once
 from ._request import EnvironRequest
 from ._targets import FOR_ONE_VIEW
-from .exchange import NAME, NAMES, Denial, Exchange, as_text
+from .exchange import NAME, NAMES, Denial, Exchange, Withdrawn, as_text
 from .limit import RateLimit
-from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view, handler_of
+from .routes import NO_ROUTE, Route, exemption_of, exemption_of_view, handler_of, undecorated
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -61,7 +62,8 @@ class FlaskRequest(EnvironRequest):
             return True
         view = current_app.view_functions.get(request.endpoint or "")
         view_class = getattr(view, "view_class", None)
-        handlers = (view, getattr(view_class, "dispatch_request", None), handler_of(view_class, self.method))
+        handlers = [view, getattr(view_class, "dispatch_request", None), handler_of(view_class, self.method)]
+        handlers += chain.from_iterable(current_app.before_request_funcs.values())
         return any(undecorated(handler) is undecorated(self.function) for handler in handlers)
 
 
@@ -182,10 +184,11 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             # The limit may have been attached after this request started.
             bypass_error_handlers(cast(Any, current_app)._get_current_object())
             answered = AnsweredRequest(denial)
-            if not flask_request.is_on_way_in():
-                exchange.withdraw(denial, answered.response, earlier)
-                # For a WSGI middleware around Flask, which sees no response object.
-                after_this_request(exchange.recognize)
+            # A decorator above a route's limit may rewrite the response of its denial.
+            own = None if flask_request.is_on_way_in() else answered.response
+            exchange.withdraw(Withdrawn(denial, answered.code or denial.status, own), earlier)
+            # For a WSGI middleware around Flask, which sees no response object.
+            after_this_request(exchange.recognize)
             # Not returned: the caller may not be Flask, and would take the response for a truthy result.
             raise answered
         try:
@@ -218,12 +221,6 @@ def layers(view: Any) -> Iterator[Any]:
     while inspect.isfunction(view):
         yield view
         view = getattr(view, "__wrapped__", None)
-
-
-def undecorated(function: Any) -> Any:
-    """Returns the function behind all decorators, and behind a bound method."""
-    inner = inspect.unwrap(function)
-    return getattr(inner, "__func__", inner)
 
 
 def check(limit: RateLimit, group: Flask | Blueprint) -> Denial | None:
@@ -262,7 +259,7 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
 
 
 def add_headers(exchange: Exchange, response: Response) -> Response:
-    if exchange.inner_denials:
+    if exchange.withdrawn:
         exchange.recognize(response)
     if exchange.charges.may_refund:
         run(exchange.refund(response.status_code, False))

@@ -331,6 +331,8 @@ class RateLimit:
                 exchange.has_default = True
         if rule.per_route and request.route().is_static:
             return rule.bypass(exchange)
+        if rule.dry_run:
+            return rule.try_out(request, exchange, (self,))
         return rule.decide(request, exchange, (self,))
 
     def _is_waived(self, request: Request) -> bool:

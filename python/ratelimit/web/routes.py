@@ -97,3 +97,9 @@ def exemption_of_view(view: Any, view_class: Any, method: str) -> Exemption:
 def handler_of(view_class: Any, method: str) -> Any:
     """Returns the function of a view class for an HTTP method, or None."""
     return getattr(view_class, "get" if method == "HEAD" and not hasattr(view_class, "head") else method.lower(), None)
+
+
+def undecorated(function: Any) -> Any:
+    """Returns the function behind all decorators, and behind a bound method."""
+    inner = inspect.unwrap(function)
+    return getattr(inner, "__func__", inner)

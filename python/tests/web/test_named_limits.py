@@ -60,3 +60,5 @@ def test_a_limit_that_is_split_against_its_intent_warns(caplog: Any) -> None:
     for app in (litestar({"limit": THREE}), starlette(named, named | {"lockout_ms": 1000})):
         with warns(caplog, "split_over_routes"):
             assert counts(app) == [3, 3]
+    with warns(caplog, "split_over_routes"):
+        assert counts(starlette(named | {"dry_run": True}, named)) == [8, 3]

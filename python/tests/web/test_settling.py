@@ -122,12 +122,12 @@ def test_a_true_cost_overrides_refund_if_but_not_a_refund(by_status: bool, left:
     assert limit.limiter.remaining(PEER) == left
 
 
-@pytest.mark.parametrize("place", ["wsgi", "flask", "django wsgi"])
-def test_a_refund_does_not_hold_the_thread_while_the_store_hangs(place: str, sites: ExitStack, redis: Redis) -> None:
-    limit = RateLimit(HUNDRED, name=f"hanging {place}", store=redis.url, deadline_ms=3_600_000, refund_if=[200])
-    with ExitStack() as hanging:
-        assert call(site(place, limit, sites, lambda _: hanging.enter_context(redis.stopped()))).status == 200
-    assert limit.limiter.remaining(PEER) == 100
+def test_a_hook_that_settles_every_response_charges_no_denied_request() -> None:
+    app, outer, inner = flask.Flask("app"), RateLimit(HUNDRED), RateLimit("sliding 10/day")
+    app.get("/")(outer.flask(inner.flask(lambda: "")))
+    app.after_request(lambda response: outer.settle(flask.request, 5) or inner.settle(flask.request, 5) or response)
+    assert [call(app).status for _ in range(4)] == [200, 200, 429, 429]
+    assert [limit.limiter.usage(PEER)[0].used for limit in (outer, inner)] == [10, 10]
 
 
 def test_plans_and_views_settle(sites: ExitStack) -> None:

@@ -1,5 +1,6 @@
 """A decorator's denial rolls back the outer limits only if the decorator belongs to the request's route."""
 
+import functools
 from contextlib import suppress
 from typing import Any
 
@@ -14,6 +15,7 @@ from django.views.decorators.csrf import csrf_exempt
 from flask.views import MethodView
 from interfaces import call, django_site
 from rest_framework.decorators import api_view
+from rest_framework.views import APIView
 from rest_framework.viewsets import ViewSet
 
 from ratelimit.web import RateLimit, RateLimited
@@ -72,11 +74,11 @@ def test_flask(kind: str, used: int, around: str, site: RateLimit, closed: RateL
     assert used_by_a_denial(limited, site, "POST" if kind == "other method" else "GET") == used
 
 
-ON_DJANGO_ROUTE = ["function", "as_view", "class", "method", "api_view", "viewset"]
+ON_DJANGO_ROUTE = ["function", "as_view", "class", "method", "api_view", "viewset", "throttle"]
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
-@pytest.mark.parametrize("kind", [*ON_DJANGO_ROUTE, "helper", "other class", "other method"])
+@pytest.mark.parametrize("kind", [*ON_DJANGO_ROUTE, "helper", "other class", "other method", "super", "other throttle"])
 def test_django(kind: str, server: str, site: RateLimit, closed: RateLimit) -> None:
     class Page(View):
         def get(self, request: Any) -> Any: ...
@@ -90,6 +92,13 @@ def test_django(kind: str, server: str, site: RateLimit, closed: RateLimit) -> N
 
         def post(self, request: Any) -> Any:
             return self.get(request)
+
+    class Derived(Form):
+        def get(self, request: Any) -> Any:
+            return super().get(request)
+
+    class Throttled(APIView):
+        throttle_classes = (closed.drf,)
 
     class Delegating(View):
         def get(self, request: Any) -> Any:
@@ -111,6 +120,9 @@ def test_django(kind: str, server: str, site: RateLimit, closed: RateLimit) -> N
         "viewset": Items.as_view({"get": "list"}),
         "helper": lambda request: page(request),
         "other class": Delegating.as_view(),
+        "super": Derived.as_view(),
+        "throttle": Throttled.as_view(),
+        "other throttle": lambda request: Throttled.as_view()(request),
     }
     with django_site(server, [path("", views.get(kind) or Form.as_view())], RATELIMIT=site) as app:
         used = used_by_a_denial(app, site, "POST" if kind == "other method" else "GET")
@@ -137,3 +149,43 @@ def test_a_caught_denial_leaves_no_trace_in_a_429_of_the_handler(site: RateLimit
     headers = dict(call(site.wsgi(app)).headers)
     assert ("retry-after" in headers, "closed" in headers["ratelimit"]) == (False, False)
     assert site.limiter.remaining(PEER) == 9
+
+
+def test_a_limit_on_before_request_is_on_the_way_in(site: RateLimit, closed: RateLimit) -> None:
+    app = flask.Flask("app")
+    site.init_app(app)
+    app.before_request(closed.flask(lambda: None))
+    assert used_by_a_denial(app, site) == 0
+
+
+@pytest.mark.parametrize("status", [200, 429])
+def test_a_decorator_that_catches_the_denial_of_a_route_keeps_its_wait_only_in_a_429(
+    status: int, closed: RateLimit
+) -> None:
+    app, limited = flask.Flask("app"), closed.flask(lambda: "fresh")
+
+    @app.get("/")
+    @functools.wraps(limited)
+    def cached() -> Any:
+        with suppress(RateLimited):
+            return limited()
+        return "cached", status
+
+    assert ("retry-after" in dict(call(app).headers)) == (status == 429)
+
+
+@pytest.mark.parametrize("has_middleware", [True, False])
+@pytest.mark.parametrize("kind", ["decorator", "throttle"])
+def test_a_discarded_429_of_a_django_view_leaves_no_trace(
+    kind: str, has_middleware: bool, site: RateLimit, closed: RateLimit
+) -> None:
+    class Throttled(APIView):
+        throttle_classes = (closed.drf,)
+
+    inner = Throttled.as_view() if kind == "throttle" else closed.django(lambda _: HttpResponse())
+    urls = [path("", lambda request: HttpResponse(inner(request).status_code)), path("429", lambda given: inner(given))]
+    with django_site("wsgi", urls, **({} if has_middleware else {"MIDDLEWARE": []})) as app:
+        discarded, returned = call(site.wsgi(app)), call(site.wsgi(app), "/429")
+    assert (discarded.status, discarded.body, "retry-after" in dict(discarded.headers)) == (200, b"429", False)
+    assert (returned.status, "retry-after" in dict(returned.headers)) == (429, True)
+    assert site.limiter.usage(PEER)[0].used == 1

@@ -2,10 +2,13 @@
 
 package main
 
-import rl "ratelimit"
+import (
+	"context"
+	rl "ratelimit"
+)
 
 var (
-	_ func(rl.Key, rl.Decision) = rl.Key.RefundNoWait
-	_ func(rl.Key, rl.Decision) = rl.Key.UndoNoWait
-	_ func(rl.Key, rl.Key) bool = rl.Key.SharesCounter
+	_ func(rl.Key, context.Context, rl.Decision) error = rl.Key.RefundContext
+	_ func(rl.Key, context.Context, rl.Decision) error = rl.Key.UndoContext
+	_ func(rl.Key, rl.Key) bool                        = rl.Key.SharesCounter
 )

@@ -113,8 +113,8 @@ fn wrong_arguments_take_and_write_nothing() {
         is_null(ratelimit_consume_all_or_start(first, 1, 0, None, null_mut(), each, &mut index, &mut 0), "done");
         is_null(ratelimit_settle(limiter, &ada, null(), 1, 0, null_mut()), "decision");
         is_null(ratelimit_undo(limiter, &ada, null(), 0, null_mut()), "decision");
-        is_null(ratelimit_undo_nowait(limiter, &ada, null(), 0), "decision");
-        is_null(ratelimit_refund_nowait(limiter, &ada, null(), 0), "decision");
+        is_null(ratelimit_undo_or_start(limiter, &ada, null(), None, null_mut(), &mut 0), "decision");
+        is_null(ratelimit_refund_or_start(limiter, &ada, null(), None, null_mut(), &mut 0), "decision");
         is_null(ratelimit_shares_counters(limiter, limiter, null_mut()), "are_shared");
         is_null(ratelimit_with_limits(limiter, c"9/day".as_ptr(), 5, null_mut()), "view");
         is_null(ratelimit_with_policies(limiter, null(), 1, &mut null_mut()), "policies");

@@ -5,6 +5,10 @@
 static ratelimit_status (*const open_limiter)(const char *, size_t, const char *, size_t, const char *, size_t,
                                               ratelimit_limiter **) = ratelimit_open;
 
+static void done(void *context, int32_t status, const ratelimit_decision *decision) {
+  (void)context, (void)status, (void)decision;
+}
+
 int main(void) {
   ratelimit_limiter *limiter;
   if (open_limiter("sliding 5/day", 13, "api", 3, "memory://", 9, &limiter) != RATELIMIT_OK) return 1;
@@ -13,8 +17,9 @@ int main(void) {
   if (ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision) != RATELIMIT_OK || decision.remaining != 4) return 1;
   bool are_shared = false;
   if (ratelimit_shares_counters(limiter, limiter, &are_shared) != RATELIMIT_OK || !are_shared) return 1;
-  if (ratelimit_refund_nowait(limiter, &key, &decision, RATELIMIT_NOW) != RATELIMIT_OK) return 1;
-  if (ratelimit_undo_nowait(limiter, &key, &decision, RATELIMIT_NOW) != RATELIMIT_OK) return 1;
+  uint64_t ticket = 1;
+  if (ratelimit_refund_or_start(limiter, &key, &decision, done, NULL, &ticket) != RATELIMIT_OK || ticket != 0) return 1;
+  if (ratelimit_undo_or_start(limiter, &key, &decision, done, NULL, &ticket) != RATELIMIT_OK || ticket != 0) return 1;
   puts("ok");
   return ratelimit_free(limiter);
 }

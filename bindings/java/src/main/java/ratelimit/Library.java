@@ -102,10 +102,6 @@ final class Library {
 
     static native int ratelimit_undo(long limiter, long key, long decision, long nowMs, long refunded);
 
-    static native int ratelimit_refund_nowait(long limiter, long key, long decision, long nowMs);
-
-    static native int ratelimit_undo_nowait(long limiter, long key, long decision, long nowMs);
-
     static native int ratelimit_shares_counters(long limiter, long other, long areShared);
 
     static native int ratelimit_block(long limiter, long key, long ms, long nowMs, long decision);

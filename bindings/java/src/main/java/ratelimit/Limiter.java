@@ -186,16 +186,6 @@ public final class Limiter implements AutoCloseable {
         return open().release(Library::ratelimit_undo, key, decision, now());
     }
 
-    /** Starts a {@link #refund(Key, Decision)}, and returns without waiting for the store. Use it in middleware. */
-    public void refundNoWait(Key key, Decision decision) {
-        open().release(NativeLimiter.REFUND_NO_WAIT, key, decision, now());
-    }
-
-    /** Starts an {@link #undo}, and returns without waiting for the store. Use it in middleware. */
-    public void undoNoWait(Key key, Decision decision) {
-        open().release(NativeLimiter.UNDO_NO_WAIT, key, decision, now());
-    }
-
     /**
      * Returns whether both limiters share their counters: they are views of one limiter, or have the same store URL,
      * name and policies.

@@ -28,13 +28,6 @@ final class NativeLimiter {
         int call(long limiter, long key, long argument, long nowMs, long result);
     }
 
-    /** Refunds without waiting for the store. It leaves the result unwritten. */
-    static final OnKey REFUND_NO_WAIT =
-            (limiter, key, decision, nowMs, result) -> Library.ratelimit_refund_nowait(limiter, key, decision, nowMs);
-    /** Rolls back without waiting for the store. It leaves the result unwritten. */
-    static final OnKey UNDO_NO_WAIT =
-            (limiter, key, decision, nowMs, result) -> Library.ratelimit_undo_nowait(limiter, key, decision, nowMs);
-
     private NativeLimiter(long address, List<Callback> functions) {
         this.address = address;
         this.functions = functions;

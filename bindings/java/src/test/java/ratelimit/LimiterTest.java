@@ -241,25 +241,11 @@ class LimiterTest {
             assertEquals(List.of(true, true, true, false, false, false), allowed);
             assertEquals(2, ConsumeTest.afterAWait(() -> first.check("eve")).remaining());
             assertTrue(first.sharesCounters(second) && !first.sharesCounters(new Limiter("3/day")));
-            Limiter patient = builder.deadline(Duration.ofHours(1)).build();
-            List<Decision> taken = List.of(patient.check("bob"), patient.check("bob"));
-            signal("-STOP", server);
-            try {
-                patient.refundNoWait(Key.of("bob"), taken.get(0));
-                patient.undoNoWait(Key.of("bob"), taken.get(1));
-            } finally {
-                signal("-CONT", server);
-            }
-            assertEquals(3, patient.remaining("bob"));
             assertThrows(RateLimitException.class, () -> builder.shared(folder, "login").build());
         } finally {
             server.destroy();
             server.waitFor();
         }
-    }
-
-    private static void signal(String name, Process server) throws Exception {
-        assertEquals(0, new ProcessBuilder("sh", "-c", "kill " + name + " " + server.pid()).start().waitFor());
     }
 
     private static void await(int port) throws Exception {

@@ -101,6 +101,19 @@ public final class RateLimitFilter implements Filter {
     /** Returns whether the request may pass. If not, this sends the response. */
     private boolean passes(HttpServletRequest request, HttpServletResponse response, Exchange exchange)
             throws IOException {
+        try {
+            return decide(request, response, exchange);
+        } catch (RuntimeException error) {
+            if (!options.isDryRun) {
+                throw error;
+            }
+            warn("dry_run_failed: the dry run \"" + name(0) + "\" has not checked a request: " + error);
+            return true;
+        }
+    }
+
+    private boolean decide(HttpServletRequest request, HttpServletResponse response, Exchange exchange)
+            throws IOException {
         if (isExempt(request)) {
             exchange.add(this);
             return true;
@@ -121,11 +134,11 @@ public final class RateLimitFilter implements Filter {
             view = Objects.requireNonNullElse(options.view.apply(request), limiter);
             decision = view.check(key, cost);
         } catch (LimiterClosedException closed) {
+            if (options.isDryRun) {
+                throw closed;
+            }
             warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down");
             exchange.add(this);
-            if (options.isDryRun) {
-                return true;
-            }
             exchange.deny(response, List.of());
             response.sendError(HttpServletResponse.SC_SERVICE_UNAVAILABLE);
             return false;
@@ -200,9 +213,9 @@ public final class RateLimitFilter implements Filter {
     boolean refund(Charge charge, HttpServletResponse response) {
         try {
             if (response == null) {
-                charge.view.undoNoWait(charge.key, charge.decision);
+                charge.view.undo(charge.key, charge.decision);
             } else if (options.refundIf != null && options.refundIf.test(response)) {
-                charge.view.refundNoWait(charge.key, charge.decision);
+                charge.view.refund(charge.key, charge.decision);
             }
             return true;
         } catch (RuntimeException error) {
