@@ -117,7 +117,7 @@ class Charges:
 
     async def flush(self, can_wait: bool) -> None:
         """Sends the corrections that are due to their stores."""
-        while arguments := self._next_due():
+        while self.due and (arguments := self._next_due()):
             await settle(*arguments, can_wait)
 
     def stop_flushing(self) -> None:
@@ -147,7 +147,7 @@ class Charges:
 
     def _lock(self) -> Lock:
         """Returns the lock against a handler's other threads. Most requests need none, so it is created late."""
-        return self._locks.setdefault(None, Lock())
+        return self._locks.get(None) or self._locks.setdefault(None, Lock())
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:
