@@ -2,6 +2,8 @@
 
 mod convert;
 
+pub(crate) use convert::KeyPart;
+
 use crate::decimal::Decimal;
 use alloc::borrow::{Cow, ToOwned};
 use alloc::boxed::Box;
@@ -55,7 +57,8 @@ impl<'a> KeyRef<'a> {
 /// | a string or bytes | the same key, owned |
 /// | an integer | its decimal digits: `42` shares a counter with `"42"` |
 /// | an IP address | the middleware's default key for that client: an IPv4 address, or the /64 of an IPv6 address |
-/// | a tuple of up to six values that convert to `Key` | a composite key, as from [`Key::parts`] |
+/// | a reference, `Box`, `Rc`, `Arc` or `Cow` of one of these | the key of that value |
+/// | a tuple of up to six of the above | a composite key, as from [`Key::parts`] |
 ///
 /// ```
 /// use ratelimit_core::{Key, Limiter};
@@ -64,6 +67,17 @@ impl<'a> KeyRef<'a> {
 /// assert!(limiter.allow(Key::from((42, "/search"))));
 /// assert!(!limiter.allow(Key::parts(&["42", "/search"])));
 /// # Ok::<(), ratelimit_core::Error>(())
+/// ```
+///
+/// Composite keys do not nest, so a part cannot be a tuple or a `Key`:
+///
+/// ```compile_fail,E0277
+/// let _ = ratelimit_core::Key::from((("a", "b"), "c"));
+/// ```
+///
+/// ```compile_fail,E0277
+/// # use ratelimit_core::Key;
+/// let _ = Key::from((Key::parts(&["a", "b"]), "c"));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Key {

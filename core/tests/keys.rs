@@ -80,3 +80,29 @@ fn the_parts_of_a_tuple_can_have_different_types() {
     let key = Key::from(("ada", -7, IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1]), vec![b'x'], String::new(), 6_u64));
     assert_eq!(key.as_key(), KeyRef::parts(b"3:ada2:-713:2001:db8::/641:x0:1:6"));
 }
+
+#[test]
+fn arrays_references_and_containers_convert_alone_and_as_parts() {
+    macro_rules! assert_all_are {
+        ($text:literal: $($value:expr),*) => {$(
+            assert_eq!(Key::from($value).as_key(), $text.as_key(), stringify!($value));
+            assert_eq!(Key::from(($value, 1)), Key::parts(&[$text, "1"]), stringify!($value));
+        )*};
+    }
+    let shared = Arc::<str>::from("ada");
+    assert_all_are!("ada": b"ada", *b"ada", &b"ada".to_vec(), &shared, Arc::clone(&shared), Rc::<str>::from("ada"));
+    assert_all_are!("ada": Cow::Borrowed("ada"), Cow::<[u8]>::Owned(b"ada".to_vec()), Box::<str>::from("ada"));
+    assert_all_are!("5": &5_u64, &&5_i8);
+    assert_all_are!("192.0.2.1": &IpAddr::from([192, 0, 2, 1]));
+}
+
+#[test]
+fn a_program_can_convert_its_own_types() {
+    struct UserId(u64);
+    impl From<&UserId> for Key {
+        fn from(id: &UserId) -> Key {
+            id.0.into()
+        }
+    }
+    assert_eq!(Key::from(&UserId(7)), Key::from("7"));
+}

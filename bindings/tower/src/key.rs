@@ -24,7 +24,7 @@ pub struct RequestKey(Form);
 enum Form {
     Address(AddressKey),
     Plain(Vec<u8>),
-    Parts(Key),
+    Owned(Key),
 }
 
 impl AsKey for RequestKey {
@@ -32,7 +32,7 @@ impl AsKey for RequestKey {
         match &self.0 {
             Form::Address(key) => key.as_key(),
             Form::Plain(bytes) => bytes.as_key(),
-            Form::Parts(key) => key.as_key(),
+            Form::Owned(key) => key.as_key(),
         }
     }
 }
@@ -66,7 +66,7 @@ impl From<Vec<u8>> for RequestKey {
 
 impl From<Key> for RequestKey {
     fn from(key: Key) -> RequestKey {
-        RequestKey(Form::Parts(key))
+        RequestKey(Form::Owned(key))
     }
 }
 

@@ -2,7 +2,8 @@
 
 use super::header::split_once;
 use super::ip;
-use crate::key::{AsKey, Key, KeyRef};
+use crate::key::{AsKey, KeyPart, KeyRef};
+use alloc::borrow::Cow;
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -217,21 +218,21 @@ impl AsKey for AddressKey {
 }
 
 /// The middleware's default key for a client: an IPv4 address, or the /64 of an IPv6 address.
-impl From<IpAddr> for Key {
-    fn from(address: IpAddr) -> Key {
-        Address::from(address).key(DEFAULT_IPV6_PREFIX).as_bytes().into()
+impl KeyPart for IpAddr {
+    fn key_bytes(&self) -> Cow<'_, [u8]> {
+        Address::from(*self).key(DEFAULT_IPV6_PREFIX).as_bytes().to_vec().into()
     }
 }
 
-impl From<Ipv4Addr> for Key {
-    fn from(address: Ipv4Addr) -> Key {
-        IpAddr::V4(address).into()
+impl KeyPart for Ipv4Addr {
+    fn key_bytes(&self) -> Cow<'_, [u8]> {
+        IpAddr::V4(*self).key_bytes().into_owned().into()
     }
 }
 
-impl From<Ipv6Addr> for Key {
-    fn from(address: Ipv6Addr) -> Key {
-        IpAddr::V6(address).into()
+impl KeyPart for Ipv6Addr {
+    fn key_bytes(&self) -> Cow<'_, [u8]> {
+        IpAddr::V6(*self).key_bytes().into_owned().into()
     }
 }
 

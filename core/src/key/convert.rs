@@ -1,56 +1,75 @@
 //! Conversions to an owned key. Those of IP addresses are in `http::address`.
 
 use super::Key;
+use alloc::borrow::{Cow, ToOwned};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-impl From<Vec<u8>> for Key {
-    fn from(bytes: Vec<u8>) -> Key {
-        Key { bytes: bytes.into(), parts: false }
+/// A value that converts to a plain key, and so can be a part of a composite key.
+///
+/// It is sealed, because other crates cannot name it. Tuples and `Key` must not implement it: a nested composite key
+/// would collide with the string that spells its encoding.
+pub trait KeyPart {
+    /// Returns the bytes of the plain key.
+    fn key_bytes(&self) -> Cow<'_, [u8]>;
+}
+
+impl<P: KeyPart> From<P> for Key {
+    fn from(part: P) -> Key {
+        Key { bytes: part.key_bytes().into(), parts: false }
     }
 }
 
-impl From<&[u8]> for Key {
-    fn from(bytes: &[u8]) -> Key {
-        bytes.to_vec().into()
-    }
-}
-
-impl From<String> for Key {
-    fn from(text: String) -> Key {
-        text.into_bytes().into()
-    }
-}
-
-impl From<&String> for Key {
-    fn from(text: &String) -> Key {
-        text.as_bytes().into()
-    }
-}
-
-impl From<&str> for Key {
-    fn from(text: &str) -> Key {
-        text.as_bytes().into()
-    }
-}
-
-macro_rules! from_integers {
-    ($($integer:ty)*) => {$(
-        impl From<$integer> for Key {
-            fn from(number: $integer) -> Key {
-                number.to_string().into()
+macro_rules! bytes_are_parts {
+    ($($bytes:ty),*) => {$(
+        impl KeyPart for $bytes {
+            fn key_bytes(&self) -> Cow<'_, [u8]> {
+                Cow::Borrowed(self.as_ref())
             }
         }
     )*};
 }
 
-from_integers!(u8 u16 u32 u64 u128 usize i8 i16 i32 i64 i128 isize);
+bytes_are_parts!(str, String, [u8], Vec<u8>);
+
+impl<const N: usize> KeyPart for [u8; N] {
+    fn key_bytes(&self) -> Cow<'_, [u8]> {
+        Cow::Borrowed(self)
+    }
+}
+
+macro_rules! integers_are_parts {
+    ($($integer:ty)*) => {$(
+        impl KeyPart for $integer {
+            fn key_bytes(&self) -> Cow<'_, [u8]> {
+                self.to_string().into_bytes().into()
+            }
+        }
+    )*};
+}
+
+integers_are_parts!(u8 u16 u32 u64 u128 usize i8 i16 i32 i64 i128 isize);
+
+macro_rules! pointers_are_parts {
+    ($($pointer:ty),*) => {$(
+        impl<P: KeyPart + ToOwned + ?Sized> KeyPart for $pointer {
+            fn key_bytes(&self) -> Cow<'_, [u8]> {
+                (**self).key_bytes()
+            }
+        }
+    )*};
+}
+
+pointers_are_parts!(&P, Box<P>, Rc<P>, Arc<P>, Cow<'_, P>);
 
 macro_rules! from_tuple {
     ($($part:ident $index:tt),*) => {
-        impl<$($part: Into<Key>),*> From<($($part,)*)> for Key {
+        impl<$($part: KeyPart),*> From<($($part,)*)> for Key {
             fn from(parts: ($($part,)*)) -> Key {
-                Key::parts(&[$(parts.$index.into().bytes),*])
+                Key::parts(&[$(parts.$index.key_bytes()),*])
             }
         }
     };
