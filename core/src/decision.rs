@@ -89,7 +89,7 @@ impl DecidedBy {
 /// limiter.check_cost("ada", 1)?;
 /// # Ok::<(), ratelimit_core::Error>(())
 /// ```
-#[must_use = "the call may have been denied; test `is_allowed()`"]
+#[must_use = "the call may have been denied; test `is_allowed()`, or write `let _ =` after `block` or `charge`"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
