@@ -55,7 +55,7 @@ def programs(page: str) -> list[str]:
 
 
 def go_with_synctest() -> str | Path | None:
-    """Returns a Go of version 1.25 or later: the system's, or else one from conda-forge."""
+    """Returns a Go of version 1.25 or later: the system's, or else one from conda-forge if that is reachable."""
     if "go1.25" in run("go", "list", "-f", "{{context.ReleaseTags}}", "runtime"):
         return "go"
     prefix = TARGET / "go" / "newer"
@@ -63,7 +63,15 @@ def go_with_synctest() -> str | Path | None:
         if shutil.which("micromamba") is None:
             return None
         channel = ["--override-channels", "--channel", "conda-forge"]
-        run("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, *channel, "go-nocgo>=1.25")
+        try:
+            run("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, *channel, "go-nocgo>=1.25")
+        except AssertionError as error:
+            # The next run must not find half an installation.
+            shutil.rmtree(prefix, ignore_errors=True)
+            if os.environ.get("CI"):
+                raise
+            print(error)
+            return None
     return prefix / "bin/go"
 
 
@@ -140,7 +148,7 @@ class GoModule(unittest.TestCase):
 
     def test_the_recipe_for_synctest_passes(self) -> None:
         if (go := go_with_synctest()) is None:
-            print("NOT RUN: the recipe for synctest, which needs Go 1.25 or micromamba")
+            print("NOT RUN: the recipe for synctest, which needs Go 1.25, or micromamba and access to conda-forge")
             self.skipTest("Go is too old")
         [recipe] = [block for block in FENCE.findall((ROOT / "docs/guides/tests.md").read_text()) if SYNCTEST in block]
         folder = self.project("package pacing")
