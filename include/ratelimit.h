@@ -930,7 +930,7 @@ ratelimit_status ratelimit_consume(ratelimit_limiter *limiter,
  *
  * - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
  * - `context`: is passed to `done`.
- * - `ticket`: receives a number for ratelimit_consume_cancel; may be NULL.
+ * - `ticket`: receives a number for ratelimit_consume_cancel, before `done` is called; may be NULL.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE (`cost`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG
  * (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_NOT_READY (no thread can be started). Then `done` is

@@ -121,8 +121,7 @@ pub unsafe extern "C" fn ratelimit_consume_all_or_start(
         let begin = || Handle::start_consume_all(&all.parts, timeout(timeout_ms));
         let (now, later) = (|decided| all.put(&decided), |result| callback.call(result));
         // SAFETY: the header requires a limiter in each request.
-        ticket.put(unsafe { complete_or_start(limiters, all.callbacks, begin, now, later) }?);
-        Ok(())
+        unsafe { complete_or_start(limiters, all.callbacks, ticket, begin, now, later) }
     })
 }
 

@@ -3,6 +3,7 @@
 use crate::callbacks::{COMPLETIONS, WARNINGS};
 use crate::failure::Failure;
 use crate::limiter::{pending_waits, ratelimit_limiter};
+use crate::memory::OutPtr;
 use crate::pending_waits::{PendingWaits, WaitGuard};
 use crate::store::HostCallbacks;
 use crate::warning::{collected, reported};
@@ -50,18 +51,21 @@ trait Cancel: Send + Sync {
     fn cancel(&self) -> bool;
 }
 
-/// Starts a call. If it completes immediately, `now` gets the result and this returns 0. Otherwise the call continues
-/// in the background, `later` gets the result, and this returns its ticket.
+/// Starts a call. If it completes immediately, `now` gets the result and `ticket` receives 0. Otherwise the call
+/// continues as in [`start`], and `later` gets the result.
 ///
 /// # Safety
 /// As for [`pending_waits`], for each limiter.
 pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
     limiters: impl IntoIterator<Item = *mut ratelimit_limiter>,
     callbacks: HostCallbacks,
+    ticket: OutPtr<u64>,
     begin: impl FnOnce() -> PendingCall<T>,
     now: impl FnOnce(T),
     later: impl FnOnce(WaitResult<T>) + Send + 'static,
-) -> Result<u64, Failure> {
+) -> Result<(), Failure> {
+    // Not the result of the closure, which an immediate decision would then have to copy.
+    let mut pending = None;
     reported(callbacks.on_warning, || {
         let mut call = begin();
         // A poll could ask to run config.increment, which can block.
@@ -69,36 +73,46 @@ pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
             && let Step::Done(result) = call.poll(Waker::noop())
         {
             now(result?);
-            return Ok(0);
+            ticket.put(0);
+        } else {
+            pending = Some(call);
         }
-        // SAFETY: guaranteed by this function's safety contract.
-        let limiters =
-            limiters.into_iter().map(|limiter| unsafe { pending_waits(limiter) }).collect::<Result<_, _>>()?;
-        uncancellable(|| start(limiters, callbacks, call, later))
-    })
+        Ok::<_, Failure>(())
+    })?;
+    let Some(call) = pending else { return Ok(()) };
+    // SAFETY: guaranteed by this function's safety contract.
+    let limiters = limiters.into_iter().map(|limiter| unsafe { pending_waits(limiter) }).collect::<Result<_, _>>()?;
+    uncancellable(|| start(limiters, callbacks, Some(ticket), call, later))
 }
 
-/// Continues a call in the background, and returns its ticket, which is never 0. If the threads cannot start, the call
+/// Continues a call in the background, and writes its ticket, which is never 0. If the threads cannot start, the call
 /// is cancelled.
+///
+/// `done` can run before this returns, and can free the limiters, their callbacks' contexts and the out parameters. So
+/// the caller must deliver its warnings first, and use none of those afterwards.
 pub(crate) fn start<T: Send + 'static>(
     limiters: Vec<Arc<PendingWaits>>,
     callbacks: HostCallbacks,
+    ticket_out: Option<OutPtr<u64>>,
     call: PendingCall<T>,
     done: impl FnOnce(WaitResult<T>) + Send + 'static,
-) -> Result<u64, Failure> {
+) -> Result<(), Failure> {
     let started = STARTED.get(Started::default);
     let runtime = COMPLETIONS.start().and_then(|_| RUNTIME.handle()).map_err(|_| Failure::NoThread)?;
     let wait = Arc::new(Wait { call: Mutex::new(Some(call)), woken: Notify::new() });
     let ticket = NEXT_TICKET.fetch_add(1, Ordering::Relaxed);
     let limiter = WaitGuard::new(limiters, callbacks, Arc::clone(&wait).into());
     lock(&started.by_ticket).insert(ticket, Arc::<Wait<T>>::clone(&wait));
+    if let Some(out) = ticket_out {
+        out.put(ticket);
+    }
     runtime.spawn(async move {
         if let Some(result) = wait.finish(&limiter).await {
             COMPLETIONS.send(move || limiter.complete(|| done(result)));
         }
         lock(&started.by_ticket).remove(&ticket);
     });
-    Ok(ticket)
+    Ok(())
 }
 
 /// Cancels a wait unless it has completed. Returns whether it did.

@@ -64,7 +64,7 @@ pub unsafe extern "C" fn ratelimit_consume(
 ///
 /// - `done`: is called once, unless the wait is cancelled. It can be called before this function returns.
 /// - `context`: is passed to `done`.
-/// - `ticket`: receives a number for ratelimit_consume_cancel; may be NULL.
+/// - `ticket`: receives a number for ratelimit_consume_cancel, before `done` is called; may be NULL.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE (`cost`), RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG
 /// (`key`), RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER, RATELIMIT_NOT_READY (no thread can be started). Then `done` is
@@ -84,13 +84,10 @@ pub unsafe extern "C" fn ratelimit_consume_start(
         let (store, pending_waits, key) = unsafe { (live(limiter)?, pending_waits(limiter)?, self::key(key)?) };
         let callback = DoneCallback { done: done.ok_or(Failure::Null { field: "done" })?, context };
         let cost = Field::Cost.judge(cost)?;
-        let number = reported(store.callbacks.on_warning, || {
-            let call = store.handle.wait(key, cost, timeout(timeout_ms));
-            started::start(vec![pending_waits], store.callbacks, call, |result| callback.call(result))
-        })?;
         // SAFETY: the header requires NULL or memory for a number.
-        unsafe { put_if_wanted(ticket, number) }
-        Ok(())
+        let ticket = unsafe { OutPtr::new(ticket, "ticket") }.ok();
+        let call = reported(store.callbacks.on_warning, || store.handle.wait(key, cost, timeout(timeout_ms)));
+        started::start(vec![pending_waits], store.callbacks, ticket, call, |result| callback.call(result))
     })
 }
 
@@ -165,9 +162,8 @@ unsafe fn decide_or_start(
         let begin = || begin(&store.handle, key);
         let (now, later) = (|decided: Decision| decision.put((&decided).into()), |result| callback.call(result));
         // SAFETY: the caller promises a limiter.
-        let run = || unsafe { started::complete_or_start([limiter], store.callbacks, begin, now, later) };
-        ticket.put(uncancellable_if(store.is_remote, run)?);
-        Ok(())
+        let run = || unsafe { started::complete_or_start([limiter], store.callbacks, ticket, begin, now, later) };
+        uncancellable_if(store.is_remote, run)
     })
 }
 

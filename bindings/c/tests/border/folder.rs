@@ -17,7 +17,7 @@ const POLICY: ratelimit_policy = ratelimit_policy { algorithm: 1, limit: 10, win
 /// Where the file has its number of slots: see `docs/internals/host-file.md`.
 const SLOTS_AT: u64 = 324;
 
-fn config(path: &str, name: &str) -> ratelimit_config {
+pub(crate) fn config(path: &str, name: &str) -> ratelimit_config {
     ratelimit_config {
         size: size_of::<ratelimit_config>(),
         policies: &POLICY,
@@ -44,7 +44,7 @@ fn config(path: &str, name: &str) -> ratelimit_config {
     }
 }
 
-fn open(config: &ratelimit_config) -> *mut ratelimit_limiter {
+pub(crate) fn open(config: &ratelimit_config) -> *mut ratelimit_limiter {
     let mut limiter = null_mut();
     // SAFETY: each pointer is to what it says.
     assert_eq!(unsafe { ratelimit_new(config, &mut limiter) }, RATELIMIT_OK, "{}", message());
@@ -69,6 +69,11 @@ fn is_degraded(decision: &ratelimit_decision) -> bool {
 /// Returns the path of the only file in a folder.
 fn file(folder: &Path) -> PathBuf {
     fs::read_dir(folder).unwrap().next().expect("the limiter has a file").unwrap().path()
+}
+
+/// Makes the only file in a folder claim more slots than it has, so that no call can use it.
+pub(crate) fn damage(folder: &Path) {
+    File::options().write(true).open(file(folder)).unwrap().write_all_at(&u32::MAX.to_le_bytes(), SLOTS_AT).unwrap();
 }
 
 #[test]

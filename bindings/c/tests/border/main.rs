@@ -17,6 +17,8 @@ mod options;
 mod policies;
 #[cfg(not(miri))]
 mod quotas;
+#[cfg(all(target_os = "linux", not(miri)))]
+mod starting;
 #[cfg(not(miri))]
 mod stores;
 #[cfg(not(miri))]
