@@ -331,8 +331,7 @@ typedef struct {
  * A custom clock: returns the time in milliseconds. Values above 2^52 - 1 are clamped.
  *
  * Each call with RATELIMIT_NOW reads it once, on the calling thread and with no lock held, so it must be thread-safe.
- * It must return normally: no exception, longjmp, thread exit or cancellation point. `context` is
- * config.clock_context.
+ * It must return normally: no exception, longjmp or thread exit. `context` is config.clock_context.
  */
 typedef uint64_t (*ratelimit_clock_fn)(void *context);
 

@@ -1,6 +1,7 @@
 //! The clock for calls that do not pass a time.
 
 use core::ffi::c_void;
+use ratelimit_any::uncancellable;
 use ratelimit_core::{Clock, Limiter};
 
 /// Pass as now_ms to use the limiter's clock.
@@ -9,8 +10,7 @@ pub const RATELIMIT_NOW: u64 = u64::MAX;
 /// A custom clock: returns the time in milliseconds. Values above 2^52 - 1 are clamped.
 ///
 /// Each call with RATELIMIT_NOW reads it once, on the calling thread and with no lock held, so it must be thread-safe.
-/// It must return normally: no exception, longjmp, thread exit or cancellation point. `context` is
-/// config.clock_context.
+/// It must return normally: no exception, longjmp or thread exit. `context` is config.clock_context.
 pub type ratelimit_clock_fn = Option<unsafe extern "C" fn(context: *mut c_void) -> u64>;
 
 /// The caller's clock: its function and the function's argument.
@@ -28,7 +28,7 @@ unsafe impl Sync for HostClock {}
 impl HostClock {
     fn read(&self) -> u64 {
         // SAFETY: the header requires a function that takes this context for as long as the limiter lives.
-        unsafe { (self.now_ms)(self.context) }
+        uncancellable(|| unsafe { (self.now_ms)(self.context) })
     }
 }
 
