@@ -56,7 +56,8 @@
  *
  * Forks. After fork(), an in-memory limiter has separate counters in parent and child. Do not fork while another thread
  * is in a call. The child may close the descriptors that it inherits. In any other process, those of Redis and of a
- * cluster must stay open.
+ * cluster must stay open. A program that closes descriptor 2 must reopen it or call ratelimit_on_warning, or warnings
+ * go to whichever file or socket gets that number.
  *
  * Signals. The library's threads block all asynchronous signals, also while they run your callbacks. It installs no
  * handler, and a signal does not interrupt a call.
@@ -1361,7 +1362,8 @@ ratelimit_status ratelimit_restore(ratelimit_limiter *limiter,
 
 /**
  * Sets the process-wide warning callback. It receives the warnings of clusters and connections, which belong to no
- * limiter, and RATELIMIT_WARNING_STORE from limiters without config.warning. By default they go to stderr.
+ * limiter, and RATELIMIT_WARNING_STORE from limiters without config.warning. By default they go to stderr. On Unix they
+ * are dropped if that is a full or broken pipe.
  *
  * - `warning`: the callback, or NULL to silence these warnings. It must stay valid until the process exits.
  * - `context`: is passed to the callback, and must stay valid for as long.
