@@ -59,8 +59,9 @@
  * cluster must stay open. A program that closes descriptor 2 must reopen it or call ratelimit_on_warning, or warnings
  * go to whichever file or socket gets that number.
  *
- * Signals. The library's threads block all asynchronous signals, also while they run your callbacks. It installs no
- * handler, and a signal does not interrupt a call.
+ * Signals. The library installs no handler, and a signal does not interrupt a call. Its threads block all asynchronous
+ * signals, also while they run your callbacks. A thread or process that such a callback starts inherits that mask, and
+ * so does not receive SIGTERM. Reset it with pthread_sigmask in the new thread, or spawn with POSIX_SPAWN_SETSIGMASK.
  *
  * Cancellation. On Linux, no function is a cancellation point: pthread_cancel takes effect after the call has returned.
  * To end a wait, call ratelimit_close. Asynchronous cancellation is not supported.
