@@ -147,8 +147,7 @@ unsafe fn release_or_start<T: Send + 'static>(
         let begin = || begin(&store.handle, key, held);
         let later = move |result: Result<T, Failure>| callback.call(result.map(|_| held));
         // SAFETY: the caller promises a limiter.
-        ticket.put(unsafe { complete_or_start([limiter], store.callbacks, begin, drop, later) }?);
-        Ok(())
+        unsafe { complete_or_start([limiter], store.callbacks, ticket, begin, drop, later) }
     })
 }
 

@@ -39,11 +39,11 @@ async fn limits_without_names_have_different_names_in_fields_and_refusals() {
     };
     let address = serve(app([unnamed("1/hour"), unnamed("8/hour").dry_run(true), unnamed("9/hour")])).await;
     let answer = get(address, "/").await;
-    assert_eq!(answer.field("ratelimit-policy"), "\"default\";q=9;w=3600, \"default-3\";q=1;w=3600");
-    assert_eq!(answer.field("ratelimit"), [item("default", 8, 3600), item("default-3", 0, 3600)].join(", "));
+    assert_eq!(answer.field("ratelimit-policy"), "\"default\";q=9;w=3600, \"default-2\";q=1;w=3600");
+    assert_eq!(answer.field("ratelimit"), [item("default", 8, 3600), item("default-2", 0, 3600)].join(", "));
     let refused = get(address, "/").await;
-    assert_eq!(refused.field("ratelimit"), [item("default", 8, 3600), item("default-3", 0, 3600)].join(", "));
-    assert!(refused.body.contains("[\"default-3\"]"), "{}", refused.body);
+    assert_eq!(refused.field("ratelimit"), [item("default", 8, 3600), item("default-2", 0, 3600)].join(", "));
+    assert!(refused.body.contains("[\"default-2\"]"), "{}", refused.body);
 }
 
 #[tokio::test]
