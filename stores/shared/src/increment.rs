@@ -62,9 +62,14 @@ impl Increment {
         Increment(Arc::new(move |hit| {
             let increment = Arc::clone(&increment);
             Box::pin(async move {
-                // In a task, so that a new blocking thread inherits the runtime's signal mask and not the caller's.
-                let count = tokio::spawn(run_blocking(move || increment(hit).map_err(StoreError::new))).await;
-                count.map_err(StoreError::new)?.map_err(StoreError::new)?
+                let count = run_blocking(move || increment(hit).map_err(StoreError::new));
+                // In a task, a new blocking thread inherits our runtime's signal mask and not the caller's. On the
+                // program's runtime, nothing may be running tasks.
+                #[cfg(feature = "runtime")]
+                if crate::runtime::is_own_runtime() {
+                    return tokio::spawn(count).await.map_err(StoreError::new)?.map_err(StoreError::new)?;
+                }
+                count.await.map_err(StoreError::new)?
             })
         }))
     }

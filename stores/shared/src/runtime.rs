@@ -9,14 +9,22 @@ use std::{future, io};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
+static RUNTIME: RuntimeThread = RuntimeThread::new("ratelimit", Builder::enable_all);
+
 /// Returns the runtime that does the I/O of all stores in this process.
 ///
 /// # Errors
 /// If it cannot start for lack of a thread or of file descriptors. The next call tries again.
 #[doc(hidden)]
 pub fn runtime() -> io::Result<Handle> {
-    static RUNTIME: RuntimeThread = RuntimeThread::new("ratelimit", Builder::enable_all);
     RUNTIME.handle()
+}
+
+/// Returns whether the current runtime is that of [`runtime`], without starting it.
+pub(crate) fn is_own_runtime() -> bool {
+    let started = RUNTIME.started.get(Mutex::default);
+    let own = started.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Handle::id);
+    Handle::try_current().is_ok_and(|current| Some(current.id()) == own)
 }
 
 /// A tokio runtime on one thread of its own. It starts at its first use, and again after a fork.

@@ -267,3 +267,16 @@ async fn a_call_that_is_dropped_leaves_the_queue() {
     }
     assert!(limiter.consume("ada", 1, None).await.expect("the places are free").is_allowed());
 }
+
+#[test]
+fn a_blocking_function_needs_no_thread_that_runs_tasks() {
+    // As with `Handle::block_on`, nothing drives this runtime.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it needs no thread");
+    let store = Increment::blocking(|_| Ok::<u64, String>(6));
+    let policies = Policy::parse_stack("5/minute").expect("it is valid");
+    let limiter =
+        SharedOptions::new().deadline(Duration::from_secs(60)).open(&policies, "a", &store).expect("it opens");
+    let _entered = runtime.enter();
+    let decision = ratelimit_shared::block_on(limiter.check("ada"), Duration::from_secs(60));
+    assert!(!decision.expect("it does not hang").is_allowed());
+}
