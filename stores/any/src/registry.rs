@@ -81,22 +81,18 @@ pub(crate) fn open(
 }
 
 fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenError> {
-    Ok(match StoreUrl::parse(text)? {
-        StoreUrl::Memory => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
-        StoreUrl::Folder(path) => Counts::External { backend: request.open_file_store(&path)?, _store: None },
-        address => {
+    Ok(match (StoreUrl::parse(text)?, request.inherited) {
+        (StoreUrl::Memory, _) => Counts::Memory(Arc::new(Limiter::from_config(request.config())?)),
+        (StoreUrl::Folder(path), _) => Counts::External { backend: request.open_file_store(&path)?, _store: None },
+        // The child of a fork may have left the directory of the URL's relative paths. Its parent's backend has
+        // resolved them, and opens separate connections in each process.
+        (StoreUrl::Redis, Some(inherited)) => Counts::External { backend: Arc::clone(inherited), _store: None },
+        (address, _) => {
             if let StoreUrl::Redis = address {
                 warn_of_misplaced_options(text, request);
             }
-            match (store(&address, text), request.inherited) {
-                (Ok(store), _) => {
-                    Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
-                }
-                // The child of a fork may have left the directory of the URL's relative paths. Its parent's backend has
-                // resolved them, and opens separate connections in each process.
-                (Err(_), Some(inherited)) => Counts::External { backend: Arc::clone(inherited), _store: None },
-                (Err(error), None) => return Err(error),
-            }
+            let store = store(&address, text)?;
+            Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
         }
     })
 }
