@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use tree::Tree;
 
 const USAGE: &str = "usage: cargo xtask COMMAND
-  tidy             check layers, links, versions and make targets
+  tidy             check layers, links, versions, make targets and tokio's features
   surface          compare the public verbs with tests/surface.toml
   header           write the C headers from bindings/c
   header --check   compare the C headers with bindings/c";

@@ -2,5 +2,6 @@
 
 pub(crate) mod arrows;
 pub(crate) mod links;
+pub(crate) mod signals;
 pub(crate) mod targets;
 pub(crate) mod version;
