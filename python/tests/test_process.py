@@ -272,3 +272,37 @@ def test_a_child_does_not_close_the_descriptors_of_an_inherited_notifier() -> No
         os.wait()
     """
     assert said(program) == "still open"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: the file store needs Linux")
+def test_the_file_store_leaves_a_file_alone_that_has_taken_its_descriptor(tmp_path: Path) -> None:
+    own = tmp_path / "own"
+    own.write_bytes(b"x" * 2**18)
+    program = f"""
+        import os
+        import ratelimit
+
+        limiter = ratelimit.shared("5/day", name="daemon", store="file://{tmp_path}/limits")
+        limiter.check("ada")
+        os.closerange(3, 64)
+        for _ in range(3, 64):
+            os.open("{own}", os.O_RDWR)
+        print({{limiter.check(str(key)).decided_by for key in range(300)}}, limiter.check("ada").remaining)
+    """
+    assert said(program) == "{'store'} 3\n"
+    assert own.read_bytes() == b"x" * 2**18
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="NOT RUN: sockets have separate numbers on Windows")
+def test_a_notifier_does_not_take_the_numbers_of_closed_standard_streams() -> None:
+    program = """
+        import os
+        from ratelimit._ratelimit import _Notifier
+
+        output = os.dup(1)
+        os.closerange(0, 3)
+        notifier = _Notifier()
+        notifier.fileno()
+        os.write(output, str([os.dup(output) for _ in range(3)]).encode())
+    """
+    assert said(program) == "[0, 1, 2]"

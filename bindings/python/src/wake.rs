@@ -1,7 +1,7 @@
 //! Wakes Python event loops from any thread, without the GIL.
 
 use pyo3::prelude::*;
-use ratelimit_any::process_id;
+use ratelimit_any::{above_standard_streams, process_id};
 use std::io::{self, Read, Write};
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -69,7 +69,7 @@ impl Woken {
         if let Some((reader, _)) = self.sockets.get() {
             return Ok(reader);
         }
-        let (reader, writer) = socket_pair()?;
+        let (reader, writer) = above_standard_streams(socket_pair)?;
         reader.set_nonblocking(true)?;
         writer.set_nonblocking(true)?;
         let (reader, _) = self.sockets.get_or_init(|| (reader, writer));

@@ -4,7 +4,7 @@ use crate::config::ClusterConfig;
 use crate::net::{Hub, Service, Settings, lock};
 use crate::node::NodeId;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{OpenError, PerProcess, block_on};
+use ratelimit_shared::{OpenError, PerProcess, above_standard_streams, block_on};
 use ring::rand::{SecureRandom, SystemRandom};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -81,10 +81,9 @@ pub fn leave_all(deadline: Duration) -> bool {
 
 /// Listens on the address, or on a free port if it is taken. Also returns whether it was taken.
 fn bind(address: SocketAddr, runtime: &Handle) -> io::Result<(TcpListener, bool)> {
-    let (listener, taken) = match std::net::TcpListener::bind(address) {
-        Err(error) if error.kind() == ErrorKind::AddrInUse => {
-            (std::net::TcpListener::bind(SocketAddr::new(address.ip(), 0))?, true)
-        }
+    let listen = |address| above_standard_streams(|| std::net::TcpListener::bind(address));
+    let (listener, taken) = match listen(address) {
+        Err(error) if error.kind() == ErrorKind::AddrInUse => (listen(SocketAddr::new(address.ip(), 0))?, true),
         listener => (listener?, false),
     };
     listener.set_nonblocking(true)?;

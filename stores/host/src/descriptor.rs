@@ -1,7 +1,7 @@
 //! A file descriptor that the program may have closed, as a daemon does. Its number can then belong to another file,
 //! which must be neither written nor closed.
 
-use ratelimit_shared::uncancellable;
+use ratelimit_shared::{above_standard_streams, uncancellable};
 use std::fs::{File, Metadata};
 use std::io;
 use std::mem;
@@ -50,7 +50,8 @@ impl Descriptor {
                     format!("the program closed the descriptor of {path}, and reopening failed: {cause}"),
                 )
             };
-            let file = File::options().read(true).write(true).open(&self.path).map_err(lost)?;
+            let file = above_standard_streams(|| File::options().read(true).write(true).open(&self.path));
+            let file = file.map_err(lost)?;
             run(&file, &self.verify(&file).map_err(lost)?)
         })
     }

@@ -12,12 +12,10 @@ use crate::map::{LOCK_KIND, Map};
 use crate::names::{stem, warn_of_other_policies};
 use crate::prepare::prepare;
 use ratelimit_core::Records;
-use ratelimit_shared::{OpenError, Warner, identity};
+use ratelimit_shared::{OpenError, Warner, above_standard_streams, identity};
 use rustix::fs::{FlockOperation, flock};
-use rustix::io::fcntl_dupfd_cloexec;
-use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -44,7 +42,8 @@ pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
         Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => {
             return Err(io_error("create the folder", folder)(error));
         }
-        Some(Ok(())) => undo_umask(folder, 0o700),
+        // By its path, because without permissions the directory cannot be opened.
+        Some(Ok(())) => undo_umask(fs::metadata(folder), 0o700, |mode| fs::set_permissions(folder, mode)),
         _ => {}
     }
     let identity = identity(request.name, request.records.policies());
@@ -89,7 +88,7 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
     let began = Instant::now();
     let options = OpenOptions::new().read(true).write(true).create(request.creates).truncate(false).mode(0o600).clone();
     loop {
-        let file = options.open(path).and_then(above_standard_streams).map_err(io_error("open", path))?;
+        let file = above_standard_streams(|| options.open(path)).map_err(io_error("open", path))?;
         let tries = |operation| match flock(&file, operation) {
             Err(rustix::io::Errno::WOULDBLOCK) => Ok(false),
             result => result.map(|()| true).map_err(|error| io_error("lock", path)(error.into())),
@@ -106,7 +105,7 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
             // Downgrade to a shared lock only after preparing, so that others never see a half-initialized file.
             let found = read_start(path, &file, &this)?;
             if found.is_none() {
-                undo_umask(path, 0o600);
+                undo_umask(file.metadata(), 0o600, |mode| file.set_permissions(mode));
             }
             let map = prepare(path, file, found, this, request)?;
             if flock(map.file(), FlockOperation::NonBlockingLockShared).is_ok() {
@@ -131,17 +130,11 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
 }
 
 /// Gives the owner of a new file or directory the permissions that the umask has removed. Other processes need them.
-fn undo_umask(path: &Path, needed: u32) {
-    if let Some(mode) = fs::metadata(path).ok().map(|metadata| metadata.mode()).filter(|mode| mode & needed != needed) {
+fn undo_umask(metadata: io::Result<Metadata>, needed: u32, set: impl FnOnce(Permissions) -> io::Result<()>) {
+    if let Some(mode) = metadata.ok().map(|metadata| metadata.mode()).filter(|mode| mode & needed != needed) {
         // Some file systems have no permissions.
-        let _ = fs::set_permissions(path, Permissions::from_mode(mode | needed));
+        let _ = set(Permissions::from_mode(mode | needed));
     }
-}
-
-/// Moves a descriptor away from the number of a closed standard stream, where the program's output would overwrite the
-/// file.
-fn above_standard_streams(file: File) -> io::Result<File> {
-    if file.as_raw_fd() > 2 { Ok(file) } else { Ok(fcntl_dupfd_cloexec(&file, 3)?.into()) }
 }
 
 fn in_use(path: &Path, by: &'static str) -> OpenError {

@@ -8,7 +8,7 @@ use crate::attempts::first_success;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, unfold};
 use ratelimit_redis_script::errors::without_arguments;
-use ratelimit_shared::run_blocking;
+use ratelimit_shared::{above_standard_streams_async, run_blocking};
 use redis::{Cmd, FromRedisValue, ServerError, Value, cmd, from_redis_value, parse_redis_value_async};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -84,7 +84,10 @@ impl Connection {
         let (host, port) = match node {
             Node::Tcp(host, port) => (host.as_str(), *port),
             #[cfg(unix)]
-            Node::Unix(path) => return query(Connection::over(tokio::net::UnixStream::connect(path).await?)).await,
+            Node::Unix(path) => {
+                let socket = above_standard_streams_async(tokio::net::UnixStream::connect(path)).await?;
+                return query(Connection::over(socket)).await;
+            }
             #[cfg(not(unix))]
             Node::Unix(_) => return Err(io::Error::other("this system has no Unix sockets; write redis://host:6379")),
         };
@@ -102,7 +105,7 @@ impl Connection {
     }
 
     async fn over_tcp(address: &Address, host: &str, ip: SocketAddr) -> io::Result<Connection> {
-        let socket = TcpStream::connect(ip).await?;
+        let socket = above_standard_streams_async(TcpStream::connect(ip)).await?;
         socket.set_nodelay(true)?;
         let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(5));
         SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;

@@ -26,6 +26,7 @@ mod remote;
 mod runtime;
 #[cfg(feature = "network")]
 mod store;
+mod streams;
 #[allow(unsafe_code, reason = "the standard library has neither signal masks nor thread cancellation")]
 mod threads;
 mod validate;
@@ -58,5 +59,6 @@ pub use remote::Remote;
 pub use runtime::{RuntimeThread, runtime};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
+pub use streams::{above_standard_streams, above_standard_streams_async};
 pub use threads::{deferred, spawn_thread, uncancellable, uncancellable_if};
 pub use validate::validate;

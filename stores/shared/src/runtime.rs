@@ -2,6 +2,7 @@
 
 use crate::blocking::block_on;
 use crate::process::PerProcess;
+use crate::streams::above_standard_streams;
 use crate::threads::spawn_thread;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -61,7 +62,8 @@ impl RuntimeThread {
     fn start(&self) -> io::Result<Handle> {
         let (name, configure, (sender, receiver)) = (self.name, self.configure, oneshot::channel());
         // The new thread builds the runtime: an async caller could not drop it, and tokio's signal driver can panic.
-        let run = move || match configure(Builder::new_current_thread().thread_name(name)).build() {
+        let build = move || configure(Builder::new_current_thread().thread_name(name)).build();
+        let run = move || match above_standard_streams(build) {
             Ok(runtime) => {
                 let _ = sender.send(Ok(runtime.handle().clone()));
                 runtime.block_on(future::pending::<()>());

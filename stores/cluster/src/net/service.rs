@@ -8,6 +8,7 @@ use crate::net::introduction::{CALENDARS, HandshakeError, Introduction, QUOTAS, 
 use crate::net::roster::Roster;
 use crate::net::tls::{Role, Tls};
 use crate::status::ClusterStatus;
+use ratelimit_shared::above_standard_streams_async;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -137,7 +138,7 @@ impl Service {
         let mut closed = self.closed.subscribe();
         loop {
             let accepted = tokio::select! {
-                accepted = listener.1.accept() => accepted,
+                accepted = above_standard_streams_async(listener.1.accept()) => accepted,
                 _ = closed.wait_for(|closed| *closed) => {
                     drop(listener);
                     return;
@@ -169,7 +170,7 @@ impl Service {
                 Ok(()) => MIN_BIND_WAIT,
                 Err(_) => MAX_BIND_WAIT.min(wait * 2),
             };
-            if let Ok(listener) = TcpListener::bind(address).await {
+            if let Ok(listener) = above_standard_streams_async(TcpListener::bind(address)).await {
                 return self.listen((NotInherited::new(&listener), listener)).await;
             }
         }
@@ -265,7 +266,7 @@ impl Service {
         }
         let me = self.me();
         let attempt = async {
-            let socket = TcpStream::connect(address).await?;
+            let socket = above_standard_streams_async(TcpStream::connect(address)).await?;
             introduce(socket, Role::Dialler, self.settings.tls.as_ref(), &me).await
         };
         let mut attempt = std::pin::pin!(timeout(DIAL, attempt));
