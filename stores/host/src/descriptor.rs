@@ -7,6 +7,7 @@ use std::io;
 use std::mem;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf, absolute};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The kind of error when the descriptor was closed and the file cannot be reopened.
 pub(crate) const LOST: io::ErrorKind = io::ErrorKind::NotFound;
@@ -18,12 +19,19 @@ pub(crate) struct Descriptor {
     path: PathBuf,
     /// The device and the inode. No other file can get them while this one is mapped.
     id: (u64, u64),
+    /// Whether the last attempt to reopen the file failed.
+    is_lost: AtomicBool,
 }
 
 impl Descriptor {
     pub(crate) fn new(file: File, path: &Path) -> io::Result<Descriptor> {
         let metadata = file.metadata()?;
-        Ok(Descriptor { file: Some(file), path: absolute(path)?, id: (metadata.dev(), metadata.ino()) })
+        let id = (metadata.dev(), metadata.ino());
+        Ok(Descriptor { file: Some(file), path: absolute(path)?, id, is_lost: AtomicBool::new(false) })
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
     }
 
     /// Returns the file unverified. Use it only within the call that opened it.
@@ -51,8 +59,10 @@ impl Descriptor {
                 )
             };
             let file = above_standard_streams(|| File::options().read(true).write(true).open(&self.path));
-            let file = file.map_err(lost)?;
-            run(&file, &self.verify(&file).map_err(lost)?)
+            let reopened = file.and_then(|file| Ok((self.verify(&file)?, file)));
+            self.is_lost.store(reopened.is_err(), Ordering::Relaxed);
+            let (metadata, file) = reopened.map_err(lost)?;
+            run(&file, &metadata)
         })
     }
 

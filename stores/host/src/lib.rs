@@ -22,6 +22,7 @@
 
 mod any;
 mod backend;
+mod current;
 mod limiter;
 mod options;
 mod waiting;

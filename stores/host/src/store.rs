@@ -88,6 +88,11 @@ impl Store {
         self.max_identities
     }
 
+    /// Returns whether the program has closed the descriptor, and the path no longer leads to this file.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.map.is_lost()
+    }
+
     pub(crate) fn records(&self) -> &Records {
         &self.records
     }

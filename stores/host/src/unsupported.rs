@@ -29,6 +29,7 @@ macro_rules! never {
 never! {
     now_ms() -> u64;
     max_identities() -> u32;
+    is_lost() -> bool;
     records() -> &Records;
     apply(&Records, Operation<KeyRef<'_>>, Option<u64>, Duration) -> Result<Reply, Failure>;
     usage(&Records, KeyRef<'_>, u8, Option<u64>, Duration) -> Result<Reply, Failure>;

@@ -22,6 +22,8 @@ static const ratelimit_key ada = {"ada", 3, RATELIMIT_KEY_PLAIN};
 static inline bool has_path(void) { return *store && !strstr(store, "://"); }
 static inline bool has_file(void) { return has_path() || strstr(store, "file://"); }
 
+static inline bool has_sockets(void) { return strstr(store, "redis://") || strstr(store, "cluster://"); }
+
 static inline ratelimit_config config_of(const char *name) {
   /* The window does not end while a test runs. */
   static const ratelimit_policy policy = {RATELIMIT_SLIDING_WINDOW, LIMIT, 3600000, 0};
@@ -45,16 +47,19 @@ static inline ratelimit_limiter *open_config(ratelimit_config config) {
 
 static inline ratelimit_limiter *open_limiter(const char *name) { return open_config(config_of(name)); }
 
+/* Returns whether the store itself has allowed a key. */
+static inline bool is_counted(ratelimit_limiter *limiter, int number) {
+  ratelimit_key key = {(const char *)&number, sizeof number, RATELIMIT_KEY_PLAIN};
+  ratelimit_decision decision;
+  if (!OK(ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision))) _Exit(1);
+  EXPECT(decision.kind == RATELIMIT_ALLOWED);
+  return !ratelimit_is_degraded(&decision);
+}
+
 /* Checks more keys than a new file has room for. Returns how many were decided without the store. */
 static inline int check_new_keys(ratelimit_limiter *limiter) {
   int degraded = 0;
-  for (int i = 0; i < (has_file() ? 300 : 10); i++) {
-    ratelimit_key key = {(const char *)&i, sizeof i, RATELIMIT_KEY_PLAIN};
-    ratelimit_decision decision;
-    if (!OK(ratelimit_check(limiter, &key, 1, RATELIMIT_NOW, &decision))) _Exit(1);
-    EXPECT(decision.kind == RATELIMIT_ALLOWED);
-    degraded += ratelimit_is_degraded(&decision);
-  }
+  for (int i = 0; i < (has_file() ? 300 : 10); i++) degraded += !is_counted(limiter, i);
   return degraded;
 }
 

@@ -70,13 +70,13 @@ def server(store: str, directory: str) -> Iterator[int]:
         yield port
 
 
-def run(row: str, store: str) -> bool:
+def run(row: str, store: str, variables: list[str]) -> bool:
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory())
         Path(directory, "secret").write_text(SECRET)
         port = stack.enter_context(server(store, directory)) if "{port}" in STORES[store] else None
         url = STORES[store].format(directory=directory, port=port)
-        process = stack.enter_context(started(directory, PROGRAM, row, url))
+        process = stack.enter_context(started(directory, "env", *variables, PROGRAM, row, url))
         try:
             output = process.communicate(timeout=LIMIT_S)[0]
         except subprocess.TimeoutExpired:
@@ -86,15 +86,28 @@ def run(row: str, store: str) -> bool:
         return process.returncode == 0
 
 
+def locale() -> list[str]:
+    """Returns the variables that select Turkish, which has a decimal comma and whose `I` is no capital `i`."""
+    directory = PROGRAM.with_name("c-host-locales")
+    directory.mkdir(exist_ok=True)
+    try:
+        subprocess.run(["localedef", "-i", "tr_TR", "-f", "ISO-8859-9", directory / "tr_TR"], check=True)
+    except (OSError, subprocess.CalledProcessError):
+        print("NOT RUN: a locale other than C, because localedef cannot create one")
+        return ["LC_ALL=C"]
+    return [f"LOCPATH={directory}", "LC_ALL=tr_TR"]
+
+
 def main() -> None:
     flags = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-Wshadow", "-pthread", f"-DIS_RELEASE={IS_RELEASE:d}"]
     library = [f"-I{PREFIX}/include", f"-L{PREFIX}/lib", "-lratelimit", f"-Wl,-rpath,{PREFIX}/lib"]
     subprocess.run(["cc", *flags, Path(__file__).with_name("table.c"), *library, "-o", PROGRAM], check=True)
     rows = subprocess.check_output([PROGRAM], text=True).split()
     runs = [(row, store) for row in rows for store in STORES if all(word in f"{row} {store}" for word in sys.argv[1:])]
+    variables = locale()
     # Most of the time is spent waiting for clusters to form.
     with ThreadPoolExecutor(8) as pool:
-        passed = sum(pool.map(lambda pair: run(*pair), runs))
+        passed = sum(pool.map(lambda pair: run(*pair, variables), runs))
     print(f"C hosts: {passed} passed, {len(runs) - passed} failed")
     sys.exit(passed < len(runs) or not runs)
 

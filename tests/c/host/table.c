@@ -5,8 +5,8 @@
  *     table lead STORE   leads a cluster until its input ends
  */
 #define _GNU_SOURCE
-#include <fcntl.h>
 #include <limits.h>
+#include <locale.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -15,59 +15,10 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/time.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "calls.h"
-
-enum { DESCRIPTORS = 64 };
-
-static void in_child(void (*run)(ratelimit_limiter *), ratelimit_limiter *limiter) {
-  int status = -1;
-  pid_t child = fork();
-  if (child == 0) {
-    run(limiter);
-    _exit(expect_failed != 0);
-  }
-  EXPECT(waitpid(child, &status, 0) == child && status == 0);
-}
-
-/* A debug build has the features of the whole workspace, and with them tokio's process-wide signal socket. */
-static bool is_signal_socket(int fd) {
-  int domain = 0;
-  socklen_t size = sizeof domain;
-  return !IS_RELEASE && getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &size) == 0 && domain == AF_UNIX;
-}
-
-/* Puts the program's own file in place of every descriptor, then uses and frees the limiter. Returns how many checks
- * were decided without the store. */
-static int replace_descriptors(ratelimit_limiter *limiter) {
-  static char written[1 << 18], found[sizeof written + 1];
-  int own = open("own", O_RDWR | O_CREAT, 0600);
-  memset(written, 'x', sizeof written);
-  EXPECT(write(own, written, sizeof written) == sizeof written);
-  for (int fd = 3; fd < DESCRIPTORS; fd++) EXPECT(is_signal_socket(fd) || dup2(own, fd) == fd);
-  int degraded = check_new_keys(limiter);
-  OK(ratelimit_free(limiter));
-  for (int fd = 3; fd < DESCRIPTORS; fd++) EXPECT(is_signal_socket(fd) || lseek(fd, 0, SEEK_CUR) == sizeof written);
-  EXPECT(pread(own, found, sizeof found, 0) == sizeof written && memcmp(found, written, sizeof written) == 0);
-  return degraded;
-}
-
-static void daemonize(ratelimit_limiter *limiter) {
-  EXPECT(mkdir("elsewhere", 0700) == 0 && chdir("elsewhere") == 0);
-  EXPECT(replace_descriptors(limiter) == 0);
-}
-
-static void becomes_a_daemon(void) { in_child(daemonize, open_limiter("host")); }
-
-static void lose_the_file(ratelimit_limiter *limiter) { EXPECT((replace_descriptors(limiter) > 0) == has_file()); }
-
-static void closes_descriptors_and_replaces_the_file(void) {
-  ratelimit_limiter *limiter = open_limiter("host");
-  EXPECT(!has_file() || system("mv limits old && cp -R old limits") == 0);
-  in_child(lose_the_file, limiter);
-}
+#include "descriptors.h"
 
 static void expect_faults_to_be_handled(void *unused) {
   sigset_t blocked;
@@ -300,6 +251,13 @@ static void changes_directory(void) {
   call_everything(limiter);
 }
 
+static void call_beside_another_secret(ratelimit_limiter *limiter) {
+  EXPECT(system("mkdir elsewhere && echo another secret > elsewhere/secret") == 0 && chdir("elsewhere") == 0);
+  call_everything(limiter);
+}
+
+static void changes_directory_in_a_child(void) { in_child(call_beside_another_secret, open_limiter("host")); }
+
 static void has_a_strict_umask(void) {
   umask(0777);
   call_everything(open_limiter("host"));
@@ -307,15 +265,19 @@ static void has_a_strict_umask(void) {
   EXPECT(!has_file() || system("test \"$(stat -c %a limits limits/* | xargs)\" = '700 600'") == 0);
 }
 
-static void prints_to_a_closed_stream(void) {
-  char written[4096];
-  int output = dup(STDOUT_FILENO);
-  memset(written, 'x', sizeof written);
-  close(STDOUT_FILENO);
-  ratelimit_limiter *limiter = open_limiter("host");
-  EXPECT(write(STDOUT_FILENO, written, sizeof written) == -1);
-  call_everything(limiter);
-  EXPECT(dup2(output, STDOUT_FILENO) == STDOUT_FILENO);
+static void sets_a_locale(void) {
+  const char *text = "SLIDING 10000/1500ms";
+  char before[128] = "", after[128] = "";
+  ratelimit_policy policy;
+  size_t count;
+  for (int i = 0; i < 2; i++) {
+    EXPECT(i == 0 || setlocale(LC_ALL, ""));
+    OK(ratelimit_policies_from_text(text, strlen(text), &policy, 1, &count));
+    OK(ratelimit_policies_to_text(&policy, 1, i == 0 ? before : after, sizeof before, &count));
+  }
+  EXPECT(*before && strcmp(before, after) == 0);
+  EXPECT(!getenv("LOCPATH") || strcmp(localeconv()->decimal_point, ",") == 0);
+  call_everything(open_limiter("host"));
 }
 
 static void runs_out_of_descriptors(void) {
@@ -351,7 +313,10 @@ static const struct {
   void (*run)(void);
 } rows[] = {
     ROW(becomes_a_daemon),
+    ROW(closes_descriptors_without_a_fork),
     ROW(closes_descriptors_and_replaces_the_file),
+    ROW(closes_descriptors_and_loses_the_directory),
+    ROW(closes_everything_and_prints_in_a_thread),
     ROW(blocks_signals_to_wait_for_them),
     ROW(does_not_ignore_sigpipe),
     ROW(calls_in_atexit),
@@ -362,8 +327,10 @@ static const struct {
     ROW(frees_a_limiter_in_its_own_callback),
     ROW(has_small_stacks),
     ROW(changes_directory),
+    ROW(changes_directory_in_a_child),
     ROW(has_a_strict_umask),
-    ROW(prints_to_a_closed_stream),
+    ROW(prints_to_closed_streams),
+    ROW(sets_a_locale),
     ROW(runs_out_of_descriptors),
     ROW(interrupts_system_calls),
 };
