@@ -56,8 +56,8 @@
  *
  * Forks. After fork(), an in-memory limiter has separate counters in parent and child. Do not fork while another thread
  * is in a call. The child may close the descriptors that it inherits. In any other process, those of Redis and of a
- * cluster must stay open. A program that closes descriptor 2 must reopen it or call ratelimit_on_warning, or warnings
- * go to whichever file or socket gets that number.
+ * cluster must stay open; they are never 0, 1 or 2. A program that closes descriptor 2 must reopen it or call
+ * ratelimit_on_warning, or warnings go to whichever file or socket gets that number.
  *
  * Signals. The library installs no handler, and a signal does not interrupt a call. Its threads block all asynchronous
  * signals, also while they run your callbacks. A thread or process that such a callback starts inherits that mask, and
