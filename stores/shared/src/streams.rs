@@ -10,7 +10,7 @@ use std::pin::pin;
 #[doc(hidden)]
 pub fn above_standard_streams<T>(create: impl FnOnce() -> T) -> T {
     #[cfg(unix)]
-    let _reserved = placeholders::Reserved::new();
+    let _reserved = placeholders::Reserved::if_needed();
     create()
 }
 
@@ -24,9 +24,11 @@ pub async fn above_standard_streams_async<F: Future>(create: F) -> F::Output {
 #[cfg(unix)]
 mod placeholders {
     use crate::process::PerProcess;
+    use crate::threads::has_standard_streams;
     use std::fs::File;
     use std::os::fd::AsRawFd;
     use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+    use std::sync::atomic::{AtomicBool, Ordering};
     use std::sync::{Arc, Mutex, PoisonError};
     use std::{iter, mem};
 
@@ -38,6 +40,8 @@ mod placeholders {
 
     /// All threads share the placeholders, or one could free a number just before another creates its descriptor.
     static HELD: PerProcess<Mutex<Held>> = PerProcess::new();
+    /// Whether a stream was ever found closed. From then on, an open one may be a placeholder.
+    static WAS_CLOSED: AtomicBool = AtomicBool::new(false);
 
     #[derive(Default)]
     struct Held {
@@ -49,13 +53,18 @@ mod placeholders {
     pub(super) struct Reserved(Arc<Mutex<Held>>);
 
     impl Reserved {
-        pub(super) fn new() -> Reserved {
+        /// Returns `None` in a program that keeps its streams open, which so needs no lock and no allocation.
+        pub(super) fn if_needed() -> Option<Reserved> {
+            if has_standard_streams() && !WAS_CLOSED.load(Ordering::SeqCst) {
+                return None;
+            }
+            WAS_CLOSED.store(true, Ordering::SeqCst);
             let shared = HELD.get(Mutex::default);
             let mut held = shared.lock().unwrap_or_else(PoisonError::into_inner);
             held.users += 1;
             held.placeholders.extend(iter::from_fn(Placeholder::open));
             drop(held);
-            Reserved(shared)
+            Some(Reserved(shared))
         }
     }
 

@@ -1,4 +1,4 @@
-//! Keeps this library from interfering with how a program uses signals and threads.
+//! Keeps this library from interfering with how a program uses signals, threads and its standard streams.
 
 use std::{io, thread};
 
@@ -38,6 +38,13 @@ pub fn uncancellable_if<T>(is_needed: bool, run: impl FnOnce() -> T) -> T {
 #[doc(hidden)]
 pub async fn deferred<F: Future>(create: impl FnOnce() -> F) -> F::Output {
     Box::pin(create()).await
+}
+
+/// Returns whether the descriptors 0, 1 and 2 are all open.
+#[cfg(unix)]
+pub(crate) fn has_standard_streams() -> bool {
+    // SAFETY: this command only reads a descriptor's flags, and fails for a closed one.
+    (0..=2).all(|descriptor| unsafe { libc::fcntl(descriptor, libc::F_GETFD) } != -1)
 }
 
 #[cfg(any(target_os = "linux", target_os = "macos"))]
