@@ -1,6 +1,5 @@
 //! The limits that are attached to a request's route.
 
-use crate::key::RequestKey;
 use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
 use ratelimit_core::http::AttachedLimit;
@@ -15,8 +14,8 @@ pub(crate) struct Attached {
     picked: Picked,
     /// `None` if the limit was not checked.
     pub(crate) decision: Option<Decision>,
-    /// Of the key that was checked.
-    fingerprint: u32,
+    /// Of the key that was checked, if there are dry runs.
+    pub(crate) fingerprint: u32,
     outer: Option<Arc<Attached>>,
 }
 
@@ -42,12 +41,10 @@ impl Attached {
     pub(crate) fn new(
         settings: &Arc<Settings>,
         picked: Picked,
-        key: Option<&RequestKey>,
         decision: Option<Decision>,
         outer: Option<Arc<Attached>>,
     ) -> Attached {
-        let fingerprint = key.map_or(0, RequestKey::fingerprint);
-        Attached { settings: Arc::clone(settings), picked, decision, fingerprint, outer }
+        Attached { settings: Arc::clone(settings), picked, decision, fingerprint: 0, outer }
     }
 
     /// Removes the enclosing layer's entry from the extensions.

@@ -2,7 +2,7 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
-use crate::dry_run::warn_of_shared_counters;
+use crate::dry_run::{HAS_DRY_RUNS, warn_of_shared_counters};
 use crate::fields;
 use crate::key::RequestKey;
 use crate::limited::Limited;
@@ -15,6 +15,7 @@ use ratelimit_core::Decision;
 use ratelimit_core::http::{OnMissingKey, Outcome, Refusal, respond};
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// A response extension that tells outer layers that an inner one has written the headers for all limits.
 #[derive(Clone, Copy)]
@@ -92,9 +93,9 @@ fn follow(
         settings.dry_run_reports.log(limit, decision.as_ref(), parts);
     }
     // Update reference counts after the limiter's lock was taken; otherwise the CPU would stall on both writes.
-    let attached = Attached::new(settings, picked, key.as_ref(), decision, outer);
-    if attached.has_outer() {
-        warn_of_shared_counters(&attached);
+    let mut attached = Attached::new(settings, picked, decision, outer);
+    if HAS_DRY_RUNS.load(Ordering::Relaxed) {
+        warn_of_shared_counters(&mut attached, key.as_ref());
     }
     Charge { attached, key, is_denied: would_be_denied && !settings.dry_run }
 }
@@ -102,7 +103,7 @@ fn follow(
 /// Lets a request pass without checking the limit.
 #[cold]
 pub(crate) fn skip(settings: &Arc<Settings>, picked: Picked, outer: Option<Arc<Attached>>) -> Charge {
-    Charge { attached: Attached::new(settings, picked, None, None, outer), key: None, is_denied: false }
+    Charge { attached: Attached::new(settings, picked, None, outer), key: None, is_denied: false }
 }
 
 #[inline(never)]

@@ -1,15 +1,20 @@
 //! What a dry run reports: the requests that it would deny, and counters that it shares with an enforcing limit.
 
 use crate::attached::Attached;
+use crate::key::RequestKey;
 use crate::settings::Chosen;
 use crate::warning::Warned;
 use http::request::Parts;
 use ratelimit_core::Decision;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_ROUTE_LENGTH: usize = 200;
+
+/// Whether any layer is a dry run. Until then, no request pays for the search for shared counters.
+pub(crate) static HAS_DRY_RUNS: AtomicBool = AtomicBool::new(false);
 
 /// The reports of one layer. A clone starts anew.
 #[derive(Default)]
@@ -51,8 +56,12 @@ fn route_of(parts: &Parts) -> &str {
     parts.uri.path()
 }
 
-/// Warns if a limit and an outer one take from one counter, and only one of them is a dry run.
-pub(crate) fn warn_of_shared_counters(inner: &Attached) {
+/// Warns if a limit and an outer one take from one counter, and only one of them is a dry run. It records the key for
+/// the limits further in.
+#[cold]
+pub(crate) fn warn_of_shared_counters(inner: &mut Attached, key: Option<&RequestKey>) {
+    inner.fingerprint = key.map_or(0, RequestKey::fingerprint);
+    let inner = &*inner;
     for outer in inner.outer_limits().filter(|outer| outer.settings.dry_run != inner.settings.dry_run) {
         let dry = if inner.settings.dry_run { inner } else { outer };
         let warned = &dry.settings.dry_run_reports.warned_of_counters;

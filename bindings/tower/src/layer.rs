@@ -1,5 +1,6 @@
 //! The layer and its options.
 
+use crate::dry_run::HAS_DRY_RUNS;
 use crate::key::KeyFrom;
 use crate::limited::Limited;
 use crate::service::RateLimit;
@@ -13,6 +14,7 @@ use ratelimit_core::{Decision, Error, Field};
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tower_layer::Layer;
 
 /// Rate limiting middleware. Create it once at startup and attach it to an application, a group of routes or one route.
@@ -154,6 +156,7 @@ impl RateLimitLayer {
     /// no headers are sent.
     #[must_use]
     pub fn dry_run(self, dry_run: bool) -> RateLimitLayer {
+        HAS_DRY_RUNS.fetch_or(dry_run, Ordering::Relaxed);
         // The log line needs the request's parts, as a callback does.
         self.set(|settings| (settings.dry_run, settings.has_callbacks) = (dry_run, settings.has_callbacks || dry_run))
     }
