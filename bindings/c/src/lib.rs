@@ -64,6 +64,7 @@ mod failure;
 mod memory;
 mod pending_waits;
 mod started;
+mod stderr;
 mod store;
 
 pub use all::*;

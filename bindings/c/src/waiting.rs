@@ -82,7 +82,7 @@ pub unsafe extern "C" fn ratelimit_consume_start(
     guarded(|| {
         // SAFETY: the header requires a limiter and a key.
         let (store, pending_waits, key) = unsafe { (live(limiter)?, pending_waits(limiter)?, self::key(key)?) };
-        let callback = DoneCallback { done: done.ok_or(Failure::Null { field: "done" })?, context };
+        let callback = DoneCallback::new(done, context).ok_or(Failure::Null { field: "done" })?;
         let cost = Field::Cost.judge(cost)?;
         // SAFETY: the header requires NULL or memory for a number.
         let ticket = unsafe { OutPtr::new(ticket, "ticket") }.ok();
@@ -113,9 +113,7 @@ pub unsafe extern "C" fn ratelimit_consume_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>| handle.wait(key, cost, timeout(timeout_ms));
     // SAFETY: the header requires the same.
-    unsafe {
-        decide_or_start(limiter, key, cost, done.map(|done| DoneCallback { done, context }), decision, ticket, begin)
-    }
+    unsafe { decide_or_start(limiter, key, cost, DoneCallback::new(done, context), decision, ticket, begin) }
 }
 
 /// Checks a request at the current time, without blocking the thread on a server or a cluster. If the decision is known
@@ -136,9 +134,7 @@ pub unsafe extern "C" fn ratelimit_check_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>| handle.decide(key, cost, true, None);
     // SAFETY: the header requires the same.
-    unsafe {
-        decide_or_start(limiter, key, cost, done.map(|done| DoneCallback { done, context }), decision, ticket, begin)
-    }
+    unsafe { decide_or_start(limiter, key, cost, DoneCallback::new(done, context), decision, ticket, begin) }
 }
 
 /// # Safety
