@@ -28,12 +28,11 @@ func (k Key) release(ctx context.Context, decision Decision, isUndo bool) error 
 	}
 	defer runtime.KeepAlive(h)
 	if !k.limiter.mayBeRemote {
-		_, err := k.limiter.count(func(limiter C.go_limiter) C.go_counted {
-			if isUndo {
-				return C.go_undo(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
-			}
-			return C.go_refund(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
-		})
+		call := Key.refund
+		if isUndo {
+			call = Key.undo
+		}
+		_, err := call(k, decision)
 		return err
 	}
 	results := make(chan waitResult[Decision], 1)

@@ -85,10 +85,13 @@ func (k Key) Settle(decision Decision, cost uint64) (int64, error) {
 
 // Undo rolls back an allowed decision after a later limit denied the request, and returns the number of permits
 // released. It settles to 0, or refunds if the store cannot settle. Use it to write middleware for another framework.
-func (k Key) Undo(decision Decision) uint32 {
-	return uint32(must(k.limiter.count(func(limiter C.go_limiter) C.go_counted {
+func (k Key) Undo(decision Decision) uint32 { return must(k.undo(decision)) }
+
+func (k Key) undo(decision Decision) (uint32, error) {
+	number, err := k.limiter.count(func(limiter C.go_limiter) C.go_counted {
 		return C.go_undo(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), k.limiter.now())
-	})))
+	})
+	return uint32(number), err
 }
 
 // Block denies every check of this key for a duration of 1 ms to 366 days, rounded up to milliseconds. [Key.Reset]
