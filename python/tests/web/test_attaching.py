@@ -1,6 +1,7 @@
 """A limit that is attached in a wrong way works, stops the start, or warns. Tests can turn limits off."""
 
 import asyncio
+import gc
 import subprocess
 import sys
 from pathlib import Path
@@ -62,6 +63,18 @@ def test_a_middleware_that_is_thrown_away_is_reported(caplog: Any) -> None:
         call(RateLimitMiddleware(fastapi, TWO))
         never_asked = RateLimit(TWO).asgi(fastapi)
         del never_asked
+
+
+def test_a_collected_application_is_not_reported(caplog: Any) -> None:
+    def create(before: Any) -> Any:
+        return before(), RateLimitMiddleware(app, TWO)
+
+    app = FastAPI()
+    with warns(caplog):
+        cycle = [create(list)]
+        cycle.append(cycle)
+        del cycle
+        create(gc.collect)
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
