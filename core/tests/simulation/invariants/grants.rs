@@ -76,9 +76,13 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
 /// Returns whether a grant may stay in the store although no caller received it.
 fn may_stay(history: &History<'_>, request: &Request) -> bool {
     let call = &history.calls[request.call];
-    if history.scenario.store == StoreKind::Function || !request.is_confirmed() {
+    if !request.is_confirmed() {
         // The driver has to wait for a late reply for some time.
         return request.dropped.ms >= request.sent.ms + 10_000 || matches!(request.result, Some(Err(_)));
+    }
+    // A function cannot roll back.
+    if history.scenario.store == StoreKind::Function {
+        return true;
     }
     // A late grant stays if its request was allowed without the store.
     let part = call.action.parts.iter().find(|part| Some(history.slot(**part)) == request.slot()).unwrap();
