@@ -28,6 +28,7 @@ __all__ = [
     "_Clients",
     "_Command",
     "_Handle",
+    "_Increment",
     "_Notifier",
     "_Outbox",
     "_Statuses",
@@ -410,30 +411,33 @@ class Cluster:
 class _Call(Generic[_T]):
     """A pending call. The thread or task that owns it polls it and sleeps until it is woken."""
 
-    def poll(self) -> _T | float | tuple[float, str, int, int]:
-        """Advances the call and returns its result, or what the caller must do next.
-
-        A float is the longest time to sleep, in seconds. A tuple asks the caller to run the store function: it holds
-        the timeout in seconds, followed by the function's arguments.
-        """
+    def poll(self) -> _T | float:
+        """Advances the call. Returns its result, or a float: the longest time to sleep, in seconds."""
     def sleep(self, seconds: float) -> None:
         """Parks the polling thread until it is woken or `seconds` have passed."""
     def notify(self, notifier: _Notifier, token: int) -> None:
         """Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread."""
-    def count(self, count: int) -> None:
-        """Reports the new count that the store function returned."""
-    def fail(self, reason: str) -> None:
-        """Reports that the store function failed."""
     def cancel(self) -> None:
         """Drops the call. If it has no result yet, it takes no permits."""
 
 @final
-class _Outbox:
-    """The job queue of one user-supplied Redis client. Each job runs on the thread that posted it."""
+class _Outbox(Generic[_T]):
+    """The job queue of one user-supplied Redis client or store function. A thread takes the jobs that it posted."""
 
-    def __new__(cls, max_concurrency: int) -> Self: ...
-    def take(self) -> _Command | _Call[Any] | None:
-        """Returns this thread's next job: a command to send, or a background call to drive to completion."""
+    def __new__(cls, max_concurrency: int | None = None) -> Self: ...
+    def take(self) -> _T | None:
+        """Returns this thread's next job: a command to send, a background call to finish, or an increment."""
+
+@final
+class _Increment:
+    """One call of the store function. Only the first `reply` or `fail` takes effect. Dropping it abandons the call."""
+
+    @property
+    def args(self) -> tuple[str, int, int]: ...
+    def is_overdue(self) -> bool:
+        """Returns whether the deadline has passed."""
+    def reply(self, count: int) -> None: ...
+    def fail(self, reason: str) -> None: ...
 
 @final
 class _Command:

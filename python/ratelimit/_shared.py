@@ -1,6 +1,7 @@
 """The distributed limiter, which processes share through a store."""
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from ._cluster import Cluster
@@ -26,6 +27,8 @@ POSITIONAL = ("name", "store", "deadline_ms", "on_store_error", "refusal_memory_
 Increment: TypeAlias = Callable[[str, int, int], Any]
 """A function store: atomically adds 1 to a key's count in a window and returns the new count. It may be async."""
 
+UserStore: TypeAlias = RedisThrough | StoreFunction | None
+
 
 class SharedLimiter(Handle):
     """A thread-safe rate limiter whose counters are shared through a store. Create it with `shared`.
@@ -42,9 +45,11 @@ class SharedLimiter(Handle):
     def __new__(cls, *args: Any, **options: Any) -> "Self":
         # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open_handle`.
         is_deferred = cls.__init__ is not _Handle.__init__
-        inner = _Handle._deferred(open_store, *args, **options) if is_deferred else open_store(*args, **options)
+        store = user_store(args, options)
+        open_it = partial(open_store, store)
+        inner = _Handle._deferred(open_it, *args, **options) if is_deferred else open_it(*args, **options)
         limiter = super().__new__(cls, inner, {})
-        limiter._keep_user_store(args, options)
+        limiter._keep_user_store(store)
         return limiter
 
     if TYPE_CHECKING:
@@ -52,14 +57,14 @@ class SharedLimiter(Handle):
         def __init__(self, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> None: ...
 
     def _open_handle(self, *args: Any, **options: Any) -> _Handle:
-        self._keep_user_store(args, options)
-        return open_store(*args, **options)
+        store = user_store(args, options)
+        self._keep_user_store(store)
+        return open_store(store, *args, **options)
 
-    def _keep_user_store(self, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+    def _keep_user_store(self, store: UserStore) -> None:
         """Keeps the user code that callers must run for the store."""
-        store = by_name(args[1:], options).get("store")
         self._clients = (store,) if isinstance(store, RedisThrough) else ()
-        self._function = StoreFunction(store) if callable(store) else None
+        self._function = store if isinstance(store, StoreFunction) else None
 
     @property
     def name(self) -> str:
@@ -182,12 +187,18 @@ def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
     return {**options, **dict(zip(POSITIONAL, values, strict=False))}
 
 
-def open_store(policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> _Handle:
+def user_store(args: tuple[Any, ...], options: dict[str, Any]) -> UserStore:
+    """Returns the store among a constructor's arguments, if it consists of the user's code."""
+    store = by_name(args[1:], options).get("store")
+    return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
+
+
+def open_store(store: UserStore, /, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> _Handle:
     options = by_name(values, options)
     if "store" not in options:
         raise TypeError('store is missing, must be a URL such as "redis://localhost", a Cluster or a function')
-    if isinstance(options["store"], RedisThrough):
-        options["store"] = options["store"]._outbox
+    if store is not None:
+        options["store"] = store._outbox if isinstance(store, RedisThrough) else store.outbox
     return _Handle(policies, options)
 
 

@@ -43,15 +43,16 @@ def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
             from ._green import GreenWaiter
 
             sleep, max_sleep_s = GreenWaiter(call).sleep, MAX_SLEEP_S
-        while True:
-            step = call.poll()
-            if type(step) is float:
-                if not run_jobs(stores):
-                    sleep(min(step, max_sleep_s))
-            elif type(step) is tuple and stores and stores._function:
-                stores._function.count(call, step[1:])
-            else:
-                return cast(T, step)
+        function = stores._function if stores else None
+        # A check has queued its job already, which saves a poll.
+        if function and (job := function.outbox.take()):
+            function.run(job)
+        while type(step := call.poll()) is float:
+            if function and (job := function.outbox.take()):
+                function.run(job)
+            elif not run_jobs(stores):
+                sleep(min(step, max_sleep_s))
+        return cast(T, step)
     finally:
         call.cancel()
         run_jobs(stores)

@@ -1,11 +1,13 @@
 """The function store: a user-supplied function that increments a counter."""
 
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ._ratelimit import _Call
+from ._ratelimit import _Increment, _Outbox
+
+if TYPE_CHECKING:
+    from ._tasks import Scheduler
 
 NEEDS_AWAIT = (
     "{} is async, so a call that blocks cannot use it: await the same call with an `a` before its name, such as "
@@ -19,42 +21,44 @@ class StoreFunction:
     def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
         self.is_async = is_async(function)
+        self.outbox: _Outbox[_Increment] = _Outbox()
 
     def require_sync(self, method: str, other: str) -> None:
         """Raises a TypeError that names the async method `other` if the function is async."""
         if self.is_async:
             raise TypeError(f"the store is an async function, so {method} cannot call it: write await limiter.{other}")
 
-    def count(self, call: "_Call[Any]", args: tuple[Any, ...]) -> None:
+    def run(self, job: _Increment) -> None:
         """Calls the function on the current thread, because its database connection may be thread-local."""
-        try:
-            count = self.function(*args)
-        except Exception as error:
-            call.fail(describe(error))
-            return
         # A programming error. Treated as a store failure, it would fail open on every call.
-        if isawaitable(count):
-            if iscoroutine(count):
-                count.close()
+        if (pending := self._call(job)) is not None:
+            if iscoroutine(pending):
+                pending.close()
             raise TypeError(NEEDS_AWAIT.format("the function of the store"))
-        report_count(call, count)
 
-    async def count_async(self, call: "_Call[Any]", seconds: float, args: tuple[Any, ...]) -> None:
+    async def run_async(self, job: _Increment, scheduler: "Scheduler") -> None:
         """Calls the function without blocking the event loop. A sync function runs in a worker thread."""
-        from ._tasks import current
-
-        # The pending call detects the timeout itself.
-        with suppress(TimeoutError):
-            await current().with_timeout(seconds, self._run(call, args))
-
-    async def _run(self, call: "_Call[Any]", args: tuple[Any, ...]) -> None:
-        from ._tasks import current
-
         try:
-            count = self.function(*args) if self.is_async else await current().run_in_thread(self.function, *args)
-            report_count(call, await count if isawaitable(count) else count)
+            pending = self._call(job) if self.is_async else await scheduler.run_in_thread(self._call_if_due, job)
+            if pending is not None:
+                report_count(job, await pending)
         except Exception as error:
-            call.fail(describe(error))
+            job.fail(describe(error))
+
+    def _call_if_due(self, job: _Increment) -> Awaitable[object] | None:
+        return None if job.is_overdue() else self._call(job)
+
+    def _call(self, job: _Increment) -> Awaitable[object] | None:
+        """Calls the function and reports its result, unless that is an awaitable, which is returned."""
+        try:
+            count = self.function(*job.args)
+        except Exception as error:
+            job.fail(describe(error))
+            return None
+        if type(count) is not int and isawaitable(count):
+            return count
+        report_count(job, count)
+        return None
 
 
 def is_async(function: object) -> bool:
@@ -62,11 +66,11 @@ def is_async(function: object) -> bool:
     return iscoroutinefunction(function) or iscoroutinefunction(getattr(function, "__call__", None))  # noqa: B004
 
 
-def report_count(call: "_Call[Any]", count: object) -> None:
+def report_count(job: _Increment, count: object) -> None:
     if isinstance(count, int) and not isinstance(count, bool) and 0 < count < 2**63:
-        call.count(count)
+        job.reply(count)
     else:
-        call.fail(f"the function returned {count!r}, must return the new count")
+        job.fail(f"the function returned {count!r}, must return the new count")
 
 
 def describe(error: Exception) -> str:

@@ -24,6 +24,8 @@ T = TypeVar("T")
 
 MAX_STALE_TIMERS = 64
 """How many cancelled timers the heap may hold, beyond one per live timer, before it is compacted."""
+GRACE_PERIOD_S = 10.0
+"""How long a store function may outlive its call. Its late count shows that the store is slow, and has not failed."""
 
 
 class Scheduler(ABC):
@@ -67,8 +69,12 @@ class Scheduler(ABC):
         """Runs a function in a worker thread, which is abandoned if the task is cancelled."""
 
     @abstractmethod
-    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
-        """Spawns a task that survives cancellation of the current one."""
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> Any:
+        """Spawns a task that survives cancellation of the current one. Returns a handle for `cancel`."""
+
+    @abstractmethod
+    def cancel(self, task: Any, seconds: float) -> None:
+        """Cancels a task after `seconds`, unless it has ended by then."""
 
     def wake(self, tokens: list[int]) -> None:
         """Wakes the tasks with these notifier tokens."""
@@ -145,11 +151,18 @@ class AsyncioScheduler(Scheduler):
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         return await asyncio.to_thread(function, *args)
 
-    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> Any:
         task = self.loop.create_task(function(*args))
         # The event loop holds only weak references to its tasks.
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
+
+    def cancel(self, task: "asyncio.Task[None]", seconds: float) -> None:
+        if not seconds:
+            task.cancel()
+        elif not task.done():
+            self.loop.call_later(seconds, task.cancel)
 
 
 class Watcher:
@@ -255,18 +268,25 @@ async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
         if trio is not None and isinstance(running(), trio.lowlevel.TrioToken):
             await trio.lowlevel.cancel_shielded_checkpoint()
         return call
-    waiter = TaskWaiter(current(), call)
+    scheduler = current()
+    waiter = TaskWaiter(scheduler, call)
+    function = stores._function if stores else None
+    function_task, grace_s = None, 0.0
     try:
-        while True:
-            step = call.poll()
-            if type(step) is float:
-                start_jobs(stores)
-                await waiter.sleep(step)
-            elif type(step) is tuple and stores and stores._function:
-                await stores._function.count_async(call, step[0], step[1:])
-            else:
-                return cast(T, step)
+        while type(step := call.poll()) is float:
+            # In a separate task, so that the count still arrives after the deadline.
+            while function and (job := function.outbox.take()):
+                if function_task:
+                    scheduler.cancel(function_task, GRACE_PERIOD_S)
+                function_task = scheduler.start(function.run_async, job, scheduler)
+            start_jobs(stores)
+            await waiter.sleep(step)
+        # A cancelled call stops its function at once, because a count cannot be rolled back.
+        grace_s = GRACE_PERIOD_S
+        return cast(T, step)
     finally:
+        if function_task and running() is scheduler.loop:
+            scheduler.cancel(function_task, grace_s)
         waiter.end()
         start_jobs(stores)
 

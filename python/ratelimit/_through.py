@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Any
 
-from ._ratelimit import _Command, _Outbox
+from ._ratelimit import _Call, _Command, _Outbox
 from ._store import NEEDS_AWAIT, describe, is_async
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class RedisThrough:
             raise error(f"max_concurrency is {max_concurrency!r}, must be an integer from 1 to {MAX_CONCURRENCY}")
         self._send = send
         self._is_async = is_async(send)
-        self._outbox = _Outbox(max_concurrency)
+        self._outbox: _Outbox[_Command | _Call[Any]] = _Outbox(max_concurrency)
 
     def _run(self, command: _Command) -> None:
         """Sends a command on the current thread."""

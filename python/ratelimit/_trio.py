@@ -49,10 +49,20 @@ class TrioScheduler(Scheduler):
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         return await trio.to_thread.run_sync(function, *args, abandon_on_cancel=True)
 
-    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> None:
+    def start(self, function: Callable[..., Coroutine[Any, Any, None]], *args: Any) -> Any:
+        scope = trio.CancelScope()
+
+        async def run() -> None:
+            with scope:
+                await function(*args)
+
         # trio raises RuntimeError once its main task has exited.
         with suppress(RuntimeError):
-            trio.lowlevel.spawn_system_task(function, *args, context=copy_context())
+            trio.lowlevel.spawn_system_task(run, context=copy_context())
+        return scope
+
+    def cancel(self, task: "trio.CancelScope", seconds: float) -> None:
+        task.deadline = self.now() + seconds
 
     async def _watch(self) -> None:
         while True:

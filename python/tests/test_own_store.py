@@ -6,6 +6,9 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any
 
 import pytest
@@ -14,6 +17,7 @@ from interpreter import said
 
 import ratelimit
 from ratelimit import RateLimited, Stats
+from ratelimit._tasks import current
 from ratelimit.web import RateLimit
 
 LONG_MS = 60_000
@@ -195,23 +199,96 @@ def test_a_function_that_is_too_slow_is_not_waited_for(store: Any, caplog: pytes
     assert "no answer after 20 ms" in caplog.text
 
 
-def test_a_cancelled_call_cancels_the_function() -> None:
+def run_in(library: Any, main: Callable[[], Any]) -> Any:
+    return trio.run(main) if library is trio else asyncio.run(main())
+
+
+@pytest.mark.parametrize("library", [asyncio, trio])
+@pytest.mark.parametrize("kind", ["async", "sync", "sync, with a loop per call"])
+def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any, kind: str) -> None:
+    def increment(*_: Any) -> int:
+        time.sleep(0.05)
+        return 1
+
+    async def increment_later(*_: Any) -> int:
+        await library.sleep(0.05)
+        return 1
+
+    limiter = shared(increment_later if kind == "async" else increment, deadline_ms=10)
+
+    async def is_denied(tries: int = 1) -> bool:
+        for _ in range(tries):
+            if not await limiter.acheck("ada"):
+                return True
+            await library.sleep(0.01)
+        return False
+
+    if kind.endswith("per call"):
+        assert any(run_in(library, is_denied) for _ in range(200))
+    else:
+        assert run_in(library, lambda: is_denied(200))
+
+
+def test_a_function_that_waits_for_a_thread_past_its_deadline_is_not_started() -> None:
+    counts, go_on = Counts(), threading.Event()
+
+    async def run() -> None:
+        pool = ThreadPoolExecutor(1)
+        asyncio.get_running_loop().set_default_executor(pool)
+        pool.submit(go_on.wait, 60)
+        assert (await shared(counts.increment, deadline_ms=10).acheck("ada")).degraded
+        await asyncio.sleep(0.01)
+        go_on.set()
+        await asyncio.to_thread(int)
+
+    asyncio.run(run())
+    assert not counts.counts
+
+
+def test_a_blocking_call_gets_its_count_whatever_the_deadline() -> None:
+    limiter = shared(Counts().increment, deadline_ms=0)
+    decisions = [limiter.check("ada"), limiter.consume("ada", timeout=5), *limiter.check_many(["ada", "ada"])]
+    assert [(bool(made), made.degraded) for made in decisions] == [(True, False)] * 3 + [(False, False)]
+
+
+@pytest.mark.parametrize("library", [asyncio, trio])
+def test_the_function_sees_the_context_variables_of_its_caller(library: Any) -> None:
+    count: ContextVar[int] = ContextVar("count")
+
+    async def increment_later(*_: Any) -> int:
+        return count.get()
+
+    async def run() -> list[int]:
+        count.set(2)
+        return [(await shared(store).acheck("ada")).remaining for store in (increment_later, lambda *_: count.get())]
+
+    assert run_in(library, run) == [1, 1]
+
+
+@pytest.mark.parametrize("library", [asyncio, trio])
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_the_function_is_cancelled_with_its_call_or_after_a_grace_period(
+    library: Any, is_cancelled: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ratelimit._tasks.GRACE_PERIOD_S", LONG_MS if is_cancelled else 0.001)
     seen = []
 
     async def increment(*_: Any) -> int:
         try:
-            await asyncio.sleep(LONG_MS)
-        except asyncio.CancelledError:
+            await library.sleep(LONG_MS)
+        finally:
             seen.append("cancelled")
-            raise
         return 1
 
     async def run() -> None:
-        with pytest.raises(asyncio.TimeoutError):
-            await asyncio.wait_for(shared(increment).acheck("ada"), 0.01)
+        with suppress(TimeoutError):
+            check = shared(increment, deadline_ms=LONG_MS if is_cancelled else 10).acheck("ada")
+            await current().with_timeout(0.05 if is_cancelled else 60, check)
+        for _ in range(10):
+            await library.sleep(0.001)
+        assert seen == ["cancelled"]
 
-    asyncio.run(run())
-    assert seen == ["cancelled"]
+    run_in(library, run)
 
 
 UNSUPPORTED: list[Callable[[ratelimit.SharedLimiter], Any]] = [

@@ -3,7 +3,7 @@
 use crate::clock::{clock, ratelimit_clock_fn};
 use crate::cluster::{joined, ratelimit_cluster};
 use crate::failure::Failure;
-use crate::increment::{Increment, ratelimit_increment_fn};
+use crate::increment::{Increment, OnPoller, ratelimit_increment_fn};
 use crate::memory;
 use crate::option::{named, ratelimit_option};
 use crate::policy::{policies, ratelimit_policy};
@@ -181,7 +181,7 @@ unsafe fn store_options(config: &ratelimit_config, named: &[(&str, &[u8])]) -> R
         (Some(path), ..) => options.folder(path),
         (_, Some(address), _) => options.address(address),
         (.., Some(cluster)) => options.store(Arc::new(cluster.clone())),
-        _ if config.increment.is_some() => options.function(),
+        _ if config.increment.is_some() => options.function(OnPoller),
         _ => options,
     })
 }

@@ -2,6 +2,7 @@
 
 use crate::callbacks::{COMPLETIONS, WARNINGS};
 use crate::failure::Failure;
+use crate::increment::with_job;
 use crate::limiter::{pending_waits, ratelimit_limiter};
 use crate::memory::OutPtr;
 use crate::pending_waits::{PendingWaits, WaitGuard};
@@ -9,7 +10,7 @@ use crate::store::HostCallbacks;
 use crate::warning::{collected, reported};
 use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking, uncancellable};
 use ratelimit_core::WaitError;
-use ratelimit_core::driver::{Call, Step};
+use ratelimit_core::driver::{self, Call, Step};
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -68,7 +69,7 @@ pub(crate) unsafe fn complete_or_start<T: Send + 'static>(
     let mut pending = None;
     reported(callbacks.on_warning, || {
         let mut call = begin();
-        // A poll could ask to run config.increment, which can block.
+        // A call with config.increment always completes through its callback.
         if callbacks.increment.function.is_none()
             && let Step::Done(result) = call.poll(Waker::noop())
         {
@@ -135,7 +136,7 @@ impl<T: Send + 'static> Wait<T> {
     async fn finish(self: Arc<Self>, limiter: &WaitGuard) -> Option<WaitResult<T>> {
         let waker = Waker::from(Arc::clone(&self));
         loop {
-            let (step, warnings) = collected(|| self.poll(&waker, limiter));
+            let ((step, job), warnings) = collected(|| with_job(|| self.poll(&waker, limiter)));
             for text in warnings {
                 let limiter = limiter.clone();
                 WARNINGS.send(move || {
@@ -143,14 +144,17 @@ impl<T: Send + 'static> Wait<T> {
                     drop(limiter);
                 });
             }
-            match step? {
-                Step::Done(result) => return Some(result),
-                Step::Sleep(None) => self.woken.notified().await,
-                Step::Sleep(Some(wait_ms)) => _ = timeout(Duration::from_millis(wait_ms), self.woken.notified()).await,
-                Step::Count(hit, _) => {
-                    let increment = limiter.callbacks.increment;
-                    let count = run_blocking(move || increment.count(&hit)).await;
-                    lock(&self.call).as_mut()?.counted(count.unwrap_or_else(|error| Err(error.to_string())));
+            match (step?, job) {
+                (Step::Done(result), _) => return Some(result),
+                (_, Some(job)) => {
+                    let (increment, queued) = (limiter.callbacks.increment, Arc::clone(&job));
+                    if let Err(error) = run_blocking(move || queued.run_unless_overdue(increment)).await {
+                        job.fail(driver::Failure::Error(error.to_string()));
+                    }
+                }
+                (Step::Sleep(None), None) => self.woken.notified().await,
+                (Step::Sleep(Some(wait_ms)), None) => {
+                    _ = timeout(Duration::from_millis(wait_ms), self.woken.notified()).await
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::clock::given_time;
 use crate::failure::Failure;
-use crate::increment::Increment;
+use crate::increment::{Increment, with_job};
 use crate::warning::{WarningCallback, reported};
 use ratelimit_any::{CallError, Handle, uncancellable_if};
 use ratelimit_core::driver::{Call, Operation, Parker, Reply, Step};
@@ -56,7 +56,7 @@ impl HostCallbacks {
     /// Starts a call and blocks for its result. Warnings are delivered after each step, because a wait can be long.
     #[inline(never)]
     pub(crate) fn block<T: 'static>(&self, begin: impl FnOnce() -> Call<Result<T, CallError>>) -> Result<T, Failure> {
-        let (mut step, mut call) = reported(self.on_warning, || {
+        let (step, mut call) = reported(self.on_warning, || {
             let mut call = begin();
             (call.poll(Waker::noop()), call)
         });
@@ -64,15 +64,12 @@ impl HostCallbacks {
             return Ok(result?);
         }
         let (parker, waker) = Parker::with_waker();
-        // The call does not have this waker yet, so the first sleep ends at once.
-        waker.wake_by_ref();
         loop {
-            match step {
-                Step::Done(result) => return Ok(result?),
-                Step::Sleep(wait_ms) => parker.park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
-                Step::Count(hit, _) => call.counted(self.increment.count(&hit)),
+            match reported(self.on_warning, || with_job(|| call.poll(&waker))) {
+                (Step::Done(result), _) => return Ok(result?),
+                (_, Some(job)) => job.run(self.increment),
+                (Step::Sleep(wait_ms), None) => parker.park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
             }
-            step = reported(self.on_warning, || call.poll(&waker));
         }
     }
 }

@@ -82,7 +82,6 @@ fn write_step<T>(
     match step {
         Step::Done(result) => Ok(write(result?, slots)),
         Step::Sleep(wait_ms) => Ok(write_sleep(wait_ms, slots)),
-        Step::Count(..) => Err(Failure::bug("a call asks for a function")),
     }
 }
 

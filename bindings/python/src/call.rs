@@ -13,12 +13,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
-/// A core call with its result type erased. The result must not convert to a `float` or a `tuple`, which `_Call.poll`
-/// reserves for its instructions to the caller.
+/// A core call with its result type erased. The result must not convert to a `float`, which `_Call.poll` reserves for
+/// the time to sleep.
 pub(crate) trait PollCall: Send {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>>;
-
-    fn counted(&mut self, _count: Result<u64, String>) {}
 }
 
 /// A call, and the conversion of its result to a Python value.
@@ -31,10 +29,6 @@ impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> PollCall for Converted<T,
             Err(step) => Ok(step),
         }
     }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        self.0.counted(count);
-    }
 }
 
 /// A pending call. The thread or task that owns it polls it and sleeps until it is woken.
@@ -44,8 +38,6 @@ pub(crate) struct PendingCall(Mutex<State>);
 #[derive(Default)]
 struct State {
     work: Option<Box<dyn PollCall>>,
-    /// A request for the store function that `begin` received and the first `poll` must return.
-    first: Option<Step<Py<PyAny>>>,
     waker: Option<Waker>,
     parker: Option<Arc<Parker>>,
     process: u32,
@@ -76,49 +68,35 @@ impl PendingCall {
         exit::protect_thread();
         let mut work = Converted(call, convert);
         // The no-op waker loses no wake-up, because the caller polls again before it sleeps.
-        let first = match work.poll(py, Waker::noop())? {
-            Step::Done(result) => return Ok(result),
-            Step::Sleep(_) => None,
-            count @ Step::Count(..) => Some(count),
-        };
-        PendingCall::of(work, first).into_py_any(py)
+        match work.poll(py, Waker::noop())? {
+            Step::Done(result) => Ok(result),
+            Step::Sleep(_) => PendingCall::of(work).into_py_any(py),
+        }
     }
 
-    pub(crate) fn of(work: impl PollCall + 'static, first: Option<Step<Py<PyAny>>>) -> PendingCall {
+    pub(crate) fn of(work: impl PollCall + 'static) -> PendingCall {
         let (work, process) = (Box::new(work), process_id());
-        PendingCall(Mutex::new(State { work: Some(work), first, waker: None, parker: None, process }))
+        PendingCall(Mutex::new(State { work: Some(work), waker: None, parker: None, process }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-
-    fn counted(&self, count: Result<u64, String>) {
-        if let Some(work) = &mut self.lock().work {
-            work.counted(count);
-        }
-    }
 }
 
 #[pymethods]
 impl PendingCall {
-    /// Advances the call and returns its result, or what the caller must do next.
-    ///
-    /// A float is the longest time to sleep, in seconds. A tuple asks the caller to run the store function: it holds
-    /// the timeout in seconds, followed by the function's arguments.
+    /// Advances the call. Returns its result, or a float: the longest time to sleep, in seconds.
     fn poll(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
         exit::protect_thread();
         let mut state = self.lock();
-        let State { work: Some(work), first, waker, parker, .. } = &mut *state else { return Ok(py.None()) };
+        let State { work: Some(work), waker, parker, .. } = &mut *state else { return Ok(py.None()) };
         let thread_waker = || {
             Arc::new(ThreadWaker { parker: Arc::clone(parker.get_or_insert_default()), process: process_id() }).into()
         };
-        match first.take().map_or_else(|| work.poll(py, waker.get_or_insert_with(thread_waker)), Ok)? {
+        match work.poll(py, waker.get_or_insert_with(thread_waker))? {
             Step::Done(result) => Ok(result),
             Step::Sleep(at_most_ms) => at_most_ms.map_or(f64::INFINITY, seconds).into_py_any(py),
-            Step::Count(hit, at_most_ms) => {
-                (seconds(at_most_ms), hit.key, hit.window, hit.expires_at_ms).into_py_any(py)
-            }
         }
     }
 
@@ -131,16 +109,6 @@ impl PendingCall {
     /// Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread.
     fn notify(&self, notifier: &Notifier, token: u64) {
         self.lock().waker = Some(notifier.waker(token));
-    }
-
-    /// Reports the new count that the store function returned.
-    fn count(&self, count: u64) {
-        self.counted(Ok(count));
-    }
-
-    /// Reports that the store function failed.
-    fn fail(&self, reason: String) {
-        self.counted(Err(reason));
     }
 
     /// Drops the call. If it has no result yet, it takes no permits.

@@ -171,7 +171,6 @@ impl Handle {
         self.with(key, |given| self.count(key.py(), Operation::Remaining(given)))
     }
 
-    // A list, because a pending call reserves tuples.
     #[pyo3(signature = (key, *now_ms))]
     fn _usage(&self, key: &Bound<'_, PyAny>, now_ms: &Bound<'_, PyTuple>) -> ResultOrPending {
         let at_ms = time(now_ms)?;

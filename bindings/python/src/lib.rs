@@ -16,6 +16,7 @@ mod decisions;
 mod exit;
 mod failure;
 mod fork;
+mod function;
 mod handle;
 mod http;
 mod key;
@@ -23,6 +24,7 @@ mod limiter;
 mod number;
 mod opening;
 mod options;
+mod outbox;
 mod policy;
 mod shortcut;
 mod through;
@@ -63,11 +65,13 @@ mod _ratelimit {
     #[pymodule_export]
     use super::policy::Policy;
     #[pymodule_export]
-    use super::through::{Command, Outbox};
+    use super::through::Command;
     #[pymodule_export]
     use super::wake::Notifier;
     #[pymodule_export]
     use super::warning::detach;
+    #[pymodule_export]
+    use super::{function::Increment, outbox::Outbox};
 
     #[pymodule_export]
     const DEFAULT_MAX_IDENTITIES: u64 = ratelimit_core::DEFAULT_MAX_IDENTITIES;

@@ -5,7 +5,8 @@ use crate::cluster::Cluster;
 use crate::exit;
 use crate::failure::{raise, wrong_type};
 use crate::number::{below, integer, lockout_ms};
-use crate::through::{Client, Outbox};
+use crate::outbox::Outbox;
+use crate::through::Client;
 use crate::warning;
 use pyo3::exceptions::{PyOSError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
@@ -38,8 +39,7 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
                 given.set_item("path", absolute(&path).as_ref().unwrap_or(&path).as_os_str())?;
                 options.folder(path)
             }
-            "store" if value.is_callable() => options.function(),
-            "store" if value.is_instance_of::<Outbox>() => through(options, value.cast::<Outbox>()?.get(), given)?,
+            "store" if value.is_instance_of::<Outbox>() => user_store(options, value.cast::<Outbox>()?.get(), given)?,
             "store" if !value.is_instance_of::<PyString>() => {
                 let rule = "an address such as \"redis://localhost\", a Cluster or a function; for a client of Redis \
                     write redis_through(client.execute_command)";
@@ -60,8 +60,11 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
     Ok(options)
 }
 
-/// Sets Redis through the user's client as the store.
-fn through(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyResult<Options> {
+/// Sets the user's function, or Redis through the user's client, as the store.
+fn user_store(options: Options, outbox: &Outbox, given: &Bound<'_, PyDict>) -> PyResult<Options> {
+    if outbox.max_concurrency.is_none() {
+        return Ok(options.function(outbox.clone()));
+    }
     // An invalid value is reported by `read`.
     let deadline_ms = given.get_item("deadline_ms")?.and_then(|ms| ms.extract().ok()).unwrap_or(DEFAULT_DEADLINE_MS);
     let client = Arc::new(Client { outbox: outbox.clone(), deadline: Duration::from_millis(deadline_ms) });

@@ -2,19 +2,16 @@
 //! takes them and runs them in Python.
 
 use crate::call::{PendingCall, PollCall};
+use crate::outbox::{Job, Outbox};
 use pyo3::prelude::*;
-use ratelimit_any::process_id;
 use ratelimit_core::driver::{Step, Task};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_redis_script::errors::NOT_SENT;
 use std::cell::Cell;
 use std::future::poll_fn;
-use std::mem;
 use std::pin::pin;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
-use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -28,68 +25,6 @@ thread_local! {
 
 type CommandReply = Result<String, String>;
 
-/// The job queue of one user-supplied Redis client. Each job runs on the thread that posted it.
-#[pyclass(frozen, skip_from_py_object, name = "_Outbox", module = "ratelimit._ratelimit")]
-#[derive(Clone)]
-pub(crate) struct Outbox {
-    state: Arc<Mutex<State>>,
-    max_concurrency: u16,
-    /// Unique within this process.
-    pub(crate) id: u64,
-}
-
-struct State {
-    jobs: Vec<(ThreadId, Job)>,
-    /// One slot per command in flight. A client with an exhausted pool returns errors, so without this bound a burst
-    /// would make the limiter fail open.
-    slots: Arc<Semaphore>,
-    process: u32,
-}
-
-#[derive(IntoPyObject)]
-enum Job {
-    Send(Command),
-    Finish(PendingCall),
-}
-
-#[pymethods]
-impl Outbox {
-    #[new]
-    fn new(max_concurrency: u16) -> Outbox {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        let id = NEXT.fetch_add(1, Ordering::Relaxed);
-        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
-    }
-
-    /// Returns this thread's next job: a command to send, or a background call to drive to completion.
-    fn take(&self) -> Option<Job> {
-        let (mut state, here) = (self.lock(), thread::current().id());
-        let at = state.jobs.iter().position(|(thread, _)| *thread == here)?;
-        Some(state.jobs.remove(at).1)
-    }
-}
-
-impl Outbox {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if state.process != process_id() {
-            // After a fork, the parent's threads will never release their slots.
-            mem::forget(mem::replace(&mut *state, State::new(self.max_concurrency)));
-        }
-        state
-    }
-
-    fn post(&self, job: Job) {
-        self.lock().jobs.push((thread::current().id(), job));
-    }
-}
-
-impl State {
-    fn new(max_concurrency: u16) -> State {
-        State { jobs: Vec::new(), slots: Arc::new(Semaphore::new(max_concurrency.into())), process: process_id() }
-    }
-}
-
 /// The user's client, with one limiter's deadline.
 pub(crate) struct Client {
     pub(crate) outbox: Outbox,
@@ -99,12 +34,12 @@ pub(crate) struct Client {
 impl ratelimit_redis_script::Client for Client {
     fn send(&self, args: Vec<String>) -> Task<CommandReply> {
         let (outbox, deadline) = (self.outbox.clone(), self.deadline);
-        let slots = Arc::clone(&outbox.lock().slots);
+        let slots = outbox.slots();
         Box::pin(async move {
             let slot = acquire_slot(Arc::clone(&slots), deadline).await.ok_or(NOT_SENT)?;
             let (sender, reply) = oneshot::channel();
             // Only half of the slots get the whole grace period, so a silent shard cannot hold all of them for that long.
-            let has_room = 2 * (slots.available_permits() + 1) > usize::from(outbox.max_concurrency);
+            let has_room = 2 * (slots.available_permits() + 1) > outbox.max_concurrency.map_or(0, usize::from);
             let seconds = (deadline + if has_room { GRACE_PERIOD } else { deadline / 2 }).as_secs_f64();
             outbox.post(Job::Send(Command { args, seconds, pending: Mutex::new(Some((sender, slot))) }));
             reply.await.unwrap_or_else(|_| Err("the command was not run".into()))
@@ -113,7 +48,7 @@ impl ratelimit_redis_script::Client for Client {
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let background = BackgroundTask { task, started: Instant::now(), timeout: Duration::from_millis(at_most_ms) };
-        self.outbox.post(Job::Finish(PendingCall::of(background, None)));
+        self.outbox.post(Job::Finish(PendingCall::of(background)));
     }
 }
 

@@ -272,14 +272,6 @@ impl Work<AllResult> for All {
     fn poll(&mut self, waker: &Waker) -> Result<AllResult, Step<AllResult>> {
         self.advance(waker)
     }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        match (&mut self.call, &mut self.wait) {
-            (Some((_, _, call)), _) => call.counted(count),
-            (None, Some((_, wait))) => wait.counted(count),
-            (None, None) => {}
-        }
-    }
 }
 
 /// An error or a cancellation rolls the permits back. Those requests continue without a caller.

@@ -3,9 +3,7 @@
 use super::health::Health;
 use super::operation::{Failure, Operation, Reply};
 use crate::algorithm::{Action, Back};
-use crate::clock::Clock;
 use crate::error::{Error, Field};
-use crate::increments::Increments;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
 use crate::policy::Policy;
@@ -102,8 +100,6 @@ pub struct Times {
 pub enum Sent {
     Done(Result<Reply, Failure>),
     Later(Task<Result<Reply, Failure>>),
-    /// The caller's own function has to count the call at this time.
-    ToCount(Arc<Increments>, u64),
 }
 
 /// The counters of one limit in a store. Every built-in store implements this trait.
@@ -186,6 +182,13 @@ pub trait Backend: Shared {
     fn loses_late_replies(&self) -> bool {
         false
     }
+
+    /// Returns whether the thread that polls a request has yet to run the user's function for it. The request does not
+    /// time out before then, so a blocking caller always gets the function's result.
+    #[cfg(feature = "std")]
+    fn waits_for_caller(&self) -> bool {
+        false
+    }
 }
 
 /// Runs an operation on a limiter in memory.
@@ -260,28 +263,6 @@ impl Backend for Limiter {
 
     fn own_queue(&self) -> Option<Arc<Queue>> {
         Some(Arc::clone(self.queue()))
-    }
-}
-
-/// A function of the user's, which the thread that polls a call runs: see [`Step::Count`](super::Step::Count).
-#[derive(Debug)]
-pub struct Function(pub Arc<Increments>, pub Clock);
-
-impl Backend for Function {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::OnlyCounts
-    }
-
-    fn describe(&self) -> String {
-        "your own store".into()
-    }
-
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(Function(Arc::new(self.0.with_policies(policies).ok()?), self.1.clone())))
-    }
-
-    fn send(&self, _: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        Sent::ToCount(Arc::clone(&self.0), times.at_ms.unwrap_or_else(|| self.1.now_ms()))
     }
 }
 

@@ -1,12 +1,10 @@
 //! A call whose result may still be pending. Any thread, task or event loop can poll it.
 
 use super::backend::Task;
-use crate::increments::Hit;
 use crate::sync::Movable;
 #[cfg(feature = "std")]
 use crate::sync::Parker;
 use alloc::boxed::Box;
-use alloc::string::String;
 use core::future::poll_fn;
 use core::pin::{Pin, pin};
 use core::task::{Context, Poll, Waker};
@@ -20,9 +18,6 @@ pub enum Step<T> {
     Done(T),
     /// Poll again when the waker is called, or after so many milliseconds.
     Sleep(Option<u64>),
-    /// Run the store's function, for at most so many milliseconds. Pass its result to [`Call::counted`], if it has one
-    /// by then, and poll again.
-    Count(Hit, u64),
 }
 
 impl<T> Step<T> {
@@ -31,7 +26,6 @@ impl<T> Step<T> {
         match self {
             Step::Done(answer) => Ok(answer),
             Step::Sleep(wait_ms) => Err(Step::Sleep(wait_ms)),
-            Step::Count(hit, wait_ms) => Err(Step::Count(hit, wait_ms)),
         }
     }
 }
@@ -39,8 +33,6 @@ impl<T> Step<T> {
 /// A call in progress. `poll` returns the result, or else what to do. It is not called again after the result.
 pub(super) trait Work<T>: Movable {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
-
-    fn counted(&mut self, _count: Result<u64, String>) {}
 
     /// Returns whether it is a check that has been denied, and still works on its lockout.
     fn is_denied(&self) -> bool {
@@ -93,13 +85,6 @@ impl<T: 'static> Call<T> {
         if let State::Done(answer) = self.0 { Ok(answer) } else { Err(self) }
     }
 
-    /// Passes on the new count that the store's function returned, or why it failed.
-    pub fn counted(&mut self, count: Result<u64, String>) {
-        if let State::Running(work) = &mut self.0 {
-            work.counted(count);
-        }
-    }
-
     pub(super) fn is_denied(&self) -> bool {
         matches!(&self.0, State::Running(work) if work.is_denied())
     }
@@ -114,10 +99,10 @@ impl<T: 'static> Call<T> {
         }
     }
 
-    /// Blocks the thread until the call is complete. `count` runs the store's function.
+    /// Blocks the thread until the call is complete.
     #[cfg(feature = "std")]
     #[inline]
-    pub fn block(mut self, mut count: impl FnMut(&Hit) -> Result<u64, String>) -> T {
+    pub fn wait(mut self) -> T {
         if let State::Done(answer) = self.0 {
             return answer;
         }
@@ -126,16 +111,8 @@ impl<T: 'static> Call<T> {
             match self.poll(&waker) {
                 Step::Done(answer) => return answer,
                 Step::Sleep(wait_ms) => parker.park(wait_ms.map_or(Duration::MAX, Duration::from_millis)),
-                Step::Count(hit, _) => self.counted(count(&hit)),
             }
         }
-    }
-
-    /// Blocks the thread until the call is complete. A function store fails, because nothing runs its function.
-    #[cfg(feature = "std")]
-    #[inline]
-    pub fn wait(self) -> T {
-        self.block(|_| Err(NO_FUNCTION.into()))
     }
 
     /// Awaits the result. `sleep` returns a future that completes after the given time.
@@ -154,7 +131,6 @@ impl<T: 'static> Call<T> {
         loop {
             match self.poll(context.waker()) {
                 Step::Done(answer) => return Poll::Ready(answer),
-                Step::Count(..) => self.counted(Err(NO_FUNCTION.into())),
                 Step::Sleep(wait_ms) => {
                     timer.set(wait_ms.map(|wait_ms| sleep(Duration::from_millis(wait_ms))));
                     if timer.as_mut().as_pin_mut().is_none_or(|timer| timer.poll(context).is_pending()) {
@@ -174,8 +150,6 @@ impl<T: 'static, E: 'static> Call<Result<T, E>> {
     }
 }
 
-const NO_FUNCTION: &str = "this caller cannot run the store's function";
-
 impl<T> Work<T> for Task<T> {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>> {
         match self.as_mut().poll(&mut Context::from_waker(waker)) {
@@ -190,10 +164,6 @@ struct Mapped<T, U>(Box<dyn Work<T>>, fn(T) -> U);
 impl<T, U> Work<U> for Mapped<T, U> {
     fn poll(&mut self, waker: &Waker) -> Result<U, Step<U>> {
         self.0.poll(waker).or_else(Step::answer).map(self.1)
-    }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        self.0.counted(count);
     }
 
     fn is_denied(&self) -> bool {

@@ -9,7 +9,6 @@ use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
 use crate::queue::Watch;
-use alloc::string::String;
 use alloc::sync::Arc;
 use core::task::Waker;
 
@@ -193,10 +192,6 @@ impl Work<Reply> for Check {
             Some(denial) => outcome.after(denial),
             None => outcome,
         }))
-    }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        self.call.counted(count);
     }
 
     fn is_denied(&self) -> bool {

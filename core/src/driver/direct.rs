@@ -64,7 +64,7 @@ impl Supervisor {
         let result = match self.backend.send(operation, Times { at_ms, deadline_ms, send_until_ms: u64::MAX }) {
             Sent::Done(Err(Failure::Silence(cause))) if !is_open && deadline_ms < whole_ms => Err(Failure::Busy(cause)),
             Sent::Done(result) => result,
-            Sent::Later(_) | Sent::ToCount(..) => unreachable!("a direct store answers at once"),
+            Sent::Later(_) => unreachable!("a direct store answers at once"),
         };
         match &result {
             Ok(_) if !is_troubled => {}

@@ -9,7 +9,6 @@ use crate::decision::Decision;
 use crate::key::AsKey;
 use crate::limiter::validate_cost;
 use alloc::collections::VecDeque;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
@@ -72,12 +71,6 @@ impl Work<ManyResult> for Many {
             self.send();
         }
         Ok(Ok(mem::take(&mut self.decisions)))
-    }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        if let Some(call) = self.calls.front_mut() {
-            call.counted(count);
-        }
     }
 }
 

@@ -17,6 +17,7 @@ mod deny_cache;
 mod direct;
 mod error;
 mod fallback;
+mod function;
 mod health;
 #[cfg(feature = "std")]
 mod in_memory;
@@ -45,9 +46,10 @@ pub use crate::quota::{parse_lockout, validate_lockout};
 pub use crate::sync::Parker;
 pub use crate::sync::Shared;
 pub use all::{All, Decisions};
-pub use backend::{Backend, Broken, Capabilities, Function, Sent, Task, Times, Transport, apply_in_memory};
+pub use backend::{Backend, Broken, Capabilities, Sent, Task, Times, Transport, apply_in_memory};
 pub use call::{Call, Step};
 pub use error::CallError;
+pub use function::{FunctionStore, Incrementer};
 pub use health::Health;
 #[cfg(feature = "std")]
 pub use in_memory::InMemory;

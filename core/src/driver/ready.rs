@@ -90,10 +90,4 @@ impl Work<ReadyResult> for Ready {
             }
         }
     }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        if let Some(call) = &mut self.call {
-            call.counted(count);
-        }
-    }
 }

@@ -20,15 +20,12 @@ use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
 use crate::queue::Hold;
 use alloc::boxed::Box;
-use alloc::string::String;
 use alloc::sync::Arc;
 use core::mem;
 use core::task::Waker;
 
 /// How long a background task waits for a reply.
 pub(super) const LATE_MS: u64 = 10_000;
-/// Whether a store can return [`Sent::ToCount`]. In WebAssembly the binding runs a function store itself.
-const RUNS_FUNCTIONS: bool = cfg!(feature = "std");
 const TIMED_OUT: &str = "no answer before the timeout";
 
 /// A reply, and the failure that made it degraded.
@@ -49,8 +46,6 @@ struct Request {
     in_flight: Option<InFlight>,
     /// `None` once the store has ended the request.
     sent: Option<Sent>,
-    /// Whether the caller was told to run the store's function.
-    is_counting: bool,
     /// When the current deadline started.
     began_ms: u64,
     /// When the caller stops waiting, even for a store that is only busy.
@@ -149,8 +144,7 @@ impl Supervisor {
         }
         in_flight.breaker.sending(now_ms);
         let sent = self.backend.send(in_flight.ticket.to_send(operation), Times { at_ms, deadline_ms, send_until_ms });
-        let request =
-            Request { in_flight: Some(in_flight), sent: Some(sent), is_counting: false, began_ms: now_ms, ends_ms };
+        let request = Request { in_flight: Some(in_flight), sent: Some(sent), began_ms: now_ms, ends_ms };
         if is_awaited { Call::running(request) } else { Call::done(Reply::Count(0).into()) }
     }
 
@@ -224,16 +218,10 @@ impl Work<Outcome> for Request {
         let (supervisor, breaker) = (&in_flight.supervisor, &in_flight.breaker);
         // The time is read first, so a reply that has arrived by then wins over the deadline.
         let (now_ms, mut deadline_ms) = (supervisor.limit.clock.now_ms(), supervisor.settings.deadline_ms);
-        let result = match (&mut self.sent, in_flight.operation.key()) {
-            (Some(Sent::Done(result)), _) => Some(result.clone()),
-            (Some(Sent::Later(reply)), _) => Work::poll(reply, waker).ok(),
-            (Some(Sent::ToCount(increments, at_ms)), Some(key))
-                if RUNS_FUNCTIONS && !mem::replace(&mut self.is_counting, true) =>
-            {
-                let until_ms = self.ends_ms.min(self.began_ms + deadline_ms);
-                return Err(Step::Count(increments.hit(key.as_key(), *at_ms), until_ms.saturating_sub(now_ms)));
-            }
-            (Some(Sent::ToCount(..)) | None, _) => None,
+        let result = match &mut self.sent {
+            Some(Sent::Done(result)) => Some(result.clone()),
+            Some(Sent::Later(reply)) => Work::poll(reply, waker).ok(),
+            None => None,
         };
         if let Some(result) = result {
             self.sent = None;
@@ -261,6 +249,10 @@ impl Work<Outcome> for Request {
             }
             _ => {}
         }
+        #[cfg(feature = "std")]
+        if now_ms >= self.ends_ms.min(self.began_ms + deadline_ms) && supervisor.backend.waits_for_caller() {
+            return Err(Step::Sleep(Some(0)));
+        }
         if now_ms >= self.began_ms + deadline_ms {
             let failure = match supervisor.backend.loses_late_replies() {
                 true => breaker.assume_slow(deadline_ms, now_ms),
@@ -279,13 +271,6 @@ impl Work<Outcome> for Request {
         }
         Err(Step::Sleep(Some(self.ends_ms.min(self.began_ms + deadline_ms) - now_ms)))
     }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        if RUNS_FUNCTIONS && let Some(Sent::ToCount(increments, at_ms)) = &self.sent {
-            let decide = |count| Reply::Decision(increments.decide(count, *at_ms));
-            self.sent = Some(Sent::Done(count.map(decide).map_err(Failure::Error)));
-        }
-    }
 }
 
 impl Drop for Request {
@@ -302,7 +287,7 @@ impl Drop for Request {
                 backend.spawn(task, LATE_MS.max(settings.deadline_ms));
             }
             Some(Sent::Done(result)) => in_flight.finish_late(result),
-            Some(Sent::ToCount(..)) | None => {}
+            None => {}
         }
     }
 }

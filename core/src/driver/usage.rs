@@ -65,7 +65,6 @@ impl Work<UsageResult> for UsageQuery {
             let result = match sent {
                 Sent::Done(result) => Some(result.clone()),
                 Sent::Later(reply) => Work::poll(reply, waker).ok(),
-                Sent::ToCount(..) => None,
             };
             let Some(result) = result else {
                 if left_ms > 0 {

@@ -13,7 +13,6 @@ use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef};
 use crate::limiter::{Limiter, validate_cost};
 use crate::queue::{Caller, Hold, Joint, Line, Next, Permits, Watch, timeout_ms};
-use alloc::string::String;
 use core::ops::Deref;
 use core::task::Waker;
 use core::time::Duration;
@@ -115,12 +114,6 @@ impl Wait {
         }
     }
 
-    pub(super) fn counted(&mut self, count: Result<u64, String>) {
-        if let Some(call) = &mut self.call {
-            call.counted(count);
-        }
-    }
-
     /// Leaves the queue. A grant that was kept there for this caller is rolled back.
     pub(super) fn leave<L: Deref<Target = Limiter>>(&mut self, member: &Member<L>) {
         if let Some(supervisor) = member.remote()
@@ -153,8 +146,8 @@ impl<L: Deref<Target = Limiter>> Member<L> {
 struct Consume {
     member: Member,
     wait: Wait,
-    /// What was found before the first poll, unless it was to sleep.
-    first: Option<Step<WaitResult>>,
+    /// The result, if it was known before the first poll.
+    result: Option<WaitResult>,
 }
 
 impl Member {
@@ -176,9 +169,8 @@ impl Consume {
             supervisor.validate(&Operation::Decide { key, cost, take: true }, None)?;
         }
         let wait = Wait::new(Caller::new(OwnedKey::new(key), cost, timeout_ms(timeout)), false);
-        let mut consume = Consume { member, wait, first: None };
-        let first = consume.advance(Waker::noop()).map_or_else(|step| step, Step::Done);
-        consume.first = Some(first).filter(|step| !matches!(step, Step::Sleep(_)));
+        let mut consume = Consume { member, wait, result: None };
+        consume.result = consume.advance(Waker::noop()).ok();
         Ok(Call::running(consume))
     }
 
@@ -192,21 +184,14 @@ impl Consume {
 
 impl Work<WaitResult> for Consume {
     fn poll(&mut self, waker: &Waker) -> Result<WaitResult, Step<WaitResult>> {
-        let answer = match self.first.take() {
-            Some(first) => first.answer()?,
-            None => self.advance(waker)?,
-        };
+        let answer = self.result.take().map_or_else(|| self.advance(waker), Ok)?;
         Ok(answer.inspect(|decision| self.wait.count(&self.member, decision)))
-    }
-
-    fn counted(&mut self, count: Result<u64, String>) {
-        self.wait.counted(count);
     }
 }
 
 impl Drop for Consume {
     fn drop(&mut self) {
-        if let Some(Step::Done(Ok(decision))) = self.first
+        if let Some(Ok(decision)) = self.result
             && decision.is_allowed()
         {
             drop(self.member.roll_back(self.wait.caller.key.as_key(), decision, None, i64::MAX));

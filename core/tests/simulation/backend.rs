@@ -3,9 +3,9 @@
 use crate::network::{Event, Network, key_index};
 use crate::scenario::{Scenario, StoreKind};
 use ratelimit_core::driver::{
-    Backend, Capabilities, Failure, Health, Operation, OwnedKey, Reply, Sent, Task, Times, Transport,
+    Backend, Capabilities, Failure, Health, Incrementer, Operation, OwnedKey, Reply, Sent, Task, Times, Transport,
 };
-use ratelimit_core::{KeyRef, Policy};
+use ratelimit_core::{Hit, KeyRef, Policy};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -113,6 +113,27 @@ impl Backend for SimulatedStore {
         if let Some(expires_ms) = now_ms.checked_add(at_most_ms) {
             network.schedule(expires_ms, Event::ExpireTask(id));
         }
+    }
+}
+
+/// A user's function over the simulated store. It can only return a count or an error.
+#[derive(Clone)]
+pub(crate) struct SimulatedFunction(pub(crate) SimulatedStore);
+
+impl Incrementer for SimulatedFunction {
+    fn increment(&self, hit: Hit, send_until_ms: u64) -> Task<Result<u64, Failure>> {
+        let SimulatedStore { network, process, limit, .. } = &self.0;
+        let check = Operation::Decide { key: OwnedKey::new(hit.key.rsplit(':').next().unwrap()), cost: 1, take: true };
+        let reply =
+            PendingReply(network.clone(), network.lock().send([*process, *limit, 0], check, None, send_until_ms));
+        Box::pin(async {
+            let made = reply.await.map_err(|failure| Failure::Error(failure.cause().into()))?.decision();
+            Ok(u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed()))
+        })
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.0.spawn(task, at_most_ms);
     }
 }
 

@@ -1,12 +1,12 @@
 //! The event loop of one run. It plays the callers: it starts, polls, pauses and cancels their calls.
 
-use crate::backend::{SharedNetwork, SimulatedStore};
+use crate::backend::{SharedNetwork, SimulatedFunction, SimulatedStore};
 use crate::calls;
 use crate::history::{CallRecord, CallResult, History, NEVER, Warning};
-use crate::network::{Event, LIFETIME_MS, Network, key_name};
+use crate::network::{Event, LIFETIME_MS, Network};
 use crate::random::Random;
 use crate::scenario::{Action, Fault, Handle, Part, Scenario, StoreKind, Verb};
-use ratelimit_core::driver::{Backend, Call, Function, Limit, Operation, OwnedKey, Reply, Settings, Step, Supervisor};
+use ratelimit_core::driver::{Backend, Call, FunctionStore, Limit, Settings, Step, Supervisor};
 use ratelimit_core::{Decision, Increments};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -36,8 +36,6 @@ struct Caller {
     waker: Waker,
     polls: u64,
     is_paused: bool,
-    /// The request that runs the store's function for it, and when the caller gives up on that.
-    counting: Option<(usize, u64)>,
 }
 
 struct World {
@@ -96,17 +94,14 @@ fn open_handles(scenario: &Arc<Scenario>, network: &SharedNetwork) -> (Vec<Arc<S
             handles.push(Arc::new(handles[index - view].with_policies(policies).unwrap()));
             continue;
         }
+        let store = SimulatedStore { network: network.clone(), scenario: Arc::clone(scenario), process, limit, view };
         let backend: Arc<dyn Backend> = match scenario.store {
-            StoreKind::Function => {
-                Arc::new(Function(Increments::new("api", policies).unwrap().into(), clock.clone().into()))
-            }
-            _ => Arc::new(SimulatedStore {
-                network: network.clone(),
-                scenario: Arc::clone(scenario),
-                process,
-                limit,
-                view,
+            StoreKind::Function => Arc::new(FunctionStore {
+                incrementer: SimulatedFunction(store),
+                increments: Increments::new("api", policies).unwrap().into(),
+                clock: clock.clone().into(),
             }),
+            _ => Arc::new(store),
         };
         let log = network.clone();
         let mut settings = Settings::new(move |text| {
@@ -197,7 +192,7 @@ impl World {
         });
         let call = self.act_as(id, |world| calls::start(&world.handles, &world.records[id].action, held));
         let waker = Arc::new(Notifier(Sleeper::Call(id), Arc::clone(&self.woken))).into();
-        self.callers.insert(id, Caller { call, waker, polls: 0, is_paused: false, counting: None });
+        self.callers.insert(id, Caller { call, waker, polls: 0, is_paused: false });
         {
             let mut network = self.network.lock();
             if network.strikes(Fault::Cancellation) {
@@ -206,8 +201,8 @@ impl World {
                 network.schedule(at_ms, Event::Cancel(id));
             }
         }
-        // Other calls can be complete when they are created, and a function's deadline runs from then on.
-        let can_wait = matches!(verb, Verb::Consume | Verb::CheckMany) && self.scenario.store != StoreKind::Function;
+        // Other calls can be complete when they are created.
+        let can_wait = matches!(verb, Verb::Consume | Verb::CheckMany);
         if can_wait { self.poll_with_faults(id) } else { self.poll(id) }
     }
 
@@ -233,23 +228,12 @@ impl World {
         let Some(mut caller) = self.callers.remove(&id) else { return };
         (caller.polls, caller.is_paused) = (caller.polls + 1, false);
         self.records[id].polls = caller.polls;
-        self.pass_on_count(&mut caller);
         let sleep_ms = match self.act_as(id, |_| caller.call.poll(&caller.waker)) {
             Step::Done(result) => {
                 self.callers.insert(id, caller);
                 return self.end(id, Some(result));
             }
             Step::Sleep(sleep_ms) => sleep_ms,
-            Step::Count(hit, sleep_ms) => {
-                let Handle { process, limit, .. } = self.scenario.handles[self.records[id].action.parts[0].handle];
-                let key = OwnedKey::new(hit.key.rsplit(':').next().map_or_else(|| key_name(0), String::from));
-                let mut network = self.network.lock();
-                let request =
-                    network.send([process, limit, 0], Operation::Decide { key, cost: 1, take: true }, None, u64::MAX);
-                network.wakers.insert(request, caller.waker.clone());
-                caller.counting = Some((request, network.now_ms() + sleep_ms));
-                Some(sleep_ms)
-            }
         };
         let mut network = self.network.lock();
         // A timeout that is longer than any run stands for none.
@@ -258,18 +242,6 @@ impl World {
             network.schedule(at_ms, Event::Poll { call: id, polls: caller.polls });
         }
         self.callers.insert(id, caller);
-    }
-
-    /// Gives the driver the result of the store's function, if it has returned.
-    fn pass_on_count(&self, caller: &mut Caller) {
-        let mut network = self.network.lock();
-        let has_ended =
-            |(id, until_ms): &mut (usize, u64)| network.requests[*id].result.is_some() || network.now_ms() >= *until_ms;
-        let Some((id, _)) = caller.counting.take_if(has_ended) else { return };
-        let Some(result) = network.requests[id].result.clone() else { return };
-        network.requests[id].read = network.stamp();
-        let count = |made: Decision| u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed());
-        caller.call.counted(result.map(Reply::decision).map(count).map_err(|failure| failure.cause().into()));
     }
 
     /// Drops a call, which cancels it if it has no result.

@@ -11,7 +11,12 @@ use ratelimit_core::driver::{Backend, Settings, Shared, decimal, parse_lockout, 
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_core::{Clock, Error, Field, Policy};
 #[cfg(not(target_os = "unknown"))]
-use {ratelimit_shared::Store, std::path::PathBuf};
+use {
+    ratelimit_core::Increments,
+    ratelimit_core::driver::{FunctionStore, Incrementer},
+    ratelimit_shared::Store,
+    std::path::PathBuf,
+};
 
 /// The longest duration that an option string can give. Every language represents it exactly.
 const MAX_MS: u64 = (1 << 52) - 1;
@@ -100,11 +105,16 @@ impl Options {
         self.source(Source::Store(store))
     }
 
-    /// Selects a function store. The binding runs the function whenever a call requests it.
+    /// Selects a binding's function store. Each handle has its own queue and local fallback.
     #[doc(hidden)]
     #[cfg(not(target_os = "unknown"))]
-    pub fn function(self) -> Options {
-        self.source(Source::Function)
+    pub fn function(self, incrementer: impl Incrementer) -> Options {
+        let clock = self.host.clock();
+        let open = move |name: &str, policies: &[Policy]| -> Result<Arc<dyn Backend>, OpenError> {
+            let increments = Arc::new(Increments::new(name, policies)?);
+            Ok(Arc::new(FunctionStore { incrementer: incrementer.clone(), increments, clock: clock.clone() }))
+        };
+        self.source(Source::Backend(Arc::new(open), None))
     }
 
     /// Selects a binding's own store. `open` receives the name and the policies, and is called again in the child of a
@@ -119,7 +129,7 @@ impl Options {
         open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
         // No URL starts with a space, so this cannot collide with one.
-        self.source(Source::Backend(Arc::new(open), String::from(" ") + identity))
+        self.source(Source::Backend(Arc::new(open), Some(String::from(" ") + identity)))
     }
 
     /// Makes a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks during the block do not extend

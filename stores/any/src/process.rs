@@ -142,7 +142,7 @@ impl Handle {
                 StoreUrl::Cluster => Some("each process joins a cluster by itself"),
             },
             Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),
-            Some(Source::Function | Source::Backend(..)) => Some("its store is a function of this process"),
+            Some(Source::Backend(..)) => Some("its store is a function of this process"),
         }
     }
 }

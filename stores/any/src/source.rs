@@ -8,7 +8,6 @@ use ratelimit_core::driver::{Backend, Limit, Settings, Shared, Supervisor};
 use ratelimit_core::{Config, Limiter, Policy};
 #[cfg(not(target_os = "unknown"))]
 use {
-    ratelimit_core::{Increments, driver::Function},
     ratelimit_shared::{Remote, Store, runtime},
     std::path::{Path, PathBuf},
 };
@@ -21,11 +20,9 @@ pub(crate) enum Source {
     Folder(PathBuf),
     #[cfg(not(target_os = "unknown"))]
     Store(Arc<dyn Store>),
-    /// A function that the caller runs.
-    #[cfg(not(target_os = "unknown"))]
-    Function,
     /// A binding's own store, such as Redis through the user's client, and the identity that stands in for its URL.
-    Backend(Arc<dyn OpenBackend>, String),
+    /// Without one, each handle has its own state.
+    Backend(Arc<dyn OpenBackend>, Option<String>),
 }
 
 /// Opens the backend for a name and its policies. It is called again in the child of a fork.
@@ -52,16 +49,12 @@ impl Source {
     pub(crate) fn open(&self, request: &OpenRequest<'_>) -> Result<Supervisor, OpenError> {
         match self {
             Source::Url(address) => open_url(address, None, request),
-            Source::Backend(open, identity) => open_url(identity, Some(&**open), request),
+            Source::Backend(open, Some(identity)) => open_url(identity, Some(&**open), request),
+            Source::Backend(open, None) => request.unregistered_handle(open(request.name, request.policies)?),
             #[cfg(not(target_os = "unknown"))]
             Source::Folder(path) => request.unregistered_handle(request.open_file_store(path)?),
             #[cfg(not(target_os = "unknown"))]
             Source::Store(store) => request.unregistered_handle(request.open_remote_store(&**store)?),
-            #[cfg(not(target_os = "unknown"))]
-            Source::Function => {
-                let increments = Arc::new(Increments::new(request.name, request.policies)?);
-                request.unregistered_handle(Arc::new(Function(increments, request.host.clock())))
-            }
         }
     }
 }
@@ -85,14 +78,14 @@ impl OpenRequest<'_> {
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
     }
+
+    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
+        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
+    }
 }
 
 #[cfg(not(target_os = "unknown"))]
 impl OpenRequest<'_> {
-    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
-        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
-    }
-
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn open_file_store(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {

@@ -118,6 +118,14 @@ pub fn built_in<B: Backend + 'static>(create: impl Fn(BackendContext) -> B + Sen
     Arc::new(Applied(BuiltIn { direct: Arc::new(create(BackendContext::new("", None))), create: Some(create) }))
 }
 
+/// Converts a backend's reply for a method of [`Counts`].
+pub(crate) fn answer(sent: Sent) -> Answer<Reply> {
+    match sent {
+        Sent::Done(reply) => Box::pin(std::future::ready(reply.map_err(StoreError))),
+        Sent::Later(reply) => Box::pin(reply.map_err(StoreError)),
+    }
+}
+
 struct BuiltIn<F> {
     /// Serves direct calls of the methods of [`Counts`], on the caller's runtime.
     direct: Arc<dyn Backend>,
@@ -131,11 +139,7 @@ impl<B: Backend + 'static, F: Fn(BackendContext) -> B + Send + Sync + 'static> A
     }
 
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        match self.direct.send(operation, times) {
-            Sent::Done(reply) => Box::pin(std::future::ready(reply.map_err(StoreError))),
-            Sent::Later(reply) => Box::pin(reply.map_err(StoreError)),
-            Sent::ToCount(..) => unreachable!("a built-in store is not a function"),
-        }
+        answer(self.direct.send(operation, times))
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {

@@ -35,20 +35,26 @@ impl BackendContext {
 
     /// Starts an operation, and polls its reply, in the context of the runtime. It fails if the runtime cannot start.
     pub fn send(&self, start: impl FnOnce() -> Answer<Reply>) -> Sent {
-        let runtime = match self.runtime.map(|runtime| runtime()).transpose() {
-            Ok(runtime) => runtime,
-            Err(error) => return Sent::Done(Err(Failure::Error(error.to_string()))),
-        };
+        self.run(start).map_or_else(|failure| Sent::Done(Err(failure)), Sent::Later)
+    }
+
+    /// Does what [`send`](BackendContext::send) does, for any type of reply.
+    pub(crate) fn run<T: Send + 'static>(
+        &self,
+        start: impl FnOnce() -> Answer<T>,
+    ) -> Result<Task<Result<T, Failure>>, Failure> {
+        let runtime = self.runtime.map(|runtime| runtime()).transpose();
+        let runtime = runtime.map_err(|error| Failure::Error(error.to_string()))?;
         if let Some(runtime) = &runtime
             && Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed())
         {
-            return poll_in_task(runtime, start());
+            return Ok(poll_in_task(runtime, start()));
         }
         let inside = runtime.as_ref().map(Handle::enter);
         // `unconstrained`, or tokio would hide a reply that has arrived from a task that has used up its budget.
         let mut reply = unconstrained(start());
         drop(inside);
-        Sent::Later(Box::pin(poll_fn(move |context| {
+        Ok(Box::pin(poll_fn(move |context| {
             let _inside = runtime.as_ref().map(Handle::enter);
             Pin::new(&mut reply).poll(context).map_err(|error| error.0)
         })))
@@ -68,14 +74,14 @@ impl BackendContext {
 
 /// Has the runtime poll a reply. A thread that is exiting, as in `atexit` or a destructor, cannot enter a runtime.
 #[cold]
-fn poll_in_task(runtime: &Handle, reply: Answer<Reply>) -> Sent {
+fn poll_in_task<T: Send + 'static>(runtime: &Handle, reply: Answer<T>) -> Task<Result<T, Failure>> {
     // Dropping the set drops the reply, as cancelling a call must.
     let mut task = JoinSet::new();
     task.spawn_on(reply, runtime);
-    Sent::Later(Box::pin(async move {
+    Box::pin(async move {
         match task.join_next().await {
             Some(Ok(reply)) => reply.map_err(|error| error.0),
             _ => Err(Failure::Error("the store's task has panicked".into())),
         }
-    }))
+    })
 }

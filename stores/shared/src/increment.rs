@@ -1,14 +1,22 @@
 //! A custom store that consists of one increment function.
 
+use crate::apply::answer;
 use crate::blocking::run_blocking;
+use crate::clock::now_ms;
+use crate::context::BackendContext;
 use crate::error::OpenError;
 use crate::store::{Answer, Counts, Store, StoreError};
+use futures_util::TryFutureExt;
+use ratelimit_core::driver::{
+    Backend, DEFAULT_DEADLINE_MS, Failure, FunctionStore, Incrementer, Operation, Reply, Task, Times,
+};
 use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 
-type Function = dyn Fn(Hit) -> Answer<u64> + Send + Sync;
+/// The user's function, with the arguments of [`Incrementer::increment`].
+type Function = dyn Fn(Hit, u64) -> Answer<u64> + Send + Sync;
 
 /// A custom store: a function that adds 1 to a counter in any database, and returns the new value.
 ///
@@ -46,23 +54,27 @@ impl Increment {
         A: Future<Output = Result<u64, E>> + Send + 'static,
         E: fmt::Display,
     {
-        Increment(Arc::new(move |hit| {
+        Increment(Arc::new(move |hit, _| {
             let count = increment(hit);
             Box::pin(async { count.await.map_err(StoreError::new) })
         }))
     }
 
-    /// Creates a store from a blocking function, which runs in tokio's pool of blocking threads.
+    /// Creates a store from a blocking function, which runs in tokio's pool of blocking threads. It is not started if
+    /// its call's deadline passes while it waits for a thread.
     pub fn blocking<F, E>(increment: F) -> Increment
     where
         F: Fn(Hit) -> Result<u64, E> + Send + Sync + 'static,
         E: fmt::Display,
     {
         let increment = Arc::new(increment);
-        Increment(Arc::new(move |hit| {
+        Increment(Arc::new(move |hit, send_until_ms| {
             let increment = Arc::clone(&increment);
             Box::pin(async move {
-                let count = run_blocking(move || increment(hit).map_err(StoreError::new));
+                let count = run_blocking(move || match now_ms() <= send_until_ms {
+                    true => increment(hit).map_err(StoreError::new),
+                    false => Err(StoreError::not_sent()),
+                });
                 // In a task, a new blocking thread inherits our runtime's signal mask and not the caller's. On the
                 // program's runtime, nothing may be running tasks.
                 #[cfg(feature = "runtime")]
@@ -77,27 +89,49 @@ impl Increment {
 
 impl Store for Increment {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        let increments = Increments::new(name, policies)?;
-        Ok(Arc::new(IncrementCounts {
-            function: Arc::clone(&self.0),
-            increments: Arc::new(increments),
+        Ok(Arc::new(IncrementCounts(FunctionStore {
+            incrementer: OnRuntime { function: Arc::clone(&self.0), context: BackendContext::new("", None) },
+            increments: Arc::new(Increments::new(name, policies)?),
             clock: Clock::system(),
-        }))
+        })))
     }
 }
 
+/// Runs the function on the runtime of a limiter.
 #[derive(Clone)]
-struct IncrementCounts {
+struct OnRuntime {
     function: Arc<Function>,
-    increments: Arc<Increments>,
-    clock: Clock,
+    context: BackendContext,
 }
 
+impl Incrementer for OnRuntime {
+    fn increment(&self, hit: Hit, send_until_ms: u64) -> Task<Result<u64, Failure>> {
+        let count = self.context.run(|| (self.function)(hit, send_until_ms));
+        count.unwrap_or_else(|failure| Box::pin(std::future::ready(Err(failure))))
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.context.spawn(task, at_most_ms);
+    }
+
+    fn describe(&self) -> String {
+        self.context.describe()
+    }
+}
+
+/// A limiter only calls `backend`. The other methods serve a user's own calls, on the caller's runtime.
+struct IncrementCounts(FunctionStore<OnRuntime>);
+
 impl Counts for IncrementCounts {
-    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, _: u32, _: bool) -> Answer<Decision> {
-        let now_ms = now_ms.unwrap_or_else(|| self.clock.now_ms());
-        let (count, increments) = ((self.function)(self.increments.hit(key, now_ms)), Arc::clone(&self.increments));
-        Box::pin(async move { Ok(increments.decide(count.await?, now_ms)) })
+    fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
+        let mut backend = self.0.clone();
+        backend.incrementer.context = context.clone();
+        Some(Arc::new(backend))
+    }
+
+    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
+        let times = Times { at_ms: now_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX };
+        Box::pin(answer(self.0.send(Operation::Decide { key, cost, take }, times)).map_ok(Reply::decision))
     }
 
     fn refund(&self, _: KeyRef<'_>, _: &Decision, _: Option<u64>) -> Answer<u32> {
@@ -110,17 +144,6 @@ impl Counts for IncrementCounts {
 
     fn clear(&self) -> Answer<()> {
         Box::pin(std::future::ready(Ok(())))
-    }
-
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
-        Some(Arc::new(IncrementCounts {
-            increments: Arc::new(self.increments.with_policies(policies).ok()?),
-            ..self.clone()
-        }))
-    }
-
-    fn reads_window_codes(&self) -> bool {
-        true
     }
 
     fn only_counts(&self) -> bool {

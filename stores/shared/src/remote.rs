@@ -30,7 +30,7 @@ impl Remote {
         if let Some(backend) = counts.backend(&context) {
             return Ok(backend);
         }
-        match policies.iter().find(|policy| policy.window().is_coded() && !counts.reads_window_codes()) {
+        match policies.iter().find(|policy| policy.window().is_coded()) {
             Some(policy) => Err(OpenError::Unsupported(format!(
                 "{policy} needs a built-in store: a custom Store has no calendar or stepped windows; \
                  write a plain length such as 30d"

@@ -98,12 +98,6 @@ pub trait Counts: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Returns whether the store decodes calendar and stepped windows. If not, the limiter cannot be opened with one.
-    #[doc(hidden)]
-    fn reads_window_codes(&self) -> bool {
-        false
-    }
-
     /// Returns whether the server that owns the key supports `Release`.
     #[doc(hidden)]
     fn can_release(&self, _key: KeyRef<'_>) -> bool {

@@ -1,6 +1,6 @@
 //! Shared limiters over a store in memory that can be slow or fail.
 
-use ratelimit_core::{Decision, Hit, KeyRef, Limiter, Policy, WaitError};
+use ratelimit_core::{AsKey, Decision, Hit, KeyRef, Limiter, Policy, WaitError};
 use ratelimit_shared::{
     Answer, CallError, Counts, Increment, OnStoreError, OpenError, Shared, SharedOptions, Store, StoreError,
 };
@@ -202,6 +202,56 @@ async fn a_function_is_a_store() {
     let sliding = Policy::parse_stack("sliding 2/minute").expect("a policy");
     let error = Shared::new(&sliding, "test", &store).map(|_| ()).expect_err("it is no fixed window");
     assert_eq!(error.to_string(), "a store that only counts needs one fixed window, such as \"100/minute\"");
+}
+
+#[tokio::test]
+async fn a_slow_function_is_busy_so_the_fallback_enforces_the_limit() {
+    const LATENCY: Duration = Duration::from_millis(50);
+    let awaited = Increment::new(|_| async {
+        sleep(LATENCY).await;
+        Ok::<_, String>(1)
+    });
+    let blocking = Increment::blocking(|_| {
+        std::thread::sleep(LATENCY);
+        Ok::<_, String>(1)
+    });
+    for store in [awaited, blocking] {
+        let policies = Policy::parse_stack("3/366d").expect("a policy");
+        let limiter = SharedOptions::new().deadline(LATENCY / 5).open(&policies, "test", &store).expect("in range");
+        while limiter.check("ada").await.is_allowed() {
+            assert!(limiter.stats().allowed < 200, "it fails open");
+            sleep(LATENCY / 5).await;
+        }
+    }
+}
+
+#[test]
+fn a_function_that_waits_for_a_thread_past_its_deadline_is_not_started() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().max_blocking_threads(1).build();
+    let calls = Arc::new(AtomicU64::new(0));
+    let counter = Arc::clone(&calls);
+    let store = Increment::blocking(move |_| Ok::<_, String>(counter.fetch_add(1, Ordering::Relaxed) + 1));
+    let (policies, deadline) = (Policy::parse_stack("3/366d").expect("a policy"), Duration::from_millis(10));
+    let limiter = SharedOptions::new().deadline(deadline).open(&policies, "test", &store).expect("in range");
+    runtime.expect("it needs no thread").block_on(async {
+        let (go_on, gate) = std::sync::mpsc::channel::<()>();
+        tokio::task::spawn_blocking(move || gate.recv());
+        assert!(limiter.check("ada").await.degraded);
+        sleep(deadline).await;
+        drop(go_on);
+        tokio::task::spawn_blocking(|| ()).await.expect("no panic");
+    });
+    assert_eq!(calls.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test]
+async fn the_counts_of_a_function_can_be_called_directly() {
+    let store = Increment::blocking(|hit: Hit| Ok::<_, String>(hit.window));
+    let counts = store.open("test", &Policy::parse_stack("3/minute").expect("a policy")).expect("in range");
+    let made = counts.decide("ada".as_key(), Some(120_000), 1, true).await.expect("it counts");
+    assert_eq!((counts.only_counts(), made.remaining), (true, 1));
+    assert_eq!(counts.refund("ada".as_key(), &made, None).await, Ok(0));
+    assert_eq!((counts.reset("ada".as_key()).await, counts.clear().await), (Ok(false), Ok(())));
 }
 
 fn quick(store: &Memory) -> Shared {

@@ -79,6 +79,37 @@ fn a_function_of_the_caller_counts() {
 }
 
 #[test]
+fn a_late_count_decides_an_asynchronous_call_but_an_overdue_function_is_not_started() {
+    let (counts, (sender, answers)) = (Counts::default(), std::sync::mpsc::channel());
+    let config = ratelimit_config { deadline_ms: 50, ..with_store("login", None, &counts) };
+    let limiters = [(); 20].map(|()| open(&config).2);
+    // The function needs this lock, so all of the library's 16 threads wait past the deadline.
+    let held = counts.lock().expect("no test panicked");
+    for (limiter, sender) in limiters.map(|limiter| (limiter, sender.clone())) {
+        start(limiter, 0, move |(_, decision)| _ = sender.send(decision.expect("it is decided")));
+    }
+    std::thread::sleep(std::time::Duration::from_millis(60));
+    drop(held);
+    // SAFETY: the pointer is to a decision.
+    let by_store = limiters.iter().filter(|_| !unsafe { ratelimit_is_degraded(&next(&answers)) }).count() as u64;
+    limiters.into_iter().for_each(free);
+    assert_eq!(by_store, counts.lock().expect("no test panicked").values().sum());
+    assert!(by_store <= 16, "{by_store}");
+}
+
+#[test]
+fn a_blocking_call_gets_its_count_whatever_the_deadline() {
+    let (counts, name) = (Counts::default(), "deadline_ms");
+    let option =
+        ratelimit_option { name: name.as_ptr().cast(), name_length: name.len(), value: c"0".as_ptr(), value_length: 1 };
+    let (_, _, limiter) =
+        open(&ratelimit_config { options: &option, option_count: 1, ..with_store("login", None, &counts) });
+    assert_eq!([0; 4].map(|now_ms| check(limiter, &key(b"ada"), now_ms).kind), [0, 0, 0, 1]);
+    assert_eq!(counts.lock().expect("no test panicked").values().sum::<u64>(), 4);
+    free(limiter);
+}
+
+#[test]
 fn a_store_that_cannot_be_used_is_refused() {
     let counts = Counts::default();
     let sliding = ratelimit_policy { algorithm: 3, ..POLICY[0] };

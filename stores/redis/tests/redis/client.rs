@@ -90,6 +90,5 @@ async fn reply(sent: Sent) -> Result<Reply, Failure> {
     match sent {
         Sent::Done(answer) => answer,
         Sent::Later(answer) => answer.await,
-        Sent::ToCount(..) => unreachable!("Redis counts"),
     }
 }

@@ -3,8 +3,10 @@
 use crate::load::all;
 use crate::store::{Kind, MINUTE, Store, open};
 use crate::{assert_waits, for_stores, soon, until};
-use ratelimit_any::{AsKey, CallError, Handle, OnStoreError, Options, WaitError, check_all, consume_all};
+use ratelimit_any::{AsKey, CallError, Handle, Increment, OnStoreError, Options, WaitError, check_all, consume_all};
 use ratelimit_core::KeyRef;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 fn part(handle: &Handle, cost: u64) -> (&Handle, KeyRef<'_>, u64) {
     (handle, "ada".as_key(), cost)
@@ -118,11 +120,15 @@ fn a_part_whose_store_has_failed_follows_its_own_rule() {
 
 #[test]
 fn a_function_as_store_can_only_be_the_last_part() {
-    let function = open(&Options::new().name("function-as-a-part").function(), "5/day");
+    let count = Arc::new(AtomicU64::new(4));
+    let counter = Arc::clone(&count);
+    let store = Increment::blocking(move |_| Ok::<_, String>(counter.fetch_add(1, Ordering::Relaxed) + 1));
+    let function = open(&Options::new().name("function-as-a-part").store(Arc::new(store)), "5/day");
     let own = open(&Options::new(), "sliding 5/hour");
-    let first = Handle::start_check_all(&[part(&function, 1), part(&own, 1)], None).block(|_| panic!("counted"));
+    let first = Handle::start_check_all(&[part(&function, 1), part(&own, 1)], None).wait();
     assert!(matches!(first, Err(CallError::Unsupported(_))), "{first:?}");
     let start = |cost| Handle::start_check_all(&[part(&own, cost), part(&function, 1)], None);
-    assert_eq!([5, 6].map(|count| start(1).block(|_| Ok(count)).unwrap().index), [None, Some(1)]);
-    assert_eq!((start(5).block(|_| panic!("counted")).unwrap().index, left(&own)), (Some(0), 4));
+    assert_eq!([(); 2].map(|()| start(1).wait().unwrap().index), [None, Some(1)]);
+    assert_eq!((start(5).wait().unwrap().index, left(&own)), (Some(0), 4));
+    assert_eq!(count.load(Ordering::Relaxed), 6);
 }

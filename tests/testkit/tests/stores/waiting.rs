@@ -62,7 +62,6 @@ impl Waits for Tested {
         match waiting.poll(waker) {
             Step::Done(answer) => Progress::Done(answer.map(|made| (decided(made), made.timed_out)).map_err(wrong)),
             Step::Sleep(wait_ms) => Progress::Sleeps(wait_ms),
-            Step::Count(..) => unreachable!("the store is no function"),
         }
     }
 

@@ -1,0 +1,90 @@
+//! Hands the work of a user-supplied store to Python. The native module never calls the user's code for a store itself.
+
+use crate::call::PendingCall;
+use crate::function::Increment;
+use crate::through::Command;
+use pyo3::prelude::*;
+use ratelimit_any::process_id;
+use std::mem;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, ThreadId};
+use tokio::sync::Semaphore;
+
+/// The job queue of one user-supplied Redis client or store function. A thread takes the jobs that it posted.
+#[pyclass(frozen, skip_from_py_object, name = "_Outbox", module = "ratelimit._ratelimit")]
+#[derive(Clone)]
+pub(crate) struct Outbox {
+    state: Arc<Mutex<State>>,
+    /// `None` for a store function, whose calls are not bounded.
+    pub(crate) max_concurrency: Option<u16>,
+    /// Unique within this process.
+    pub(crate) id: u64,
+}
+
+struct State {
+    jobs: Vec<(ThreadId, Job)>,
+    /// One slot per command in flight. A client with an exhausted pool returns errors, so without this bound a burst
+    /// would make the limiter fail open.
+    slots: Arc<Semaphore>,
+    process: u32,
+}
+
+#[derive(IntoPyObject)]
+pub(crate) enum Job {
+    Send(Command),
+    Finish(PendingCall),
+    Increment(Increment),
+}
+
+#[pymethods]
+impl Outbox {
+    #[new]
+    #[pyo3(signature = (max_concurrency = None))]
+    fn new(max_concurrency: Option<u16>) -> Outbox {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let id = NEXT.fetch_add(1, Ordering::Relaxed);
+        Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
+    }
+
+    /// Returns this thread's next job: a command to send, a background call to finish, or an increment.
+    fn take(&self) -> Option<Job> {
+        let mut state = self.lock();
+        state.next().map(|at| state.jobs.remove(at).1)
+    }
+}
+
+impl Outbox {
+    pub(crate) fn post(&self, job: Job) {
+        self.lock().jobs.push((thread::current().id(), job));
+    }
+
+    /// Returns whether this thread has a job to take.
+    pub(crate) fn has_job(&self) -> bool {
+        self.lock().next().is_some()
+    }
+
+    pub(crate) fn slots(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.lock().slots)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if state.process != process_id() {
+            // After a fork, the parent's threads will never release their slots.
+            mem::forget(mem::replace(&mut *state, State::new(self.max_concurrency)));
+        }
+        state
+    }
+}
+
+impl State {
+    fn new(max_concurrency: Option<u16>) -> State {
+        let slots = Arc::new(Semaphore::new(max_concurrency.unwrap_or(0).into()));
+        State { jobs: Vec::new(), slots, process: process_id() }
+    }
+
+    fn next(&self) -> Option<usize> {
+        self.jobs.iter().position(|(thread, _)| *thread == thread::current().id())
+    }
+}

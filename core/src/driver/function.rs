@@ -1,0 +1,81 @@
+//! The function store: one fixed window over a user's function that increments a counter.
+
+use super::backend::{Backend, Capabilities, Sent, Task, Times};
+use super::operation::{Failure, Operation, Reply};
+use crate::clock::Clock;
+use crate::increments::{Hit, Increments};
+use crate::key::KeyRef;
+use crate::policy::Policy;
+use crate::sync::Shared;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+
+/// How a language runs the user's function. The methods other than `increment` are those of [`Backend`].
+pub trait Incrementer: Clone + Shared + 'static {
+    /// Calls the function at most once, at the latest when the task is polled, and returns the new count.
+    ///
+    /// If the function is still queued for a worker thread after `send_until_ms`, it is not started, and the task ends
+    /// with [`Failure::Silence`].
+    fn increment(&self, hit: Hit, send_until_ms: u64) -> Task<Result<u64, Failure>>;
+
+    /// Runs the task that reads a late count. Without that count, a slow function would look like a failed one.
+    fn spawn(&self, task: Task<()>, at_most_ms: u64);
+
+    fn describe(&self) -> String {
+        "your own store".into()
+    }
+
+    fn loses_late_replies(&self) -> bool {
+        false
+    }
+
+    fn waits_for_caller(&self) -> bool {
+        false
+    }
+}
+
+/// The backend over an [`Incrementer`].
+#[derive(Clone, Debug)]
+pub struct FunctionStore<I> {
+    pub incrementer: I,
+    pub increments: Arc<Increments>,
+    /// Selects the window, because the function has no clock.
+    pub clock: Clock,
+}
+
+impl<I: Incrementer> Backend for FunctionStore<I> {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::OnlyCounts
+    }
+
+    fn describe(&self) -> String {
+        self.incrementer.describe()
+    }
+
+    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+        // The driver rejects all other operations.
+        let Operation::Decide { key, .. } = operation else { return Sent::Done(Ok(Reply::Done)) };
+        let (now_ms, increments) = (times.at_ms.unwrap_or_else(|| self.clock.now_ms()), Arc::clone(&self.increments));
+        let count = self.incrementer.increment(increments.hit(key, now_ms), times.send_until_ms);
+        Sent::Later(Box::pin(async move { Ok(Reply::Decision(increments.decide(count.await?, now_ms))) }))
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        let increments = Arc::new(self.increments.with_policies(policies).ok()?);
+        Some(Arc::new(FunctionStore { incrementer: self.incrementer.clone(), increments, clock: self.clock.clone() }))
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.incrementer.spawn(task, at_most_ms);
+    }
+
+    fn loses_late_replies(&self) -> bool {
+        self.incrementer.loses_late_replies()
+    }
+
+    #[cfg(feature = "std")]
+    fn waits_for_caller(&self) -> bool {
+        self.incrementer.waits_for_caller()
+    }
+}
