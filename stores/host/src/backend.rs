@@ -1,7 +1,6 @@
 //! The file store as a `Backend` for core's driver.
 
 use crate::current::CurrentFile;
-use crate::options::OpenOptions;
 use ratelimit_core::driver::{Backend, Capabilities, Operation, Sent, Settings, Times};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
@@ -27,7 +26,7 @@ pub fn open_backend(
     policies: &[Policy],
     settings: &Settings,
 ) -> Result<Arc<dyn Backend>, OpenError> {
-    let file = CurrentFile::open(path, name, policies, OpenOptions { settings: settings.clone() })?;
+    let file = CurrentFile::open(path, name, policies, settings.clone())?;
     Ok(Arc::new(FileBackend { file: Arc::new(file), view: None, address: format!("file://{}", path.display()).into() }))
 }
 

@@ -1,9 +1,8 @@
 //! The file that a limit uses now. If the program has closed its descriptor and the path no longer leads to it, it can
 //! neither grow nor be mapped again, so the limit moves to the file that is at the path.
 
-use crate::options::OpenOptions;
 use crate::store::Store;
-use ratelimit_core::driver::{Failure, Reply};
+use ratelimit_core::driver::{Failure, Reply, Settings};
 use ratelimit_core::{Policy, Records};
 use ratelimit_shared::{OpenError, now_ms, uncancellable, validate};
 use std::path::{Path, PathBuf, absolute};
@@ -18,7 +17,7 @@ pub(crate) struct CurrentFile {
     /// Absolute, because the program may change its directory.
     folder: PathBuf,
     name: String,
-    options: OpenOptions,
+    settings: Settings,
     retry_at_ms: AtomicU64,
 }
 
@@ -29,10 +28,10 @@ struct Generation {
 }
 
 impl Generation {
-    fn open(folder: &Path, name: &str, policies: &[Policy], options: &OpenOptions) -> Result<Generation, OpenError> {
-        let records = validate(name, policies, options.settings.max_identities)?;
-        let max_identities = u32::try_from(options.settings.max_identities).unwrap_or(u32::MAX);
-        Ok(Generation { store: Store::open(folder, name, records, max_identities, options)?, next: OnceLock::new() })
+    fn open(folder: &Path, name: &str, policies: &[Policy], settings: &Settings) -> Result<Generation, OpenError> {
+        let records = validate(name, policies, settings.max_identities)?;
+        let max_identities = u32::try_from(settings.max_identities).unwrap_or(u32::MAX);
+        Ok(Generation { store: Store::open(folder, name, records, max_identities, settings)?, next: OnceLock::new() })
     }
 
     #[inline]
@@ -46,17 +45,12 @@ impl Generation {
 }
 
 impl CurrentFile {
-    pub(crate) fn open(
-        folder: &Path,
-        name: &str,
-        policies: &[Policy],
-        options: OpenOptions,
-    ) -> Result<Self, OpenError> {
+    pub(crate) fn open(folder: &Path, name: &str, policies: &[Policy], settings: Settings) -> Result<Self, OpenError> {
         Ok(CurrentFile {
-            first: Generation::open(folder, name, policies, &options)?,
+            first: Generation::open(folder, name, policies, &settings)?,
             folder: absolute(folder).unwrap_or_else(|_| folder.into()),
             name: name.into(),
-            options,
+            settings,
             retry_at_ms: AtomicU64::new(0),
         })
     }
@@ -83,7 +77,7 @@ impl CurrentFile {
     fn replace(&self, lost: &Generation) -> bool {
         if lost.next.get().is_none() && now_ms() >= self.retry_at_ms.load(Ordering::Relaxed) {
             uncancellable(|| {
-                match Generation::open(&self.folder, &self.name, self.records().policies(), &self.options) {
+                match Generation::open(&self.folder, &self.name, self.records().policies(), &self.settings) {
                     // Another thread may have been faster.
                     Ok(next) => drop(lost.next.set(Box::new(next))),
                     Err(_) => self.retry_at_ms.store(now_ms() + RETRY_MS, Ordering::Relaxed),

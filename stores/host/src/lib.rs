@@ -20,12 +20,9 @@
 //! `docs/reference/file-store.md` explains how to choose the directory, and what happens when a process crashes or is
 //! paused. Only Linux is supported; on other systems `open` returns an error.
 
-mod any;
 mod backend;
 mod current;
-mod limiter;
-mod options;
-mod waiting;
+mod legacy;
 
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod boot;
@@ -66,12 +63,10 @@ mod table;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod tree;
 
-pub use any::AnyLimiter;
 pub use backend::open_backend;
-pub use limiter::HostLimiter;
+pub use legacy::{AnyLimiter, HostLimiter, OpenOptions};
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 pub use open::inspect::stuck_lock;
-pub use options::OpenOptions;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 pub use store::list::list_keys;

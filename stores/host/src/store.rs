@@ -10,11 +10,10 @@ use crate::layout::State;
 use crate::lock_wait::LockWait;
 use crate::map::Map;
 use crate::open::{self, OpenRequest};
-use crate::options::OpenOptions;
 use crate::row::{RowSource, expiry_if_intact, with_row};
 use crate::sweep::{FEW, MANY, MIN_INTERVAL_MS};
 use crate::table::{Table, parts_for};
-use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::driver::{Failure, Operation, Reply, Settings};
 use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{Decision, KeyRef, Kind, Records};
 use ratelimit_shared::{OpenError, StoredKey, Warner};
@@ -61,9 +60,9 @@ impl Store {
         name: &str,
         records: Records,
         max_identities: u32,
-        options: &OpenOptions,
+        settings: &Settings,
     ) -> Result<Store, OpenError> {
-        let (warner, creates) = (Warner::from(&options.settings), options.settings.creates);
+        let (warner, creates) = (Warner::from(settings), settings.creates);
         let map =
             open::open(&OpenRequest { folder, name, records: &records, max_identities, creates, warner: &warner })?;
         let unreadable = open::io_error("read", folder);

@@ -1,7 +1,6 @@
 //! A stub for unsupported systems. It cannot be opened, so nothing else is ever called.
 
-use crate::options::OpenOptions;
-use ratelimit_core::driver::{Failure, Operation, Reply};
+use ratelimit_core::driver::{Failure, Operation, Reply, Settings};
 use ratelimit_core::{KeyRef, Records};
 use ratelimit_shared::OpenError;
 use std::path::Path;
@@ -10,7 +9,7 @@ use std::time::Duration;
 pub(crate) enum Store {}
 
 impl Store {
-    pub(crate) fn open(_: &Path, _: &str, _: Records, _: u32, _: &OpenOptions) -> Result<Store, OpenError> {
+    pub(crate) fn open(_: &Path, _: &str, _: Records, _: u32, _: &Settings) -> Result<Store, OpenError> {
         Err(OpenError::UnsupportedSystem)
     }
 }

@@ -12,18 +12,15 @@ mod clock;
 #[cfg(feature = "network")]
 mod context;
 mod error;
-mod fallback;
 #[cfg(feature = "network")]
 mod increment;
-#[cfg(feature = "network")]
-mod limiter;
-#[cfg(feature = "network")]
-mod options;
+mod legacy;
 mod process;
 #[cfg(feature = "network")]
 mod remote;
 #[cfg(feature = "runtime")]
 mod runtime;
+mod settings;
 #[cfg(feature = "network")]
 mod store;
 mod streams;
@@ -39,13 +36,11 @@ pub use clock::now_ms;
 #[cfg(feature = "network")]
 pub use context::BackendContext;
 pub use error::OpenError;
-pub use fallback::{Fallback, FallbackOptions, OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
 pub use increment::Increment;
+pub use legacy::{Fallback, FallbackOptions};
 #[cfg(feature = "network")]
-pub use limiter::Shared;
-#[cfg(feature = "network")]
-pub use options::SharedOptions;
+pub use legacy::{Shared, SharedOptions};
 #[cfg(target_os = "macos")]
 pub use process::is_forked;
 pub use process::{PerProcess, process_id};
@@ -57,6 +52,7 @@ pub use ratelimit_core::driver::{CallError, StoredKey, hex, identity, plain_lett
 pub use remote::Remote;
 #[cfg(feature = "runtime")]
 pub use runtime::{RuntimeThread, runtime};
+pub use settings::{OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
 pub use store::{Answer, Counts, Store, StoreError};
 pub use streams::{above_standard_streams, above_standard_streams_async};

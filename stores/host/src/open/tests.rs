@@ -5,9 +5,8 @@ use crate::boot::{BootId, has_boot_time};
 use crate::layout::{STATE_AT, Start, State};
 use crate::lock_wait::LockWait;
 use crate::map::Map;
-use crate::options::OpenOptions;
 use ratelimit_core::{Policy, Records};
-use ratelimit_shared::{OpenError, Warner};
+use ratelimit_shared::{OpenError, Warner, default_settings};
 use std::mem::offset_of;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -18,7 +17,7 @@ const MIXED: [[BootId; 2]; 3] = [[KNOWN, BootId::UNKNOWN], [BootId::UNKNOWN, KNO
 
 fn open(folder: &Path, boot_id: BootId) -> Result<Map, OpenError> {
     let records = Records::new(&Policy::parse_stack("5/minute").unwrap()).unwrap();
-    let warner = Warner::from(&OpenOptions::new().settings);
+    let warner = Warner::from(&default_settings());
     let request =
         OpenRequest { folder, name: "test", records: &records, max_identities: 9, creates: true, warner: &warner };
     let this = this_process(identity(request.name, request.records.policies())).unwrap();

@@ -2,8 +2,8 @@
 
 use super::{Next, Store};
 use crate::layout::KEY;
-use crate::options::OpenOptions;
 use crate::row::{RowSource, with_row};
+use ratelimit_core::driver::Settings;
 use ratelimit_core::{Policy, Records, Usage};
 use ratelimit_shared::hex;
 use std::path::Path;
@@ -30,10 +30,10 @@ pub fn list_keys(
 ) -> io::Result<()> {
     let records = Records::new(policies).map_err(io::Error::other)?;
     let view = records.with_policies(view).map_err(io::Error::other)?;
-    let mut options = OpenOptions::new().on_warning(|_| {});
-    options.settings.creates = false;
-    let max_identities = u32::try_from(options.settings.max_identities).unwrap_or(u32::MAX);
-    let store = Store::open(path, name, records, max_identities, &options).map_err(io::Error::other)?;
+    let mut settings = Settings::new(|_| {});
+    settings.creates = false;
+    let max_identities = u32::try_from(settings.max_identities).unwrap_or(u32::MAX);
+    let store = Store::open(path, name, records, max_identities, &settings).map_err(io::Error::other)?;
     // A key never changes its slot, so a key that exists throughout is seen once.
     for first in (1..).step_by(BATCH) {
         let began = Instant::now();

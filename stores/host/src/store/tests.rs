@@ -2,7 +2,6 @@
 
 use super::Store;
 use crate::lock_wait::LockWait;
-use crate::options::OpenOptions;
 use ratelimit_core::driver::Failure;
 use ratelimit_core::{Policy, Records};
 use std::path::Path;
@@ -11,7 +10,7 @@ use std::time::{Duration, Instant};
 
 fn open(folder: &Path) -> Store {
     let records = Records::new(&Policy::parse_stack("5/minute").expect("it is a limit")).expect("it is in range");
-    Store::open(folder, "test", records, 10, &OpenOptions::new()).expect("the folder can be used")
+    Store::open(folder, "test", records, 10, &ratelimit_shared::default_settings()).expect("the folder can be used")
 }
 
 /// Opens a file and asks it, while another thread has its lock and does `work` again and again.

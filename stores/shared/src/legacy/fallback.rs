@@ -1,84 +1,11 @@
-//! Failure handling: what a limiter does while its store is unavailable.
+//! `Fallback`: failure handling for a limiter that a user writes without the driver.
 
 use crate::clock::now_ms;
-use crate::error::OpenError;
+use crate::settings::{OnStoreError, Warner, default_settings};
 use ratelimit_core::driver::{Broken, DEFAULT_DEADLINE_MS, Health, OnFailure, Operation, Reply, Settings, Supervisor};
 use ratelimit_core::{DEFAULT_MAX_IDENTITIES, DecidedBy, Decision, Error, Field, KeyRef, Policy};
 use std::fmt;
-use std::str::FromStr;
 use std::sync::Arc;
-
-/// How a limiter decides while its store has failed. A store that is only busy never makes the limiter fail open.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum OnStoreError {
-    /// Fails open: allows the call, and logs a warning at most once a second.
-    #[default]
-    Allow,
-    /// Fails closed: denies the call, with a retry time of one second.
-    Deny,
-    /// Uses the local fallback: an in-memory limiter with the same policies and its own counters.
-    Local,
-}
-
-/// Parses `allow`, `deny` or `local`.
-impl FromStr for OnStoreError {
-    type Err = OpenError;
-
-    fn from_str(text: &str) -> Result<OnStoreError, OpenError> {
-        match text {
-            "allow" => Ok(OnStoreError::Allow),
-            "deny" => Ok(OnStoreError::Deny),
-            "local" => Ok(OnStoreError::Local),
-            _ => Err(OpenError::UnknownOnStoreError { value: text.to_owned() }),
-        }
-    }
-}
-
-impl From<OnStoreError> for OnFailure {
-    fn from(rule: OnStoreError) -> OnFailure {
-        match rule {
-            OnStoreError::Allow => OnFailure::Allow,
-            OnStoreError::Deny => OnFailure::Deny,
-            OnStoreError::Local => OnFailure::Local,
-        }
-    }
-}
-
-/// Returns the default settings of a handle, with warnings going to the `log` crate.
-#[doc(hidden)]
-#[must_use]
-pub fn default_settings() -> Settings {
-    Settings::new(|text| log::warn!(target: "ratelimit", "{text}"))
-}
-
-/// A callback for warnings. Clones share the callback.
-#[derive(Clone)]
-pub struct Warner(Arc<dyn Fn(&str) + Send + Sync>);
-
-impl Warner {
-    /// Wraps a callback.
-    pub fn new(warn: impl Fn(&str) + Send + Sync + 'static) -> Warner {
-        Warner(Arc::new(warn))
-    }
-
-    /// Passes a warning to the callback.
-    pub fn warn(&self, text: &str) {
-        (self.0)(text);
-    }
-}
-
-impl From<&Settings> for Warner {
-    fn from(settings: &Settings) -> Warner {
-        Warner(Arc::clone(&settings.warn))
-    }
-}
-
-impl fmt::Debug for Warner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Warner")
-    }
-}
 
 /// Options of a [`Fallback`].
 #[derive(Clone, Debug)]

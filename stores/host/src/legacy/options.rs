@@ -1,6 +1,6 @@
 //! The builder for `HostLimiter`.
 
-use crate::limiter::HostLimiter;
+use super::limiter::HostLimiter;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Settings;
 use ratelimit_core::queue::timeout_ms;
@@ -23,7 +23,7 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Debug)]
 pub struct OpenOptions {
-    pub(crate) settings: Settings,
+    pub(super) settings: Settings,
 }
 
 impl Default for OpenOptions {

@@ -3,8 +3,8 @@
 //! The queue is local to this process. A refund in another process wakes nobody here, so a call may sleep until its
 //! next attempt.
 
-use crate::any::AnyLimiter;
-use crate::limiter::HostLimiter;
+use super::any::AnyLimiter;
+use super::limiter::HostLimiter;
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::queue::{Permits, Queue, Waiting};
 use ratelimit_core::{AsKey, Decision, KeyRef, WaitError};

@@ -1,7 +1,7 @@
 //! `Shared`: the operations of core's `Limiter`, over an asynchronous store.
 
+use super::options::SharedOptions;
 use crate::error::OpenError;
-use crate::options::SharedOptions;
 use crate::process::process_id;
 use crate::remote::Remote;
 use crate::store::Store;
@@ -37,7 +37,7 @@ impl Shared {
         SharedOptions::new().open(policies, name, store)
     }
 
-    pub(crate) fn with_options(
+    pub(super) fn with_options(
         policies: &[Policy],
         name: &str,
         store: &dyn Store,

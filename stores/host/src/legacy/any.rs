@@ -1,6 +1,6 @@
 //! `AnyLimiter`: one type for a limiter in memory or in the file store.
 
-use crate::limiter::HostLimiter;
+use super::limiter::HostLimiter;
 use ratelimit_core::{AsKey, Decision, Error, Limiter, Policy, Stats};
 
 /// A limiter in memory or in the file store. Deprecated: use `Handle` from the `ratelimit-any` crate, which supports

@@ -1,7 +1,7 @@
 //! `HostLimiter`: the operations of core's `Limiter`, over a file.
 
+use super::options::OpenOptions;
 use crate::backend::open_backend;
-use crate::options::OpenOptions;
 use ratelimit_core::driver::{Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, Error, Field, KeyRef, Policy, Stats};
 use ratelimit_shared::OpenError;
@@ -37,7 +37,7 @@ impl HostLimiter {
         OpenOptions::new().open(path, name, policies)
     }
 
-    pub(crate) fn with_options(
+    pub(super) fn with_options(
         path: &Path,
         name: &str,
         policies: &[Policy],

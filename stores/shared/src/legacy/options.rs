@@ -1,8 +1,8 @@
 //! The builder for `Shared`.
 
+use super::limiter::Shared;
 use crate::error::OpenError;
-use crate::fallback::{OnStoreError, default_settings};
-use crate::limiter::Shared;
+use crate::settings::{OnStoreError, default_settings};
 use crate::store::Store;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Settings;
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// A builder for a [`Shared`] limiter.
 #[derive(Clone, Debug)]
 pub struct SharedOptions {
-    pub(crate) settings: Settings,
+    pub(super) settings: Settings,
 }
 
 impl Default for SharedOptions {

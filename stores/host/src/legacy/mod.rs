@@ -1,0 +1,10 @@
+//! Released types that `Handle` has superseded. They keep working, but new code does not use them.
+
+mod any;
+mod limiter;
+mod options;
+mod waiting;
+
+pub use any::AnyLimiter;
+pub use limiter::HostLimiter;
+pub use options::OpenOptions;
