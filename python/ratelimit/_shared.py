@@ -22,7 +22,16 @@ from ._through import RedisThrough
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-POSITIONAL = ("name", "store", "deadline_ms", "on_store_error", "refusal_memory_ms", "max_identities", "max_waiters")
+POSITIONAL = (
+    "name",
+    "store",
+    "deadline_ms",
+    "on_store_error",
+    "refusal_memory_ms",
+    "max_identities",
+    "max_waiters",
+    "lockout_ms",
+)
 
 Increment: TypeAlias = Callable[[str, int, int], Any]
 """A function store: atomically adds 1 to a key's count in a window and returns the new count. It may be async."""
@@ -184,12 +193,22 @@ class SharedLimiter(Handle):
 
 
 def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
-    return {**options, **dict(zip(POSITIONAL, values, strict=False))}
+    """Returns all options by name. Raises the TypeErrors that Python would for named parameters."""
+    if len(values) > len(POSITIONAL):
+        most, given = 1 + len(POSITIONAL), 1 + len(values)
+        raise TypeError(f"SharedLimiter() takes at most {most} positional arguments but {given} were given")
+    named = dict(options)
+    for name, value in zip(POSITIONAL, values, strict=False):
+        if name in named:
+            raise TypeError(f"SharedLimiter() got multiple values for argument {name!r}")
+        named[name] = value
+    return named
 
 
 def user_store(args: tuple[Any, ...], options: dict[str, Any]) -> UserStore:
     """Returns the store among a constructor's arguments, if it consists of the user's code."""
-    store = by_name(args[1:], options).get("store")
+    # Not `by_name`, which raises: these can be the arguments of a subclass's own `__init__`.
+    store = args[2] if len(args) > 2 else options.get("store")
     return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
 
 
@@ -197,6 +216,8 @@ def open_store(store: UserStore, /, policies: str | Policy | Iterable[Policy], *
     options = by_name(values, options)
     if "store" not in options:
         raise TypeError('store is missing, must be a URL such as "redis://localhost", a Cluster or a function')
+    if options.get("lockout_ms", 0) is None:
+        del options["lockout_ms"]
     if store is not None:
         options["store"] = store._outbox if isinstance(store, RedisThrough) else store.outbox
     return _Handle(policies, options)
@@ -256,7 +277,6 @@ def shared(
         >>> limiter.allow("ada"), limiter.allow("ada")
         (True, False)
     """
-    lockout = {} if lockout_ms is None else {"lockout_ms": lockout_ms}
     return SharedLimiter(
-        policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters, **lockout
+        policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters, lockout_ms
     )

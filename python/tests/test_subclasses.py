@@ -133,3 +133,18 @@ def test_the_native_check_of_a_shared_limiter_rejects_another_object() -> None:
     other: Any = object()
     with pytest.raises(TypeError, match="check"):
         SharedLimiter.check(other, "ada")
+
+
+def test_no_positional_option_is_dropped(redis: Redis) -> None:
+    values = ("sliding 1/day", uuid.uuid4().hex, redis.url, 60_000, "deny", 0, 10, 10)
+    limiter = SharedLimiter(*values, 60_000)
+    for key, each in [("ada", limiter), ("bob", pickle.loads(pickle.dumps(limiter)))]:
+        assert [each.check(key).blocked for _ in range(3)][::2] == [False, True]
+    assert not any(SharedLimiter(*values, None).check("eve").blocked for _ in range(3))
+    with pytest.raises(TypeError, match="takes at most 9 positional arguments but 10 were given"):
+        SharedLimiter(*values, 60_000, 1)
+    with pytest.raises(TypeError, match="got multiple values for argument 'deadline_ms'"):
+        SharedLimiter(*values, deadline_ms=5)
+    for extra, named in [((10,), {}), ((), {"policies": "2/day"})]:
+        with pytest.raises(TypeError):
+            Limiter("1/day", *extra, **named)
