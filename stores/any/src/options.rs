@@ -114,7 +114,7 @@ impl Options {
             let increments = Arc::new(Increments::new(name, policies)?);
             Ok(Arc::new(FunctionStore { incrementer: incrementer.clone(), increments, clock: clock.clone() }))
         };
-        self.source(Source::Backend(Arc::new(open), None))
+        self.source(Source::Backend(Arc::new(open), String::new()))
     }
 
     /// Selects a binding's own store. `open` receives the name and the policies, and is called again in the child of a
@@ -129,7 +129,7 @@ impl Options {
         open: impl Fn(&str, &[Policy]) -> Result<Arc<dyn Backend>, OpenError> + Shared + 'static,
     ) -> Options {
         // No URL starts with a space, so this cannot collide with one.
-        self.source(Source::Backend(Arc::new(open), Some(String::from(" ") + identity)))
+        self.source(Source::Backend(Arc::new(open), String::from(" ") + identity))
     }
 
     /// Makes a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks during the block do not extend

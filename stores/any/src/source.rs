@@ -21,8 +21,8 @@ pub(crate) enum Source {
     #[cfg(not(target_os = "unknown"))]
     Store(Arc<dyn Store>),
     /// A binding's own store, such as Redis through the user's client, and the identity that stands in for its URL.
-    /// Without one, each handle has its own state.
-    Backend(Arc<dyn OpenBackend>, Option<String>),
+    /// If that is empty, each handle has its own state.
+    Backend(Arc<dyn OpenBackend>, String),
 }
 
 /// Opens the backend for a name and its policies. It is called again in the child of a fork.
@@ -49,8 +49,11 @@ impl Source {
     pub(crate) fn open(&self, request: &OpenRequest<'_>) -> Result<Supervisor, OpenError> {
         match self {
             Source::Url(address) => open_url(address, None, request),
-            Source::Backend(open, Some(identity)) => open_url(identity, Some(&**open), request),
-            Source::Backend(open, None) => request.unregistered_handle(open(request.name, request.policies)?),
+            #[cfg(not(target_os = "unknown"))]
+            Source::Backend(open, identity) if identity.is_empty() => {
+                request.unregistered_handle(open(request.name, request.policies)?)
+            }
+            Source::Backend(open, identity) => open_url(identity, Some(&**open), request),
             #[cfg(not(target_os = "unknown"))]
             Source::Folder(path) => request.unregistered_handle(request.open_file_store(path)?),
             #[cfg(not(target_os = "unknown"))]
@@ -78,14 +81,14 @@ impl OpenRequest<'_> {
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
     }
-
-    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
-        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
-    }
 }
 
 #[cfg(not(target_os = "unknown"))]
 impl OpenRequest<'_> {
+    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
+        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
+    }
+
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn open_file_store(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {
