@@ -17,8 +17,10 @@ pub fn without_arguments(error: &str) -> &str {
 
 /// Returns whether the server is up, but rejected a command or a connection for lack of a resource.
 pub fn is_exhausted(error: &str) -> bool {
-    const SIGNS: [&str; 10] = [
+    const SIGNS: [&str; 11] = [
         "command not allowed when used memory",
+        // Dragonfly.
+        "Out of memory",
         MAX_CLIENTS,
         // `BUSY`, from Redis or Valkey: another client's script or module command blocks the server.
         " is busy running ",

@@ -1,4 +1,4 @@
-//! Servers that are up, but out of connections or blocked by a script. The local fallback keeps the limit.
+//! Servers that are up, but out of connections or memory, or blocked by a script. The local fallback keeps the limit.
 
 use crate::server::{Server, free_port};
 use crate::tls::Certificates;
@@ -8,6 +8,7 @@ use ratelimit_shared::Shared;
 use redis::{Connection, cmd};
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
+use std::thread;
 use std::time::Duration;
 
 const LIMIT: &str = "sliding 5/day";
@@ -92,5 +93,25 @@ async fn a_server_that_runs_an_endless_script_is_busy() {
     cmd("SCRIPT").arg("KILL").exec(&mut operator).unwrap();
     for limiter in &limiters {
         until("the server decides", async || !limiter.check("bob").await.degraded).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dragonfly_that_is_out_of_memory_is_busy() {
+    for error in ["Out of memory", "Error running script (call to 0123): @user_script:9: -ERR Out of memory"] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("redis://{}", listener.local_addr().unwrap());
+        let serve = move |mut stream: TcpStream| {
+            let mut parser = redis::Parser::new();
+            while let Ok(command) = parser.parse_value(&stream) {
+                let is_script = format!("{command:?}").contains("EVAL");
+                let reply = if is_script { format!("-ERR {error}\r\n") } else { "+OK\r\n".into() };
+                let _ = stream.write_all(reply.as_bytes());
+            }
+        };
+        thread::spawn(move || {
+            listener.incoming().flatten().for_each(|stream| drop(thread::spawn(move || serve(stream))))
+        });
+        assert_limited_locally(&limiter(&url, LIMIT)).await;
     }
 }

@@ -82,7 +82,7 @@ async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
 }
 
 #[tokio::test]
-async fn the_capacity_and_quota_errors_of_upstash_are_exhaustion() {
+async fn the_capacity_and_quota_errors_of_upstash_and_dragonfly_are_exhaustion() {
     let server = Server::start("redis-server", &[]);
     for (error, is_exhausted) in [
         ("DB capacity quota exceeded", true),
@@ -92,6 +92,8 @@ async fn the_capacity_and_quota_errors_of_upstash_are_exhaustion() {
         ("This database has been suspended for exceeding the defined budget limit", true),
         ("Your database has been temporarily rate-limited", true),
         ("Too many subrequests.", true),
+        ("Out of memory", true),
+        ("Error running script (call to 0123): @user_script:9: -ERR Out of memory", true),
         ("max key size exceeded", false),
     ] {
         let mut client = TextClient::new([&server]);
