@@ -1,8 +1,10 @@
 //! Keys, as callers pass them and as rows store them.
 
 mod convert;
+mod owned;
 
 pub(crate) use convert::KeyPart;
+pub use owned::OwnedKey;
 
 use crate::decimal::Decimal;
 use alloc::borrow::{Cow, ToOwned};

@@ -33,6 +33,7 @@
 extern crate alloc;
 
 mod algorithm;
+mod all;
 mod clock;
 mod config;
 mod decimal;
@@ -45,6 +46,8 @@ pub mod http;
 mod increments;
 mod key;
 mod limiter;
+#[doc(hidden)]
+mod operation;
 mod policy;
 pub mod queue;
 mod quota;
@@ -52,10 +55,14 @@ mod record;
 #[doc(hidden)]
 pub mod records;
 mod saved;
+mod store_only;
 mod sync;
 mod table;
 mod usage;
 
+#[cfg(feature = "std")]
+pub use all::consume_all_blocking;
+pub use all::{check_all, check_all_at};
 pub use clock::{Clock, ManualClock};
 pub use config::{Config, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS};
 pub use decision::{DecidedBy, Decision, Kind};
@@ -66,9 +73,7 @@ pub use error::{Error, Field};
 pub use hash::seed_hash;
 pub use increments::{Hit, Increments, IncrementsError};
 pub use key::{AsKey, Key, KeyRef};
-#[cfg(feature = "std")]
-pub use limiter::consume_all_blocking;
-pub use limiter::{Limiter, Stats, check_all, check_all_at};
+pub use limiter::{Limiter, Stats};
 pub use policy::{Period, Policy, PolicyData, Weekday, Window, WindowStep};
 pub use queue::error::WaitError;
 pub use records::{RecordError, Records};

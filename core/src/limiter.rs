@@ -1,12 +1,10 @@
 //! The limiter: policies over a table of keys, and a clock.
 
-mod all;
+mod apply;
 mod quotas;
 mod tables;
 
-#[cfg(feature = "std")]
-pub use all::consume_all_blocking;
-pub use all::{check_all, check_all_at};
+pub use apply::apply_in_memory;
 
 use crate::algorithm::Back;
 use crate::clock::{Clock, Time};

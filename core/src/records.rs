@@ -7,8 +7,8 @@ pub use unpacked::{Unpacked, clamp_grant, latest_time};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, exceeds_limit, validate};
 use crate::decision::Decision;
-use crate::driver::{Operation, Reply};
 use crate::error::{Error, Field};
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::quota::validate_view;
 use crate::usage::Usage;

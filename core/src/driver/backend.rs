@@ -1,11 +1,10 @@
 //! What the supervisor needs of a store, and the stores that need no I/O.
 
+use super::error::Failure;
 use super::health::Health;
-use super::operation::{Failure, Operation, Reply};
-use crate::algorithm::{Action, Back};
-use crate::error::{Error, Field};
 use crate::key::KeyRef;
-use crate::limiter::Limiter;
+use crate::limiter::{Limiter, apply_in_memory};
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::sync::Shared;
@@ -189,41 +188,6 @@ pub trait Backend: Shared {
     fn waits_for_caller(&self) -> bool {
         false
     }
-}
-
-/// Runs an operation on a limiter in memory.
-///
-/// # Errors
-/// If the time or the cost is out of range.
-pub fn apply_in_memory(
-    limiter: &Limiter,
-    operation: Operation<KeyRef<'_>>,
-    at_ms: Option<u64>,
-) -> Result<Reply, Error> {
-    let now_ms = || at_ms.unwrap_or_else(|| limiter.clock().now_ms());
-    let valid_ms = || Field::NowMs.judge(now_ms());
-    Ok(match operation {
-        Operation::Decide { key, cost, take } => Reply::Decision(match (take, at_ms) {
-            (true, None) => limiter.check_cost(key, cost.into())?,
-            (true, Some(at_ms)) => limiter.check_at(key, at_ms, cost.into())?,
-            (false, _) => limiter.peek_at(key, now_ms(), cost.into())?,
-        }),
-        Operation::Remaining(key) => Reply::Count(limiter.remaining_at(key, now_ms())?.into()),
-        Operation::Refund { key, decision } => Reply::Count(limiter.refund_at(key, &decision, now_ms())?.into()),
-        Operation::Release { decision, .. } if decision.cost == 0 => Reply::Count(0),
-        Operation::Release { key, decision } => {
-            Reply::Count(limiter.give_back_at(key, &decision, valid_ms()?, Back::Release).into())
-        }
-        Operation::Charge { key, cost } => Reply::Decision(limiter.impose(key, valid_ms()?, Action::Charge(cost))),
-        Operation::Block { key, for_ms } => Reply::Decision(limiter.impose(key, valid_ms()?, Action::Block(for_ms))),
-        Operation::Reset(key) => Reply::Count(limiter.reset(key).into()),
-        Operation::Clear => {
-            limiter.clear();
-            Reply::Done
-        }
-        Operation::Sweep => Reply::Count(limiter.sweep_at(now_ms())?),
-        Operation::Len => Reply::Count(limiter.len()),
-    })
 }
 
 impl Backend for Limiter {

@@ -9,12 +9,13 @@
 //! cannot take.
 
 use super::backend::{Backend, Sent, Times, Transport};
+use super::error::Failure;
 use super::health::{Health, Probing, no_answer};
-use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::LATE_MS;
 use super::supervisor::Supervisor;
 use crate::clock::Clock;
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::operation::{Operation, Reply};
 use alloc::boxed::Box;
 use alloc::sync::{Arc, Weak};
 use core::future::poll_fn;

@@ -2,12 +2,13 @@
 
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
+use super::error::Failure;
 use super::mode::Mode;
-use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::operation::{Operation, Reply};
 use crate::queue::Watch;
 use alloc::sync::Arc;
 use core::task::Waker;

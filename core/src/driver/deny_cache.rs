@@ -13,11 +13,11 @@ mod unconfirmed;
 
 pub(super) use ticket::Ticket;
 
-use super::operation::{Operation, OwnedKey, Reply};
 use crate::decision::Decision;
 use crate::error::MAX_WINDOW_MS;
 use crate::hash::Seed;
-use crate::key::KeyRef;
+use crate::key::{KeyRef, OwnedKey};
+use crate::operation::{Operation, Reply};
 use crate::quota::Limits;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::sync::Arc;

@@ -4,11 +4,12 @@
 //! holds the blocks that this process has made. Only making one, by `block` or a lockout, can allocate.
 
 use super::backend::{Sent, Times};
+use super::error::Failure;
 use super::mode::Mode;
-use super::operation::{Failure, Operation, Reply};
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::key::KeyRef;
+use crate::operation::{Operation, Reply};
 use alloc::sync::Arc;
 
 impl Supervisor {

@@ -1,4 +1,4 @@
-//! Why a call fails.
+//! Why a call or a request fails.
 
 use crate::error::Error;
 use crate::queue::error::WaitError;
@@ -45,5 +45,44 @@ impl From<WaitError> for CallError {
             WaitError::Argument(error) => CallError::Argument(error),
             error => CallError::Wait(error),
         }
+    }
+}
+
+/// Why an operation has no reply. The string is the cause, for a warning.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The store works, but was too slow for this call. That is temporary, so a waiting call keeps waiting for the store.
+    Busy(String),
+    /// Like `Busy`, but the condition can last, as when the store is out of memory, connections or quota. The local
+    /// fallback therefore also paces waiting calls.
+    Exhausted(String),
+    /// The store runs an older release, which does not know the policies. It is handled like `Exhausted`.
+    Outdated(String),
+    /// The store returned an error, or is unreachable.
+    Error(String),
+    /// The store stays unusable until an operator acts. Failing open would lift the limit for good, so under `allow` the
+    /// local fallback decides.
+    Stuck(String),
+    /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
+    Silence(String),
+}
+
+impl Failure {
+    /// Returns whether the store works.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        matches!(self, Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_))
+    }
+
+    /// Returns the cause, for a warning.
+    #[must_use]
+    pub fn cause(&self) -> &str {
+        let (Failure::Busy(cause)
+        | Failure::Exhausted(cause)
+        | Failure::Outdated(cause)
+        | Failure::Error(cause)
+        | Failure::Stuck(cause)
+        | Failure::Silence(cause)) = self;
+        cause
     }
 }

@@ -1,17 +1,17 @@
 //! Who answers when the store does not, and the local fallback: a limiter in this process.
 
-use super::backend::apply_in_memory;
 use super::deny_cache::{BlockChange, Ticket};
+use super::error::Failure;
 use super::health::Health;
 use super::mode::Mode;
-use super::operation::{Failure, Operation, Reply};
 use super::request::Outcome;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use super::warnings::Topic;
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::key::KeyRef;
-use crate::limiter::Limiter;
+use crate::limiter::{Limiter, apply_in_memory};
+use crate::operation::{Operation, Reply};
 use alloc::sync::Arc;
 
 /// The wait of a check that fails closed.

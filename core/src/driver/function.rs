@@ -1,10 +1,11 @@
 //! The function store: one fixed window over a user's function that increments a counter.
 
 use super::backend::{Backend, Capabilities, Sent, Task, Times};
-use super::operation::{Failure, Operation, Reply};
+use super::error::Failure;
 use crate::clock::Clock;
 use crate::increments::{Hit, Increments};
 use crate::key::KeyRef;
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::sync::Shared;
 use alloc::boxed::Box;

@@ -1,7 +1,7 @@
 //! The evidence about one server: its replies, failures and timeouts. It tells a busy server from a failed one.
 
+use super::error::Failure;
 use super::names::decimal;
-use super::operation::Failure;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;

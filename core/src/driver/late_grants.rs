@@ -3,9 +3,9 @@
 //! Such a grant stays, because the caller does its work. But the caller only knows its degraded decision. If it rolls that
 //! back or refunds it, the permits must also return to the store, whether the late grant has arrived by then or not.
 
-use super::operation::{Operation, OwnedKey};
 use crate::decision::{DecidedBy, Decision};
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::operation::Operation;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::vec::Vec;
 

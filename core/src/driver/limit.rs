@@ -2,9 +2,9 @@
 
 use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
+use super::error::Failure;
 use super::health::Health;
 use super::late_grants::LateGrants;
-use super::operation::{Failure, Operation, Reply};
 use super::resend::Backoff;
 use super::warnings::Warnings;
 use crate::algorithm::Action;
@@ -14,6 +14,7 @@ use crate::decision::Decision;
 use crate::error::Error;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::queue::Queue;
 use crate::quota::{Limits, limits_of};

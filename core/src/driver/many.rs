@@ -3,11 +3,11 @@
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::mode::Mode;
-use super::operation::{Operation, OwnedKey, Reply, validate_time};
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
-use crate::key::AsKey;
+use crate::key::{AsKey, OwnedKey};
 use crate::limiter::validate_cost;
+use crate::operation::{Operation, Reply, validate_time};
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -1,17 +1,17 @@
 //! A limiter in any store, as waiting calls and calls over several limiters need it.
 
-use super::backend::{Capabilities, apply_in_memory};
+use super::backend::Capabilities;
 use super::call::Call;
 use super::error::CallError;
 use super::mode::Mode;
-use super::operation::{Operation, Reply};
-use super::store_only::store_only;
 use super::supervisor::Supervisor;
 use crate::decision::Decision;
 use crate::key::KeyRef;
-use crate::limiter::Limiter;
+use crate::limiter::{Limiter, apply_in_memory};
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
+use crate::store_only::store_only;
 use alloc::sync::Arc;
 use core::ops::Deref;
 

@@ -1,4 +1,4 @@
-//! What all stores have in common: the operations, and the rules for a store that is slow or has failed.
+//! What all stores have in common: the rules for a store that is slow or has failed.
 //!
 //! Start with `request.rs`, which has the whole path of an operation. Each rule on that path has one owner: `deny_cache`,
 //! `breaker` and `fallback`. `check`, `wait`, `many`, `all` and `ready` compose calls from such requests.
@@ -27,12 +27,10 @@ mod many;
 mod member;
 mod mode;
 mod names;
-mod operation;
 mod ready;
 mod request;
 mod resend;
 mod settings;
-mod store_only;
 mod stored_key;
 mod supervisor;
 mod usage;
@@ -41,14 +39,18 @@ mod warnings;
 
 #[cfg(feature = "std")]
 pub use crate::hash::process_randomness;
+pub use crate::key::OwnedKey;
+pub use crate::limiter::apply_in_memory;
+pub use crate::operation::{Operation, Reply};
 pub use crate::quota::{parse_lockout, validate_lockout};
+pub use crate::store_only::{mark_store_only, store_only};
 #[cfg(feature = "std")]
 pub use crate::sync::Parker;
 pub use crate::sync::Shared;
 pub use all::{All, Decisions};
-pub use backend::{Backend, Broken, Capabilities, Sent, Task, Times, Transport, apply_in_memory};
+pub use backend::{Backend, Broken, Capabilities, Sent, Task, Times, Transport};
 pub use call::{Call, Step};
-pub use error::CallError;
+pub use error::{CallError, Failure};
 pub use function::{FunctionStore, Incrementer};
 pub use health::Health;
 #[cfg(feature = "std")]
@@ -56,8 +58,6 @@ pub use in_memory::InMemory;
 pub use limit::Limit;
 pub use member::Member;
 pub use names::{decimal, hex, identity, plain_letters};
-pub use operation::{Failure, Operation, OwnedKey, Reply};
 pub use settings::{DEFAULT_DEADLINE_MS, OnFailure, Settings};
-pub use store_only::{mark_store_only, store_only};
 pub use stored_key::StoredKey;
 pub use supervisor::Supervisor;

@@ -2,15 +2,15 @@
 
 use super::backend::Capabilities;
 use super::call::{Call, Step, Work};
-use super::error::CallError;
+use super::error::{CallError, Failure};
 use super::fallback::PAUSE_MS;
 use super::mode::Mode;
 use super::names::hex;
-use super::operation::{Failure, Operation, Reply};
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef};
+use crate::operation::{Operation, Reply};
 use crate::queue::timeout_ms;
 use alloc::string::String;
 use alloc::sync::Arc;

@@ -10,10 +10,10 @@ use super::breaker::PROBE_PAUSE_MS;
 use super::call::Call;
 use super::health::Health;
 use super::mode::Mode;
-use super::operation::Operation;
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::key::AsKey;
+use crate::operation::Operation;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 

@@ -5,11 +5,11 @@
 use super::backend::{Sent, Times};
 use super::call::{Call, Step, Work};
 use super::error::CallError;
-use super::operation::validate_time;
 use super::request::LATE_MS;
 use super::supervisor::Supervisor;
 use crate::decimal::Decimal;
 use crate::key::KeyRef;
+use crate::operation::validate_time;
 use crate::usage::Usage;
 use alloc::boxed::Box;
 use alloc::sync::Arc;

@@ -1,18 +1,18 @@
 //! A call that waits for permits. The queue says when to try, and this file sends the requests.
 
 use super::call::{Call, Step, Work};
-use super::error::CallError;
+use super::error::{CallError, Failure};
 use super::member::Member;
 use super::mode::Mode;
-use super::operation::{Failure, Operation, OwnedKey, Reply};
 use super::request::Outcome;
 use super::settings::OnFailure;
-use super::store_only::store_only;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::limiter::{Limiter, validate_cost};
+use crate::operation::{Operation, Reply};
 use crate::queue::{Caller, Hold, Joint, Line, Next, Permits, Watch, timeout_ms};
+use crate::store_only::store_only;
 use core::ops::Deref;
 use core::task::Waker;
 use core::time::Duration;

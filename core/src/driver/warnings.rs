@@ -3,11 +3,12 @@
 //! Warnings go through a queue, because a background task must not call the user's function. The next call emits them.
 
 use super::deny_cache::MAX_BLOCKS;
+use super::error::Failure;
 use super::health::Health;
 use super::names::decimal;
-use super::operation::{Failure, Operation};
 use super::supervisor::Supervisor;
 use crate::error::write_quoted;
+use crate::operation::Operation;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::string::String;
 use alloc::sync::Arc;

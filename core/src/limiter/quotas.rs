@@ -1,12 +1,12 @@
 //! Views, charges, settlements, blocks and usage.
 
-use super::Limiter;
 use super::tables::{Tables, with_table};
+use super::{Limiter, apply_in_memory};
 use crate::algorithm::Action;
 use crate::decision::Decision;
-use crate::driver::{Operation, Reply, apply_in_memory};
 use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
+use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
 use crate::quota::validate_view;
 use crate::usage::Usage;

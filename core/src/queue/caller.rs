@@ -7,8 +7,8 @@ use super::provisional::Watch;
 use super::remote::Terms;
 use super::waiting::{retry_at, timed_out};
 use crate::decision::{Decision, Kind};
-use crate::driver::{OwnedKey, store_only};
-use crate::key::AsKey;
+use crate::key::{AsKey, OwnedKey};
+use crate::store_only::store_only;
 use alloc::sync::Arc;
 use core::task::Waker;
 

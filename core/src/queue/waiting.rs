@@ -4,9 +4,8 @@ use super::caller::{Caller, Line, Next};
 use super::error::WaitError;
 use super::line::Queue;
 use crate::decision::{Decision, Kind};
-use crate::driver::OwnedKey;
 use crate::error::Error;
-use crate::key::{AsKey, KeyRef};
+use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::limiter::validate_cost;
 #[cfg(feature = "std")]
 use crate::sync::Parker;

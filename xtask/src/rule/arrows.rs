@@ -1,4 +1,4 @@
-//! Imports point down: algorithms, table and limiter within core; core, stores and bindings between crates.
+//! Imports point down: algorithms, table, limiter and driver within core; core, stores and bindings between crates.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,11 @@ use crate::finding::Finding;
 use crate::rust;
 use crate::tree::{SourceFile, Tree};
 
-/// The modules of core's lower layers, from the bottom up. Every other module is in the layer above them, the limiter's.
-const LAYERS: [(&str, &[&str]); 2] = [
+/// The modules of core's lower layers, from the bottom up. Every other module is in the layer above them, the driver's.
+const LAYERS: [(&str, &[&str]); 3] = [
     ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record"]),
     ("table", &["clock", "hash", "sync", "table"]),
+    ("limiter", &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage"]),
 ];
 
 /// What core does not use: it does no I/O and starts nothing.
@@ -135,8 +136,10 @@ fn check_crates(tree: &Tree) -> Vec<Finding> {
 mod tests {
     use super::*;
 
-    const LIB: (&str, &str) =
-        ("core/src/lib.rs", "mod limiter;\nmod table; pub use crate::limiter::Limiter; pub use policy::Policy;");
+    const LIB: (&str, &str) = (
+        "core/src/lib.rs",
+        "mod driver;\nmod limiter;\nmod table; pub use crate::limiter::Limiter; pub use policy::Policy;",
+    );
 
     fn says(path: &str, source: &str) -> Vec<String> {
         check(&Tree::of(&[LIB, (path, source)])).into_iter().map(|finding| finding.says).collect()
@@ -155,6 +158,12 @@ mod tests {
         let expected = ["table is in the layer \"table\" and imports limiter from above it"];
         assert_eq!(says("core/src/table/mod.rs", "use crate::Limiter;"), expected);
         assert!(says("core/src/table/mod.rs", "use crate::Policy;").is_empty());
+    }
+
+    #[test]
+    fn the_limiter_and_the_queue_do_not_import_the_driver() {
+        assert_eq!(says("core/src/limiter/quotas.rs", "use crate::driver::Call;").len(), 1);
+        assert_eq!(says("core/src/queue/caller.rs", "use crate::driver::Call;").len(), 1);
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub const PARTS: [Part; 8] = [
     Part { name: "pause", parent: ROOT, methods: "pause_ms" },
 ];
 
-/// The constant of `core/src/driver/store_only.rs`. A function that refers to it runs only after a store was opened.
+/// The constant of `core/src/store_only.rs`. A function that refers to it runs only after a store was opened.
 const STORE_ONLY: &[u8] = b"store only";
 
 /// A function by its index, or a constant by its byte range in the file.

@@ -5,8 +5,8 @@ use super::table::{Block, Entry};
 use super::unconfirmed::Unconfirmed;
 use super::{BlockChange, Ticket};
 use crate::decision::{Decision, Kind};
-use crate::driver::operation::{Operation, Reply};
 use crate::key::KeyRef;
+use crate::operation::{Operation, Reply};
 
 /// The result of one request.
 pub(super) struct Observation<'a> {

@@ -2,11 +2,12 @@
 
 use super::table::Id;
 use crate::decision::{DecidedBy, Decision};
+use crate::driver::error::Failure;
 use crate::driver::mode::Mode;
-use crate::driver::operation::{Failure, Operation, Reply};
 use crate::driver::request::Outcome;
 use crate::driver::supervisor::Supervisor;
 use crate::key::KeyRef;
+use crate::operation::{Operation, Reply};
 use crate::quota::Limits;
 use alloc::string::String;
 

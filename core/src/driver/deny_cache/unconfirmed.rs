@@ -2,8 +2,7 @@
 
 use super::MAX_BLOCKS;
 use super::table::Id;
-use crate::driver::operation::OwnedKey;
-use crate::key::KeyRef;
+use crate::key::{KeyRef, OwnedKey};
 use alloc::collections::VecDeque;
 use alloc::sync::{Arc, Weak};
 

@@ -1,16 +1,12 @@
-//! The operations that a limiter sends to its store, and their replies.
+//! The operations on a limiter's counters, and their replies. Released stores match on them, so they get no new variants.
 
 use crate::decimal::Decimal;
 use crate::decision::{DecidedBy, Decision};
 use crate::error::{Error, Field};
-use crate::key::{AsKey, KeyRef};
 use crate::limiter::validate_cost;
 use crate::quota::validate_block;
-use alloc::boxed::Box;
-use alloc::string::String;
-use core::fmt;
 
-/// One atomic step on the counters of a limiter. `K` is the key: a [`KeyRef`] or an [`OwnedKey`].
+/// One atomic step on the counters of a limiter. `K` is the key: a borrowed or an owned one.
 #[derive(Clone, Copy, Debug)]
 pub enum Operation<K> {
     /// Decides a call. With `take` the permits are taken if it is allowed.
@@ -94,12 +90,12 @@ impl<K> Operation<K> {
     }
 
     /// Returns whether the operation takes permits or sets a block, unless it is denied.
-    pub(super) fn takes_or_blocks(&self) -> bool {
+    pub(crate) fn takes_or_blocks(&self) -> bool {
         matches!(self, Operation::Decide { take: true, .. } | Operation::Charge { .. } | Operation::Block { .. })
     }
 
     /// Returns whether a reply proves that the store accepts writes. A read-only one still serves peeks and denials.
-    pub(super) fn has_written(&self, reply: &Reply) -> bool {
+    pub(crate) fn has_written(&self, reply: &Reply) -> bool {
         self.takes_or_blocks() && (reply.decision().is_allowed() || matches!(self, Operation::Block { .. }))
     }
 
@@ -126,7 +122,7 @@ fn taken(decision: &Decision) -> u32 {
 }
 
 #[inline]
-pub(super) fn validate_time(at_ms: Option<u64>) -> Result<(), Error> {
+pub(crate) fn validate_time(at_ms: Option<u64>) -> Result<(), Error> {
     at_ms.map_or(Ok(()), |at_ms| Field::NowMs.judge(at_ms).map(drop))
 }
 
@@ -178,72 +174,5 @@ impl Reply {
     #[must_use]
     pub fn permits(self) -> u32 {
         u32::try_from(self.count()).unwrap_or(u32::MAX)
-    }
-}
-
-/// Why an operation has no reply. The string is the cause, for a warning.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// The store works, but was too slow for this call. That is temporary, so a waiting call keeps waiting for the store.
-    Busy(String),
-    /// Like `Busy`, but the condition can last, as when the store is out of memory, connections or quota. The local
-    /// fallback therefore also paces waiting calls.
-    Exhausted(String),
-    /// The store runs an older release, which does not know the policies. It is handled like `Exhausted`.
-    Outdated(String),
-    /// The store returned an error, or is unreachable.
-    Error(String),
-    /// The store stays unusable until an operator acts. Failing open would lift the limit for good, so under `allow` the
-    /// local fallback decides.
-    Stuck(String),
-    /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
-    Silence(String),
-}
-
-impl Failure {
-    /// Returns whether the store works.
-    #[must_use]
-    pub fn is_busy(&self) -> bool {
-        matches!(self, Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_))
-    }
-
-    /// Returns the cause, for a warning.
-    #[must_use]
-    pub fn cause(&self) -> &str {
-        let (Failure::Busy(cause)
-        | Failure::Exhausted(cause)
-        | Failure::Outdated(cause)
-        | Failure::Error(cause)
-        | Failure::Stuck(cause)
-        | Failure::Silence(cause)) = self;
-        cause
-    }
-}
-
-/// A copy of a key, for a call that outlives its arguments.
-#[derive(Clone, PartialEq, Eq)]
-pub struct OwnedKey {
-    bytes: Box<[u8]>,
-    is_parts: bool,
-}
-
-impl OwnedKey {
-    /// Copies a key.
-    pub fn new(key: impl AsKey) -> OwnedKey {
-        let key = key.as_key();
-        OwnedKey { bytes: key.bytes().into(), is_parts: key.is_parts() }
-    }
-}
-
-impl AsKey for OwnedKey {
-    fn as_key(&self) -> KeyRef<'_> {
-        if self.is_parts { KeyRef::parts(&self.bytes) } else { KeyRef::plain(&self.bytes) }
-    }
-}
-
-/// Keys can be secrets, so they are not shown.
-impl fmt::Debug for OwnedKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("OwnedKey")
     }
 }

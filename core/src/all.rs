@@ -1,9 +1,9 @@
 //! All-or-nothing checks across several in-memory limiters.
 
-use super::Limiter;
 use crate::driver::{All, CallError, Decisions, Member};
 use crate::error::Error;
 use crate::key::KeyRef;
+use crate::limiter::Limiter;
 #[cfg(feature = "std")]
 use crate::queue::error::WaitError;
 use core::task::Waker;
