@@ -1,8 +1,8 @@
 //! Invariant 2: failing open is narrow.
 
 use super::Violations;
-use crate::history::{Delivery, History, NEVER, Request, Stamp};
-use crate::scenario::{StoreKind, Verb};
+use crate::history::{CallRecord, Delivery, History, NEVER, Request, Stamp};
+use crate::scenario::{Part, StoreKind, Verb};
 use ratelimit_core::DecidedBy;
 use ratelimit_core::driver::{Failure, OnFailure, Operation};
 
@@ -21,7 +21,11 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         if decision.decided_by == DecidedBy::Nobody {
             violations.require(options.on_failure == OnFailure::Allow, call, "2 fail open: only under allow");
             violations.require(!call.waits(), call, "2 fail open: never for a call that waits");
-            violations.require(has_failed(history, made), call, "2 fail open: only while the key's server has failed");
+            violations.require(
+                has_failed(history, call, made.part),
+                call,
+                "2 fail open: only while the key's server has failed",
+            );
             violations.require(had_fault(history, made), call, "2 fail open: a healthy shard is probed at once");
             let is_stuck =
                 history.requests_of(call).all(|request| matches!(request.result, Some(Err(Failure::Stuck(_)))));
@@ -36,10 +40,7 @@ fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
     let (scenario, call) = (history.scenario, made.call);
     // On a connection, a request holds up the later ones until its reply arrives.
     let has_connections = scenario.store == StoreKind::Connections;
-    let own = || {
-        let sent = history.requests.iter().filter(|it| it.process == made.slot.process && it.sent < call.ended);
-        sent.filter(|it| has_connections || it.usage_of.is_none())
-    };
+    let own = || history.requests.iter().filter(|it| it.process == made.slot.process && it.sent < call.ended);
     let ended_ms =
         |request: &Request| if has_connections { request.arrived.ms } else { request.read.min(request.dropped).ms };
     let is_unknown = scenario.store == StoreKind::Client;
@@ -73,8 +74,8 @@ fn had_fault(history: &History<'_>, made: Delivery<'_>) -> bool {
 }
 
 /// Returns whether the process had evidence of a failed server at some point of the call.
-fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
-    let scenario = history.scenario;
+pub(super) fn has_failed(history: &History<'_>, call: &CallRecord, part: Part) -> bool {
+    let (scenario, slot) = (history.scenario, history.slot(part));
     let is_error = |request: &Request| match &request.result {
         Some(Err(Failure::Error(_))) => true,
         Some(Err(failure)) => {
@@ -82,23 +83,21 @@ fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
         }
         _ => false,
     };
-    let is_own = |request: &&Request| request.slot() == Some(made.slot) && request.read <= made.call.ended;
-    if history.requests_of(made.call).filter(is_own).any(is_error) {
+    let is_own = |request: &&Request| request.slot() == Some(slot) && request.read <= call.ended;
+    if history.requests_of(call).filter(is_own).any(is_error) {
         return true;
     }
     // The requests that share a circuit breaker with the call.
     let related = history.requests.iter().filter(|request| {
-        let is_same_shard = scenario.shard(request.key) == scenario.shard(Some(made.slot.key));
+        let is_same_shard = scenario.shard(request.key) == scenario.shard(Some(slot.key));
         let is_clear = matches!(request.operation, Operation::Clear);
-        // Only a connection learns anything from a read of usage.
-        request.process == made.slot.process
-            && (request.usage_of.is_none() || scenario.store == StoreKind::Connections)
+        request.process == slot.process
             && match scenario.store {
                 StoreKind::Connections => is_same_shard,
                 StoreKind::Objects => {
-                    request.limit == made.slot.limit && is_same_shard && (!is_clear || scenario.shards == 1)
+                    request.limit == slot.limit && is_same_shard && (!is_clear || scenario.shards == 1)
                 }
-                _ => request.limit == made.slot.limit,
+                _ => request.limit == slot.limit,
             }
     });
     let related: Vec<_> = related.collect();
@@ -107,13 +106,15 @@ fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
     let seen = |request: &Request| if has_connections { request.arrived } else { request.read };
     let is_sign_of_life = |request: &Request| request.is_answered && (has_connections || !is_error(request));
     let mut moments: Vec<Stamp> = related.iter().map(|request| seen(request)).collect();
-    moments.retain(|at| (made.call.started..made.call.ended).contains(at));
-    moments.push(made.call.ended);
+    moments.retain(|at| (call.started..call.ended).contains(at));
+    moments.push(call.ended);
     moments.into_iter().any(|now| {
         let alive = related.iter().filter(|request| is_sign_of_life(request)).map(|request| seen(request));
         let alive = alive.filter(|at| *at < now).max().unwrap_or(Stamp { ms: 0, order: 0 });
         let mut since: Vec<_> = related.iter().filter(|request| request.sent < now && seen(request) > alive).collect();
-        let is_silent = since.iter().any(|request| request.sent.ms.max(alive.ms) + made.options.deadline_ms <= now.ms);
+        let is_silent = since
+            .iter()
+            .any(|request| request.sent.ms.max(alive.ms) + scenario.handles[part.handle].options.deadline_ms <= now.ms);
         since.sort_by_key(|request| seen(request));
         // Requests that were in flight together count once. A connection does that by itself.
         let (mut failures, mut last) = (0, None);
@@ -125,7 +126,7 @@ fn has_failed(history: &History<'_>, made: Delivery<'_>) -> bool {
         }
         // With unknown shards, the failure of other keys proves nothing right after a reply.
         let is_about_key = scenario.store != StoreKind::Client
-            || since.iter().any(|request| request.key == Some(made.slot.key))
+            || since.iter().any(|request| request.key == Some(slot.key))
             || (since.iter().any(|request| request.key != since[0].key) && now.ms >= alive.ms + 1_000);
         ((is_silent && !scenario.loses_late_replies) || failures >= 5) && is_about_key
     })

@@ -1,6 +1,7 @@
 //! Invariant 12: usage is what the store said, or an error.
 
 use super::Violations;
+use super::fail_open::has_failed;
 use crate::history::{History, NEVER};
 use crate::scenario::Verb;
 use ratelimit_core::Usage;
@@ -8,7 +9,9 @@ use ratelimit_core::driver::CallError;
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     for call in history.calls.iter().filter(|call| call.is(&[Verb::Usage])) {
-        let requests: Vec<_> = history.requests_of(call).collect();
+        // Like any call, it can start probes and resends.
+        let requests: Vec<_> =
+            history.requests_of(call).filter(|it| it.block_ms().is_none() && !it.is_probe()).collect();
         let only_reads = requests.iter().all(|it| it.usage_of.is_some() && it.sent.ms == call.started.ms);
         violations.require(only_reads, call, "12 usage: it sends only reads, all together");
         violations.require(call.is_rejected() != history.scenario.has_quotas(), call, "12 usage: built-in stores only");
@@ -27,7 +30,8 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                     Some(Err(_)) if it.arrived < call.ended => true,
                     _ => it.arrived > call.ended && call.ended.ms >= deadline_at_ms,
                 });
-                violations.require(has_cause, call, "12 usage: it fails only if a reply fails or is late");
+                let is_rejected = requests.is_empty() && has_failed(history, call, call.action.parts[0]);
+                violations.require(has_cause || is_rejected, call, "12 usage: it fails only if the store does");
             }
             Some(Err(_)) | None => {}
         }
