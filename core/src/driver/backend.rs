@@ -2,9 +2,10 @@
 
 use super::error::Failure;
 use super::health::Health;
+use super::query::Query;
 use crate::key::KeyRef;
 use crate::limiter::{Limiter, apply_in_memory};
-use crate::operation::{Operation, Reply};
+use crate::operation::Reply;
 use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
 use crate::sync::Shared;
@@ -115,17 +116,8 @@ pub trait Backend: Shared {
     /// Returns what warnings call the store. It contains no password.
     fn describe(&self) -> String;
 
-    /// Starts an operation.
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent;
-
-    /// Starts reading a key's usage of the policy at an index, or returns `None` if the store cannot.
-    ///
-    /// The reply is an allowed decision with `policy`, `limit`, `remaining`, `reset_after_ms` and `blocked` as in
-    /// [`Usage`](crate::Usage), and `used` as its `cost`. It stores nothing, and must work for a limit of 0 and for an
-    /// unknown key in a full store. It is no [`Operation`], because users' stores match on that enum exhaustively.
-    fn send_usage(&self, _key: KeyRef<'_>, _policy: u8, _times: Times) -> Option<Sent> {
-        None
-    }
+    /// Starts a request.
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent;
 
     /// Returns the same counters under the validated policies of a view, if the store supports views. It must be cheap.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Backend>> {
@@ -135,6 +127,11 @@ pub trait Backend: Shared {
     /// Returns whether the store has `Charge`, `Release` and `Block`.
     fn has_quotas(&self) -> bool {
         self.capabilities() != Capabilities::OnlyCounts
+    }
+
+    /// Returns whether the store has [`Query::Usage`].
+    fn has_usage(&self) -> bool {
+        self.has_quotas()
     }
 
     /// Returns whether the server that has a key knows `Release`. An older one may not.
@@ -203,13 +200,15 @@ impl Backend for Limiter {
         "memory://".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        Sent::Done(apply_in_memory(self, operation, times.at_ms).map_err(|error| Failure::Error(error.message())))
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        let now_ms = times.at_ms.unwrap_or_else(|| self.clock().now_ms());
-        Some(Sent::Done(Ok(Reply::Decision(self.usage_of(key, now_ms, policy)))))
+    fn send(&self, query: Query<KeyRef<'_>>, Times { at_ms, .. }: Times) -> Sent {
+        Sent::Done(match query {
+            Query::Apply(operation) => {
+                apply_in_memory(self, operation, at_ms).map_err(|error| Failure::Error(error.message()))
+            }
+            Query::Usage { key, policy } => {
+                Ok(Reply::Decision(self.usage_of(key, at_ms.unwrap_or_else(|| self.clock().now_ms()), policy)))
+            }
+        })
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
@@ -250,12 +249,8 @@ impl Backend for Broken {
         Some(Arc::new(self.clone()))
     }
 
-    fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {
+    fn send(&self, _: Query<KeyRef<'_>>, _: Times) -> Sent {
         Sent::Done(Err(Failure::Error(self.cause.clone())))
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, _: u8, times: Times) -> Option<Sent> {
-        Some(self.send(Operation::Remaining(key), times))
     }
 }
 

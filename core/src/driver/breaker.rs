@@ -11,6 +11,7 @@
 use super::backend::{Backend, Sent, Times, Transport};
 use super::error::Failure;
 use super::health::{Health, Probing, no_answer};
+use super::query::Query;
 use super::request::LATE_MS;
 use super::supervisor::Supervisor;
 use crate::clock::Clock;
@@ -167,7 +168,8 @@ async fn probe(backend: Weak<dyn Backend>, key: Option<OwnedKey>, probing: Probi
     let has_failed = |health: Arc<Health>| Arc::ptr_eq(&health, &probing.0) && health.is_troubled();
     while let Some(backend) = backend.upgrade().filter(|backend| has_failed(backend.health(key))) {
         let peek = Operation::Decide { key: key.unwrap_or(KeyRef::plain(&[])), cost: 1, take: false };
-        let sent = backend.send(peek, Times { at_ms: None, deadline_ms, send_until_ms: clock.now_ms() + deadline_ms });
+        let sent = backend
+            .send(Query::Apply(peek), Times { at_ms: None, deadline_ms, send_until_ms: clock.now_ms() + deadline_ms });
         let (mut deadline, pause) = (backend.sleep(deadline_ms), backend.sleep(PROBE_PAUSE_MS));
         drop(backend);
         if let Sent::Later(mut reply) = sent {

@@ -4,6 +4,7 @@ use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::mode::Mode;
+use super::query::Query;
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
@@ -50,7 +51,7 @@ impl Supervisor {
         if self.is_remote() {
             return self.call_remotely(operation, at_ms, mode).map(convert);
         }
-        let outcome = self.request_directly(operation, at_ms, mode);
+        let outcome = self.request_directly(Query::Apply(operation), at_ms, mode);
         if let Operation::Decide { key, take: true, .. } = operation {
             // A store on this machine cannot wait to see whether provisional permits are kept.
             let locks_out = |for_ms: &u64| outcome.starts_lockout() && !self.limit.queue.defer_lockout(key, *for_ms);
@@ -93,7 +94,7 @@ impl Supervisor {
         let Some(failure) = denied.failure else { return self.request(block, at_ms, Mode::Immediate) };
         // The store has just failed, and would cost a second deadline. The block is sent when it is back.
         let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
-        let mut ticket = self.ticket(block, now_ms, at_ms.is_some(), Mode::Immediate);
+        let mut ticket = self.ticket(Query::Apply(block), now_ms, at_ms.is_some(), Mode::Immediate);
         self.limit.deny_cache.lookup_blocks(&mut ticket, block);
         self.observe(block, &ticket, None, now_ms);
         let breaker = self.breaker(Some(key), ticket.key_hash());
@@ -135,8 +136,8 @@ impl Check {
         lockout: Option<(KeyRef<'_>, u64)>,
     ) -> Call<Reply> {
         let lockout = lockout.map(|(key, for_ms)| {
-            let mut ticket =
-                supervisor.ticket(operation, at_ms.unwrap_or_else(|| supervisor.time_ms()), at_ms.is_some(), mode);
+            let now_ms = at_ms.unwrap_or_else(|| supervisor.time_ms());
+            let mut ticket = supervisor.ticket(Query::Apply(operation), now_ms, at_ms.is_some(), mode);
             supervisor.limit.deny_cache.lookup(&mut ticket, operation, None, true);
             let (limit, deadline_ms) = (&supervisor.limit, supervisor.settings.deadline_ms);
             let (watch, ends_ms) = (limit.queue.watch(key), limit.clock.now_ms() + deadline_ms);

@@ -112,9 +112,11 @@ impl DenyCache {
         reply: Option<&Reply>,
         now_ms: u64,
     ) -> BlockChange {
+        // A reply with usage has no time, so it does not tell when a block ends.
+        let reply = reply.filter(|reply| !(ticket.is_usage && reply.decision().blocked));
         self.update(|state| {
             state.sequence += 1;
-            if let Some(Reply::Decision(decision)) = reply {
+            if let (Some(Reply::Decision(decision)), false) = (reply, ticket.is_usage) {
                 state.clock.observe(decision, ticket.sent_ms, now_ms);
             }
             let (sequence, clock) = (state.sequence, state.clock);

@@ -6,6 +6,7 @@
 use super::backend::{Sent, Times};
 use super::error::Failure;
 use super::mode::Mode;
+use super::query::Query;
 use super::request::Outcome;
 use super::supervisor::Supervisor;
 use crate::key::KeyRef;
@@ -16,18 +17,19 @@ impl Supervisor {
     #[inline]
     pub(super) fn request_directly(
         self: &Arc<Self>,
-        operation: Operation<KeyRef<'_>>,
+        query: Query<KeyRef<'_>>,
         at_ms: Option<u64>,
         mode: Mode,
     ) -> Outcome {
         let (has_own_time, at_ms) = (at_ms.is_some(), at_ms.or_else(|| self.given_time_ms()));
-        if let Some(reply) = self.answer_in_process(operation, at_ms) {
+        if let Some(reply) = self.answer_in_process(query, at_ms) {
             return reply.into();
         }
+        let operation = query.operation();
         if self.limit.deny_cache.concerns_blocks(operation) && self.transport.can_fail_directly() {
-            return self.request_with_blocks(operation, at_ms, has_own_time, mode);
+            return self.request_with_blocks(query, at_ms, has_own_time, mode);
         }
-        let result = self.send_directly(operation, at_ms, mode);
+        let result = self.send_directly(query, at_ms, mode);
         self.wake_waiters(operation);
         self.finish_directly(operation, at_ms, mode, result)
     }
@@ -35,15 +37,15 @@ impl Supervisor {
     #[cold]
     fn request_with_blocks(
         self: &Arc<Self>,
-        operation: Operation<KeyRef<'_>>,
+        query: Query<KeyRef<'_>>,
         at_ms: Option<u64>,
         has_own_time: bool,
         mode: Mode,
     ) -> Outcome {
-        let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
-        let mut ticket = self.ticket(operation, now_ms(), has_own_time, mode);
+        let (operation, now_ms) = (query.operation(), || at_ms.unwrap_or_else(|| self.time_ms()));
+        let mut ticket = self.ticket(query, now_ms(), has_own_time, mode);
         self.limit.deny_cache.lookup_blocks(&mut ticket, operation);
-        let result = self.send_directly(ticket.to_send(operation), at_ms, mode);
+        let result = self.send_directly(ticket.to_query(query), at_ms, mode);
         let now_ms = now_ms();
         self.observe(operation, &ticket, result.as_ref().ok(), now_ms);
         let outcome = self.finish_directly(operation, at_ms, mode, result);
@@ -52,17 +54,12 @@ impl Supervisor {
 
     /// While the circuit breaker is open, each call probes the store with one try that does not wait.
     #[inline]
-    fn send_directly(
-        &self,
-        operation: Operation<KeyRef<'_>>,
-        at_ms: Option<u64>,
-        mode: Mode,
-    ) -> Result<Reply, Failure> {
+    fn send_directly(&self, query: Query<KeyRef<'_>>, at_ms: Option<u64>, mode: Mode) -> Result<Reply, Failure> {
         let (health, now_ms) = (&self.limit.health, || self.limit.clock.now_ms());
         let (is_troubled, whole_ms) = (health.is_troubled(), self.settings.deadline_ms);
         let is_open = is_troubled && health.skipped(whole_ms, now_ms()).is_some();
         let deadline_ms = if is_open { 0 } else { whole_ms.min(mode.timeout_ms(whole_ms)) };
-        let result = match self.backend.send(operation, Times { at_ms, deadline_ms, send_until_ms: u64::MAX }) {
+        let result = match self.backend.send(query, Times { at_ms, deadline_ms, send_until_ms: u64::MAX }) {
             Sent::Done(Err(Failure::Silence(cause))) if !is_open && deadline_ms < whole_ms => Err(Failure::Busy(cause)),
             Sent::Done(result) => result,
             Sent::Later(_) => unreachable!("a direct store answers at once"),

@@ -2,6 +2,7 @@
 
 use super::backend::{Backend, Capabilities, Sent, Task, Times};
 use super::error::Failure;
+use super::query::Query;
 use crate::clock::Clock;
 use crate::increments::{Hit, Increments};
 use crate::key::KeyRef;
@@ -54,9 +55,9 @@ impl<I: Incrementer> Backend for FunctionStore<I> {
         self.incrementer.describe()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
         // The driver rejects all other operations.
-        let Operation::Decide { key, .. } = operation else { return Sent::Done(Ok(Reply::Done)) };
+        let Operation::Decide { key, .. } = query.operation() else { return Sent::Done(Ok(Reply::Done)) };
         let (now_ms, increments) = (times.at_ms.unwrap_or_else(|| self.clock.now_ms()), Arc::clone(&self.increments));
         let count = self.incrementer.increment(increments.hit(key, now_ms), times.send_until_ms);
         Sent::Later(Box::pin(async move { Ok(Reply::Decision(increments.decide(count.await?, now_ms))) }))

@@ -11,8 +11,9 @@ pub(super) enum Mode {
     Immediate,
     /// One try of a call that waits. It outlasts the deadline while the store is only busy.
     Waiting { left_ms: i64 },
-    /// A call that tests the store. It bypasses the circuit breaker and the fallback, and returns a failure.
-    Strict { timeout_ms: u64 },
+    /// A call that only the store can answer, so it returns a failure. Unless it `fails_fast`, it bypasses the circuit
+    /// breaker.
+    Strict { timeout_ms: u64, fails_fast: bool },
     /// The rollback of a grant. It is sent even while the circuit breaker is open, but then nobody waits for it.
     Rollback { left_ms: i64 },
     /// Another attempt to store a block that the store has not confirmed. If it succeeds, up to `followers` more are sent.
@@ -31,7 +32,7 @@ impl Mode {
         match self {
             Mode::Immediate | Mode::Resend { .. } => deadline_ms,
             Mode::Waiting { left_ms } => with_overtime(left_ms),
-            Mode::Strict { timeout_ms } => timeout_ms,
+            Mode::Strict { timeout_ms, .. } => timeout_ms,
             Mode::Rollback { left_ms } => with_overtime(left_ms).min(deadline_ms),
         }
     }

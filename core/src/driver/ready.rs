@@ -32,7 +32,8 @@ struct Ready {
 impl Supervisor {
     /// Starts a validated operation without fallback: a store failure is returned as an error.
     pub fn start_strict(self: &Arc<Self>, operation: Operation<KeyRef<'_>>) -> Call<Result<Reply, CallError>> {
-        let call = self.request(operation, None, Mode::Strict { timeout_ms: self.settings.deadline_ms });
+        let call =
+            self.request(operation, None, Mode::Strict { timeout_ms: self.settings.deadline_ms, fails_fast: false });
         call.map(|outcome| match outcome.failure {
             Some(failure) => Err(CallError::NotReady(["the store cannot be used: ", failure.cause()].concat())),
             None => Ok(outcome.reply),
@@ -65,8 +66,7 @@ impl Work<ReadyResult> for Ready {
         loop {
             let now_ms = supervisor.limit.clock.now_ms();
             if let (Some(failure), None, true) = (&self.failure, &self.call, now_ms >= self.ends_ms) {
-                let state = ["is not ready: ", failure.cause()].concat();
-                return Ok(Err(CallError::NotReady(supervisor.message(&state))));
+                return Ok(Err(supervisor.not_ready(failure.cause())));
             }
             if now_ms < self.try_at_ms {
                 return Err(Step::Sleep(Some(self.try_at_ms.min(self.ends_ms) - now_ms)));
@@ -74,9 +74,8 @@ impl Work<ReadyResult> for Ready {
             let operation =
                 if self.has_taken { Operation::Reset(key) } else { Operation::Decide { key, cost: 1, take: true } };
             let left_ms = if now_ms < self.ends_ms { self.ends_ms - now_ms } else { supervisor.settings.deadline_ms };
-            let call = self
-                .call
-                .get_or_insert_with(|| supervisor.request(operation, None, Mode::Strict { timeout_ms: left_ms }));
+            let mode = Mode::Strict { timeout_ms: left_ms, fails_fast: false };
+            let call = self.call.get_or_insert_with(|| supervisor.request(operation, None, mode));
             let failure = call.poll(waker).answer()?.failure;
             self.call = None;
             match failure {

@@ -14,6 +14,7 @@ use super::deny_cache::Ticket;
 use super::error::{CallError, Failure};
 use super::late_grants::Unused;
 use super::mode::Mode;
+use super::query::Query;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -79,29 +80,29 @@ impl Supervisor {
         at_ms: Option<u64>,
         mode: Mode,
     ) -> Call<Outcome> {
-        if !self.is_remote() {
-            return Call::done(self.request_directly(operation, at_ms, mode));
-        }
-        self.request_remotely(operation, at_ms, mode)
+        self.query(Query::Apply(operation), at_ms, mode)
     }
 
-    fn request_remotely(
-        self: &Arc<Self>,
-        operation: Operation<KeyRef<'_>>,
-        at_ms: Option<u64>,
-        mode: Mode,
-    ) -> Call<Outcome> {
-        let has_own_time = at_ms.is_some();
+    #[inline]
+    pub(super) fn query(self: &Arc<Self>, query: Query<KeyRef<'_>>, at_ms: Option<u64>, mode: Mode) -> Call<Outcome> {
+        if !self.is_remote() {
+            return Call::done(self.request_directly(query, at_ms, mode));
+        }
+        self.request_remotely(query, at_ms, mode)
+    }
+
+    fn request_remotely(self: &Arc<Self>, query: Query<KeyRef<'_>>, at_ms: Option<u64>, mode: Mode) -> Call<Outcome> {
+        let (operation, has_own_time) = (query.operation(), at_ms.is_some());
         let (at_ms, now_ms) = (at_ms.or_else(|| self.given_time_ms()), self.limit.clock.now_ms());
         self.limit.late_grants.sweep(now_ms);
         if let (Some(unused), Some(key)) = (self.limit.late_grants.observe(operation), operation.key()) {
             self.return_unused(*key, unused, at_ms);
         }
-        if let Some(reply) = self.answer_in_process(operation, at_ms) {
+        if let Some(reply) = self.answer_in_process(query, at_ms) {
             return Call::done(reply.into());
         }
 
-        let mut ticket = self.ticket(operation, at_ms.unwrap_or(now_ms), has_own_time, mode);
+        let mut ticket = self.ticket(query, at_ms.unwrap_or(now_ms), has_own_time, mode);
         let locks_out = self.lockout_ms(mode).is_some();
         let max_age_ms = (!has_own_time && mode.has_fallback()).then_some(self.settings.refusal_memory_ms);
         if let Some(denial) = self.limit.deny_cache.lookup(&mut ticket, operation, max_age_ms, locks_out) {
@@ -123,10 +124,8 @@ impl Supervisor {
         let (deadline_ms, timeout_ms) = (self.settings.deadline_ms, mode.timeout_ms(self.settings.deadline_ms));
         let rejection = match mode {
             Mode::Waiting { .. } if timeout_ms == 0 => Some(Failure::Busy(TIMED_OUT.into())),
-            Mode::Strict { .. } | Mode::Rollback { .. } => None,
-            Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => {
-                in_flight.breaker.reject(deadline_ms, now_ms)
-            }
+            Mode::Strict { fails_fast: false, .. } | Mode::Rollback { .. } => None,
+            _ => in_flight.breaker.reject(deadline_ms, now_ms),
         };
         if let Some(failure) = rejection {
             return Call::done(in_flight.finish(Err(failure)));
@@ -143,14 +142,15 @@ impl Supervisor {
             in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
         }
         in_flight.breaker.sending(now_ms);
-        let sent = self.backend.send(in_flight.ticket.to_send(operation), Times { at_ms, deadline_ms, send_until_ms });
+        let sent = self.backend.send(in_flight.ticket.to_query(query), Times { at_ms, deadline_ms, send_until_ms });
         let request = Request { in_flight: Some(in_flight), sent: Some(sent), began_ms: now_ms, ends_ms };
         if is_awaited { Call::running(request) } else { Call::done(Reply::Count(0).into()) }
     }
 
     /// Does the part of an operation that concerns this process. Returns the reply if the store is not needed.
     #[inline]
-    pub(super) fn answer_in_process(&self, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
+    pub(super) fn answer_in_process(&self, query: Query<KeyRef<'_>>, at_ms: Option<u64>) -> Option<Reply> {
+        let Query::Apply(operation) = query else { return None };
         let now_ms = || at_ms.unwrap_or_else(|| self.time_ms());
         let locally = || self.apply_locally(self.limit.used_local()?, operation, now_ms());
         let rules = self.rules();

@@ -209,7 +209,7 @@ impl Supervisor {
         now_ms: u64,
         left_ms: Option<u64>,
     ) -> Decision {
-        self.request_directly(operation, Some(now_ms), Mode::of_try(left_ms)).reply.decision()
+        self.request_directly(super::Query::Apply(operation), Some(now_ms), Mode::of_try(left_ms)).reply.decision()
     }
 
     /// Counts the last [`attempt`](Supervisor::attempt) of a call.

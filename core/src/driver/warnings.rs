@@ -3,7 +3,7 @@
 //! Warnings go through a queue, because a background task must not call the user's function. The next call emits them.
 
 use super::deny_cache::MAX_BLOCKS;
-use super::error::Failure;
+use super::error::{CallError, Failure};
 use super::health::Health;
 use super::names::decimal;
 use super::supervisor::Supervisor;
@@ -131,8 +131,12 @@ impl Supervisor {
         }
     }
 
+    pub(super) fn not_ready(&self, cause: &str) -> CallError {
+        CallError::NotReady(self.message(&["is not ready: ", cause].concat()))
+    }
+
     /// Returns a sentence about the store of this limit.
-    pub(super) fn message(&self, state: &str) -> String {
+    fn message(&self, state: &str) -> String {
         let mut name = String::new();
         let _ = write_quoted(&mut name, &self.limit.name);
         ["the store of the limit ", &name, " (", &self.backend.describe(), ") ", state].concat()

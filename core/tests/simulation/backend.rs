@@ -3,7 +3,8 @@
 use crate::network::{Event, Network, key_index};
 use crate::scenario::{Scenario, StoreKind};
 use ratelimit_core::driver::{
-    Backend, Capabilities, Failure, Health, Incrementer, Operation, OwnedKey, Reply, Sent, Task, Times, Transport,
+    Backend, Capabilities, Failure, Health, Incrementer, Operation, OwnedKey, Query, Reply, Sent, Task, Times,
+    Transport,
 };
 use ratelimit_core::{Hit, KeyRef, Policy};
 use std::future::poll_fn;
@@ -30,18 +31,6 @@ pub(crate) struct SimulatedStore {
     pub(crate) view: usize,
 }
 
-impl SimulatedStore {
-    fn start(&self, operation: Operation<KeyRef<'_>>, usage_of: Option<u8>, times: Times) -> Sent {
-        let mut network = self.network.lock();
-        let path = [self.process, self.limit, self.view];
-        let id = network.send(path, operation.map(|key| OwnedKey::new(*key)), usage_of, times.send_until_ms);
-        match network.requests[id].result.clone() {
-            Some(result) => Sent::Done(result),
-            None => Sent::Later(Box::pin(PendingReply(self.network.clone(), id))),
-        }
-    }
-}
-
 impl Backend for SimulatedStore {
     fn capabilities(&self) -> Capabilities {
         match self.scenario.store {
@@ -62,12 +51,14 @@ impl Backend for SimulatedStore {
         "simulated://".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        self.start(operation, None, times)
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        self.scenario.has_quotas().then(|| self.start(Operation::Remaining(key), Some(policy), times))
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        let (mut network, path) = (self.network.lock(), [self.process, self.limit, self.view]);
+        let usage_of = if let Query::Usage { policy, .. } = query { Some(policy) } else { None };
+        let id = network.send(path, query.operation().map(|key| OwnedKey::new(*key)), usage_of, times.send_until_ms);
+        match network.requests[id].result.clone() {
+            Some(result) => Sent::Done(result),
+            None => Sent::Later(Box::pin(PendingReply(self.network.clone(), id))),
+        }
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -2,8 +2,8 @@
 
 use crate::world::{World, done, sleeps};
 use ratelimit_core::driver::{
-    All, Backend, Call, CallError, Capabilities, Member, OnFailure, Operation, Sent, Settings, Step, Supervisor, Times,
-    apply_in_memory,
+    All, Backend, Call, CallError, Capabilities, Member, OnFailure, Operation, Query, Sent, Settings, Step, Supervisor,
+    Times, apply_in_memory,
 };
 use ratelimit_core::{AsKey, Config, Decisions, KeyRef, Limiter, Policy};
 use std::sync::Arc;
@@ -45,8 +45,8 @@ impl Backend for Direct {
         "direct://".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        Sent::Done(Ok(apply_in_memory(&self.0, operation, times.at_ms).unwrap()))
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        Sent::Done(Ok(apply_in_memory(&self.0, query.operation(), times.at_ms).unwrap()))
     }
 }
 

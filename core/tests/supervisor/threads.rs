@@ -1,7 +1,7 @@
 //! Calls of many threads over the same keys. The simulation has only one thread.
 
 use ratelimit_core::driver::{
-    All, Backend, Call, Capabilities, Member, Operation, OwnedKey, Sent, Settings, Step, Supervisor, Task, Times,
+    All, Backend, Call, Capabilities, Member, OwnedKey, Query, Sent, Settings, Step, Supervisor, Task, Times,
     apply_in_memory,
 };
 use ratelimit_core::{AsKey, KeyRef, Limiter};
@@ -34,8 +34,8 @@ impl Backend for Delayed {
         "delayed://".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, _: Times) -> Sent {
-        let (counts, operation) = (Arc::clone(&self.counts), operation.map(OwnedKey::new));
+    fn send(&self, query: Query<KeyRef<'_>>, _: Times) -> Sent {
+        let (counts, operation) = (Arc::clone(&self.counts), query.operation().map(OwnedKey::new));
         let slot = Arc::new(Mutex::new((None, None::<Waker>)));
         let filled = Arc::clone(&slot);
         let job = move || {

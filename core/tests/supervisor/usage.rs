@@ -1,6 +1,6 @@
 //! `usage` of a store that doubts its own counters.
 
-use ratelimit_core::driver::{Backend, CallError, Capabilities, Operation, Reply, Sent, Settings, Supervisor, Times};
+use ratelimit_core::driver::{Backend, CallError, Capabilities, Query, Reply, Sent, Settings, Supervisor, Times};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy};
 use std::sync::Arc;
 
@@ -16,14 +16,10 @@ impl Backend for Degraded {
         "test://".into()
     }
 
-    fn send(&self, _: Operation<KeyRef<'_>>, _: Times) -> Sent {
-        Sent::Done(Ok(Reply::Done))
-    }
-
-    fn send_usage(&self, _: KeyRef<'_>, _: u8, _: Times) -> Option<Sent> {
+    fn send(&self, _: Query<KeyRef<'_>>, _: Times) -> Sent {
         let mut reply = Decision::default();
         reply.degraded = true;
-        Some(Sent::Done(Ok(Reply::Decision(reply))))
+        Sent::Done(Ok(Reply::Decision(reply)))
     }
 }
 

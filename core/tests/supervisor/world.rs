@@ -1,8 +1,8 @@
 //! A handle over a store that answers when it is told to.
 
 use ratelimit_core::driver::{
-    Backend, Call, CallError, Capabilities, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey, Reply,
-    Sent, Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
+    Backend, Call, CallError, Capabilities, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey, Query,
+    Reply, Sent, Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
 use std::future::poll_fn;
@@ -39,10 +39,10 @@ impl Backend for Server {
         "test://".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, _: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, _: Times) -> Sent {
         let answer = Answer::default();
         self.health.asked(self.counts.clock().now_ms());
-        self.asked.lock().unwrap().push((operation.map(OwnedKey::new), Arc::clone(&answer)));
+        self.asked.lock().unwrap().push((query.operation().map(OwnedKey::new), Arc::clone(&answer)));
         Sent::Later(Box::pin(poll_fn(move |context| {
             let mut answer = answer.lock().unwrap();
             answer.1 = Some(context.waker().clone());

@@ -92,13 +92,13 @@ impl Backend for ClusterCounts {
         self.context.describe()
     }
 
-    fn send(&self, operation: driver::Operation<KeyRef<'_>>, times: Times) -> Sent {
-        self.context.send(|| self.start(operation, times))
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        let operation = Operation::Usage { key: StoredKey::new(key), limits: self.limits.clone(), policy };
-        Some(self.context.send(|| self.call(operation, times)))
+    fn send(&self, query: driver::Query<KeyRef<'_>>, times: Times) -> Sent {
+        self.context.send(|| match query {
+            driver::Query::Apply(operation) => self.start(operation, times),
+            driver::Query::Usage { key, policy } => {
+                self.call(Operation::Usage { key: StoredKey::new(key), limits: self.limits.clone(), policy }, times)
+            }
+        })
     }
 
     fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {

@@ -1,7 +1,7 @@
 //! The file store as a `Backend` for core's driver.
 
 use crate::current::CurrentFile;
-use ratelimit_core::driver::{Backend, Capabilities, Operation, Sent, Settings, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Query, Sent, Settings, Times};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
 use std::path::Path;
@@ -45,14 +45,12 @@ impl Backend for FileBackend {
         self.address.to_string()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
         let wait = Duration::from_millis(times.deadline_ms);
-        Sent::Done(self.file.run(|store| store.apply(self.records(), operation, times.at_ms, wait)))
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        let wait = Duration::from_millis(times.deadline_ms);
-        Some(Sent::Done(self.file.run(|store| store.usage(self.records(), key, policy, times.at_ms, wait))))
+        Sent::Done(self.file.run(|store| match query {
+            Query::Apply(operation) => store.apply(self.records(), operation, times.at_ms, wait),
+            Query::Usage { key, policy } => store.usage(self.records(), key, policy, times.at_ms, wait),
+        }))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -5,7 +5,7 @@ use crate::source::{BINARY, Form, PLAIN, Source, parts_of};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use ratelimit_core::driver::{Operation, Reply, decimal};
+use ratelimit_core::driver::{Operation, Query, Reply, decimal};
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
 /// Bytes of a number in binary form.
@@ -141,8 +141,12 @@ impl Script {
         self.decision(Kind::ExceedsLimit, policy.try_into().ok()?, cost)
     }
 
-    /// Plans an operation. `now_ms` overrides the server's clock.
-    pub fn plan<'a>(&self, operation: Operation<KeyRef<'a>>, now_ms: Option<u64>) -> Plan<'a> {
+    /// Plans a query. `now_ms` overrides the server's clock.
+    pub fn plan<'a>(&self, query: Query<KeyRef<'a>>, now_ms: Option<u64>) -> Plan<'a> {
+        let operation = match query {
+            Query::Apply(operation) => operation,
+            Query::Usage { key, policy } => return Plan::Run(key, ScriptRequest::usage(policy, now_ms)),
+        };
         let (key, verb, cost, given_ms) = match operation {
             Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),
             Operation::Remaining(key) if self.exceeds_limit(1).is_none() => (key, Verb::Remaining, 1, 0),

@@ -12,7 +12,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use ratelimit_core::driver::{Backend, Capabilities, Failure, Operation, Reply, Sent, Shared, Task, Times, Transport};
+use ratelimit_core::driver::{Backend, Capabilities, Failure, Query, Reply, Sent, Shared, Task, Times, Transport};
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
 /// A user's Redis client. It owns the connections, and routes each command to the right node of a Redis Cluster.
@@ -97,18 +97,13 @@ impl Backend for Through {
         "Redis through your client".into()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
         let prefix = &self.script.prefix;
-        match self.script.plan(operation, times.at_ms) {
+        match self.script.plan(query, times.at_ms) {
             Plan::Run(key, request) => Sent::Later(self.clone().query(key::plain_name(prefix, key), request)),
             Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
             Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
         }
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        let key = key::plain_name(&self.script.prefix, key);
-        Some(Sent::Later(self.clone().query(key, ScriptRequest::usage(policy, times.at_ms))))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

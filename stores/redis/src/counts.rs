@@ -3,7 +3,7 @@
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Reply, Sent, Task, Transport};
+use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Query, Reply, Sent, Task, Transport};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
@@ -33,9 +33,9 @@ impl RedisCounts {
         Ok(built_in(move |context| RedisCounts { link: link.clone(), script: script.clone(), context }))
     }
 
-    fn start(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        let plan = self.script.plan(operation, times.at_ms);
-        if let Operation::Decide { cost, take, .. } = operation
+    fn start(&self, query: Query<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        let plan = self.script.plan(query, times.at_ms);
+        if let Operation::Decide { cost, take, .. } = query.operation()
             && let Some(mut denial) = self.script.exceeds_limit(cost)
         {
             // The circuit breaker probes with peeks, even under a limit of 0. Send them, so that views learn of the
@@ -79,26 +79,15 @@ impl Backend for RedisCounts {
         self.context.describe()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
         self.context.send(|| {
             if Handle::try_current().is_err() {
                 // The future was created outside the runtime, as in `runtime.block_on(counts.reset(key))`.
-                let (counts, operation) = (self.clone(), operation.map(|key| OwnedKey::new(*key)));
-                return async move { counts.start(operation.map(AsKey::as_key), times).await }.boxed();
+                let (counts, query) = (self.clone(), query.map(|key| OwnedKey::new(*key)));
+                return async move { counts.start(query.map(AsKey::as_key), times).await }.boxed();
             }
-            self.start(operation, times)
+            self.start(query, times)
         })
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        let request = ScriptRequest::usage(policy, times.at_ms);
-        Some(self.context.send(|| {
-            if Handle::try_current().is_err() {
-                let (counts, key) = (self.clone(), OwnedKey::new(key));
-                return async move { counts.query(key.as_key(), request, times).await }.boxed();
-            }
-            self.query(key, request, times)
-        }))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -3,7 +3,7 @@
 use crate::context::BackendContext;
 use crate::store::{Answer, Counts, StoreError};
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{Backend, DEFAULT_DEADLINE_MS, Health, Operation, Reply, Sent, Times};
+use ratelimit_core::driver::{Backend, DEFAULT_DEADLINE_MS, Health, Operation, Query, Reply, Sent, Times};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::sync::Arc;
@@ -139,7 +139,7 @@ impl<B: Backend + 'static, F: Fn(BackendContext) -> B + Send + Sync + 'static> A
     }
 
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        answer(self.direct.send(operation, times))
+        answer(self.direct.send(Query::Apply(operation), times))
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {

@@ -8,7 +8,7 @@ use crate::error::OpenError;
 use crate::store::{Answer, Counts, Store, StoreError};
 use futures_util::TryFutureExt;
 use ratelimit_core::driver::{
-    Backend, DEFAULT_DEADLINE_MS, Failure, FunctionStore, Incrementer, Operation, Reply, Task, Times,
+    Backend, DEFAULT_DEADLINE_MS, Failure, FunctionStore, Incrementer, Operation, Query, Reply, Task, Times,
 };
 use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
 use std::fmt;
@@ -131,7 +131,9 @@ impl Counts for IncrementCounts {
 
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
         let times = Times { at_ms: now_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX };
-        Box::pin(answer(self.0.send(Operation::Decide { key, cost, take }, times)).map_ok(Reply::decision))
+        Box::pin(
+            answer(self.0.send(Query::Apply(Operation::Decide { key, cost, take }), times)).map_ok(Reply::decision),
+        )
     }
 
     fn refund(&self, _: KeyRef<'_>, _: &Decision, _: Option<u64>) -> Answer<u32> {

@@ -3,7 +3,7 @@
 use crate::context::{BackendContext, GetRuntime};
 use crate::error::OpenError;
 use crate::store::{Counts, Store};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, Sent, Task, Times, Transport};
+use ratelimit_core::driver::{Backend, Capabilities, Health, Query, Sent, Task, Times, Transport};
 use ratelimit_core::{KeyRef, Policy};
 use std::sync::Arc;
 
@@ -53,8 +53,8 @@ impl Backend for Remote {
         self.context.describe()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
-        self.context.send(|| self.counts.apply(operation, times))
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        self.context.send(|| self.counts.apply(query.operation(), times))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
@@ -63,6 +63,10 @@ impl Backend for Remote {
 
     fn has_quotas(&self) -> bool {
         self.counts.has_quotas()
+    }
+
+    fn has_usage(&self) -> bool {
+        false
     }
 
     fn can_release(&self, key: KeyRef<'_>) -> bool {

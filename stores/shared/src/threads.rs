@@ -135,7 +135,7 @@ mod tests {
         let backend = Remote::open(&store, "signals", &policies, Some(runtime)).expect("it opens");
         let check = Operation::Decide { key: KeyRef::plain(b"ada"), cost: 1, take: true };
         let times = Times { at_ms: None, deadline_ms: 60_000, send_until_ms: u64::MAX };
-        let Sent::Later(reply) = backend.send(check, times) else {
+        let Sent::Later(reply) = backend.send(ratelimit_core::driver::Query::Apply(check), times) else {
             unreachable!("the function runs on another thread")
         };
         block_on(reply, Duration::MAX).expect("it has no timeout").expect("the function succeeds");

@@ -13,7 +13,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Reply, Sent, Task, Times, Transport};
+use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Query, Reply, Sent, Task, Times, Transport};
 use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
 use ratelimit_redis_script::Client;
 
@@ -87,7 +87,11 @@ impl Backend for RemoteRecords {
         self.description.clone()
     }
 
-    fn send(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Sent {
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        let operation = match query {
+            Query::Apply(operation) => operation,
+            Query::Usage { key, policy } => return self.request("usage", &decimal(policy.into()), Some(key), times),
+        };
         let (name, numbers) = match operation {
             Operation::Decide { cost, take, .. } => (if take { "check" } else { "peek" }, decimal(cost.into())),
             Operation::Charge { cost, .. } => ("charge", decimal(cost.into())),
@@ -100,10 +104,6 @@ impl Backend for RemoteRecords {
             Operation::Sweep | Operation::Len => return Sent::Done(Ok(Reply::Count(0))),
         };
         self.request(name, &numbers, operation.key().copied(), times)
-    }
-
-    fn send_usage(&self, key: KeyRef<'_>, policy: u8, times: Times) -> Option<Sent> {
-        Some(self.request("usage", &decimal(policy.into()), Some(key), times))
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

@@ -2,6 +2,7 @@
 
 use super::Ticket;
 use crate::decision::Decision;
+use crate::operation::Reply;
 use crate::quota::Limits;
 
 /// The store decided between `sent_ms` and `received_ms`. The denial expires by the first time, and its waits count from
@@ -34,9 +35,17 @@ impl Denial {
         now_ms.checked_sub(self.sent_ms).is_some_and(|age_ms| Some(age_ms) < self.decision.retry_after_ms)
     }
 
-    /// Returns whether a later reply with so many permits contradicts it.
-    pub(super) fn is_refuted(&self, limits: Limits, permits: u64) -> bool {
-        self.limits == limits && permits >= self.decision.cost.into()
+    /// Returns whether a later read has found permits that this denial rules out.
+    pub(super) fn is_refuted(&self, read: &Ticket, reply: &Reply, now_ms: u64) -> bool {
+        let permits = match reply {
+            // What is used is the same in every view.
+            Reply::Decision(usage) if read.is_usage && usage.policy == self.decision.policy => {
+                self.decision.limit.saturating_sub(usage.cost)
+            }
+            _ if read.is_usage || read.limits != self.limits => 0,
+            _ => reply.permits(),
+        };
+        self.extrapolate(self.limits, permits, now_ms).is_some()
     }
 
     /// Returns the denial for the same check, if it is younger than `max_age_ms` and all its fields still hold.

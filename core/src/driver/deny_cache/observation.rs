@@ -40,11 +40,11 @@ impl Observation<'_> {
                 entry.denial.take_if(|_| is_newer);
                 entry.note_taken(sequence);
             }
-            // If a peek finds the permits that were missing, another process has returned some.
+            // If a read finds permits that were missing, another process has returned some.
             (Operation::Decide { take: false, .. } | Operation::Remaining(_), reply) => {
                 entry
                     .denial
-                    .take_if(|denial| is_newer && reply.is_some_and(|it| denial.is_refuted(ticket.limits, it.count())));
+                    .take_if(|denial| is_newer && reply.is_some_and(|it| denial.is_refuted(ticket, it, self.now_ms)));
             }
             (Operation::Refund { .. } | Operation::Release { .. }, Some(_)) => {
                 (entry.denial, entry.returned) = (None, sequence)

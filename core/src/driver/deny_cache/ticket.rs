@@ -4,6 +4,7 @@ use super::table::Id;
 use crate::decision::{DecidedBy, Decision};
 use crate::driver::error::Failure;
 use crate::driver::mode::Mode;
+use crate::driver::query::Query;
 use crate::driver::request::Outcome;
 use crate::driver::supervisor::Supervisor;
 use crate::key::KeyRef;
@@ -20,6 +21,7 @@ pub(in crate::driver) struct Ticket {
     pub(super) number: u64,
     pub(super) has_own_time: bool,
     pub(super) has_fallback: bool,
+    pub(super) is_usage: bool,
     pub(super) is_tracked: bool,
     pub(super) caches_denial: bool,
     /// For a check or peek: the end of a block that the store may not have yet.
@@ -30,18 +32,19 @@ impl Supervisor {
     /// Returns the ticket for a lookup. A call `has_own_time` if `now_ms` is not from the limiter's clock.
     pub(in crate::driver) fn ticket(
         &self,
-        operation: Operation<KeyRef<'_>>,
+        query: Query<KeyRef<'_>>,
         now_ms: u64,
         has_own_time: bool,
         mode: Mode,
     ) -> Ticket {
         Ticket {
-            id: operation.key().map(|key| Id::new(*key, &self.limit.deny_cache.seed)),
+            id: query.operation().key().map(|key| Id::new(*key, &self.limit.deny_cache.seed)),
             limits: self.rules().limits,
             sent_ms: now_ms,
             number: 0,
             has_own_time,
             has_fallback: mode.has_fallback(),
+            is_usage: matches!(query, Query::Usage { .. }),
             is_tracked: false,
             caches_denial: false,
             blocked_until_ms: None,
@@ -67,6 +70,10 @@ impl Ticket {
             }
             operation => operation,
         }
+    }
+
+    pub(in crate::driver) fn to_query<K>(&self, query: Query<K>) -> Query<K> {
+        if let Query::Apply(operation) = query { Query::Apply(self.to_send(operation)) } else { query }
     }
 
     /// Adds an unconfirmed block to the store's reply.

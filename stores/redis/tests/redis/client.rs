@@ -2,7 +2,7 @@
 
 use crate::policies;
 use crate::server::Server;
-use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Sent, Task, Times};
+use ratelimit_core::driver::{Backend, Failure, Operation, Query, Reply, Sent, Task, Times};
 use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
 use redis::{Cmd, Connection};
@@ -75,11 +75,11 @@ pub(crate) async fn apply(
     operation: Operation<KeyRef<'_>>,
     at_ms: Option<u64>,
 ) -> Result<Reply, Failure> {
-    reply(backend.send(operation, times(at_ms))).await
+    reply(backend.send(Query::Apply(operation), times(at_ms))).await
 }
 
 pub(crate) async fn usage(backend: &dyn Backend, key: KeyRef<'_>, policy: u8, at_ms: u64) -> Decision {
-    reply(backend.send_usage(key, policy, times(Some(at_ms))).unwrap()).await.unwrap().decision()
+    reply(backend.send(Query::Usage { key, policy }, times(Some(at_ms)))).await.unwrap().decision()
 }
 
 fn times(at_ms: Option<u64>) -> Times {
