@@ -51,7 +51,7 @@ pub(crate) struct Request {
     pub(crate) key: Option<usize>,
     pub(crate) operation: Operation<()>,
     /// For a read of usage: the index of its policy, and what the store found. Its `operation` is `Remaining`, and it has
-    /// no `reply`, because it teaches the driver nothing.
+    /// no `reply`.
     pub(crate) usage_of: Option<u8>,
     pub(crate) usage: Option<Usage>,
     /// The call that sent it, or that spawned the task that did.
@@ -153,7 +153,9 @@ impl Request {
     /// Returns whether its reply has shown the driver that the key is not blocked.
     pub(crate) fn is_unblocked(&self) -> bool {
         let has_permits = matches!((self.operation, self.reply), (Operation::Remaining(()), Some(Reply::Count(1..))));
-        self.is_confirmed() && (has_permits || self.decision().is_some_and(|made| !made.blocked))
+        let is_read = self.read != NEVER && matches!(self.result, Some(Ok(_)));
+        (self.is_confirmed() && (has_permits || self.decision().is_some_and(|made| !made.blocked)))
+            || (is_read && self.usage.is_some_and(|usage| !usage.blocked))
     }
 
     pub(crate) fn is_probe(&self) -> bool {
