@@ -3,6 +3,7 @@
 //! - **Closed:** requests are sent. Five consecutive failures, or no reply for a whole deadline, open it.
 //! - **Open:** requests fail at once.
 //! - **Probing:** a background task peeks four times a second, or else one call a second is sent. Any reply closes it.
+//!   If no call came to probe for a while, the failure is old: until the probe has a result, the server counts as busy.
 //!
 //! Where the shards are unknown, it opens only for the keys that have failed, until different keys have failed after a
 //! second without any reply. Even then the other keys have a probe of their own, which a few busy keys of a dead shard
@@ -75,11 +76,8 @@ impl Breaker {
     pub(super) fn reject(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
         // `clear` goes to every server of the store, so one open breaker does not reject it.
         let is_for_all = self.transport.reports_health() && self.key_hash.is_none();
-        let is_probe = || {
-            let is_other_key = self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
-            if is_other_key { self.health.take_probe_for_other_key(now_ms) } else { self.health.take_probe(now_ms) }
-        };
-        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !is_probe())
+        let is_other_key = || self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
+        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !self.health.take_turn(is_other_key(), now_ms))
     }
 
     pub(super) fn sending(&mut self, now_ms: u64) {

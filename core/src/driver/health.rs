@@ -54,6 +54,8 @@ struct State {
     /// Whether different keys have failed, after a second without any reply.
     fails_all_keys: bool,
     is_busy: bool,
+    /// Whether nobody probed after the last failure, so that it says nothing about the present.
+    is_old: bool,
     is_probed: bool,
     probe_at_ms: u64,
     other_key_probe_at_ms: u64,
@@ -107,7 +109,7 @@ impl Health {
     pub(super) fn failed_with(&self, now_ms: u64, cause: String) {
         let mut state = self.state.lock();
         (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
-        (state.last_error, state.probe_at_ms) = (Some(cause), now_ms + PROBE_MS);
+        (state.last_error, state.probe_at_ms, state.is_old) = (Some(cause), now_ms + PROBE_MS, false);
         if state.missed_ms.is_none() {
             state.silent_since_ms = None;
         }
@@ -124,7 +126,7 @@ impl Health {
     pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
         let mut state = self.state.lock();
         // Each timeout postpones the next probe. Otherwise every call of a sequential caller would be a probe, and wait.
-        state.probe_at_ms = now_ms + PROBE_MS;
+        (state.probe_at_ms, state.is_old) = (now_ms + PROBE_MS, false);
         state.missed_ms = state.missed_ms.max(Some(deadline_ms));
         self.is_troubled.store(1, Ordering::Relaxed);
     }
@@ -166,13 +168,27 @@ impl Health {
         let silence_ms = state.silent_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms));
         let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(silence_ms) >= deadline_ms);
         let has_failed = is_silent || state.failures >= MAX_FAILURES;
-        (has_failed && !state.is_busy).then(|| Failure::Error(state.cause(deadline_ms)))
+        (has_failed && !state.is_busy).then(|| match state.is_old {
+            true => Failure::Busy("a probe after an earlier failure is in flight".into()),
+            false => Failure::Error(state.cause(deadline_ms)),
+        })
     }
 
     /// Returns true to one caller a second, which then probes the server. While a background task probes, none does.
     pub fn take_probe(&self, now_ms: u64) -> bool {
-        let mut state = self.state.lock();
-        !state.is_probed && take_turn(&mut state.probe_at_ms, now_ms)
+        self.take_turn(false, now_ms)
+    }
+
+    /// Takes the probe. Where shards are unknown, the keys that have not failed themselves have one of their own.
+    pub(super) fn take_turn(&self, is_other_key: bool, now_ms: u64) -> bool {
+        let state = &mut *self.state.lock();
+        let is_overdue = now_ms >= state.probe_at_ms.max(state.other_key_probe_at_ms) + PROBE_MS;
+        let due_ms = if is_other_key { &mut state.other_key_probe_at_ms } else { &mut state.probe_at_ms };
+        let is_due = !state.is_probed && now_ms >= *due_ms;
+        if is_due {
+            (*due_ms, state.is_old) = (now_ms + PROBE_MS, state.is_old || is_overdue);
+        }
+        is_due
     }
 
     /// Returns the right to probe the server in the background, unless another task has it.
@@ -214,19 +230,6 @@ impl Health {
     pub(super) fn fails_all_keys(&self) -> bool {
         self.state.lock().fails_all_keys
     }
-
-    /// Returns true once a second, independently of [`take_probe`](Health::take_probe).
-    pub(super) fn take_probe_for_other_key(&self, now_ms: u64) -> bool {
-        take_turn(&mut self.state.lock().other_key_probe_at_ms, now_ms)
-    }
-}
-
-fn take_turn(due_ms: &mut u64, now_ms: u64) -> bool {
-    let is_due = now_ms >= *due_ms;
-    if is_due {
-        *due_ms = now_ms + PROBE_MS;
-    }
-    is_due
 }
 
 /// The right to probe a server in the background. It ends when this value is dropped.

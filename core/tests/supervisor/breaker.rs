@@ -138,3 +138,30 @@ fn a_wait_that_ends_before_the_deadline_names_the_last_error() {
     world.advance(70);
     assert!(call.wait().unwrap_err().to_string().ends_with("connection refused"));
 }
+
+#[test]
+fn the_fallback_decides_while_a_probe_after_an_old_failure_is_in_flight() {
+    for (quiet_ms, expected) in [(1_999, 200), (2_000, 5)] {
+        let world = World::over(Transport::UnknownShards, "5/hour", Allow);
+        world.advance(5_000);
+        (0..5).for_each(|key| fail(&world, &key.to_string(), 1));
+        world.advance(quiet_ms);
+        let mut probe = world.check("eve", 1);
+        assert_eq!((0..200).filter(|_| done(&mut world.check("eve", 1)).is_allowed()).count(), expected);
+
+        world.answer(0, Some(error()));
+        assert!(done(&mut probe).is_allowed() && done(&mut world.check("eve", 1)).is_allowed());
+    }
+}
+
+#[test]
+fn usage_fails_at_once_while_it_is_open_and_can_probe() {
+    let world = World::over(Transport::Shards(1), "5/hour; 9/day", Allow);
+    fail(&world, "ada", 5);
+    let usage = || world.handle.start_usage("ada".as_key(), None);
+    assert!(matches!(usage().poll(Waker::noop()), Step::Done(Err(_))));
+    world.advance(1_000);
+    let probe = usage();
+    world.answer_all();
+    assert_eq!(probe.wait().unwrap().len(), 2);
+}

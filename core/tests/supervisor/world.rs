@@ -2,7 +2,7 @@
 
 use ratelimit_core::driver::{
     Backend, Call, CallError, Capabilities, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey, Query,
-    Reply, Sent, Settings, Step, Supervisor, Task, Times, Transport, apply_in_memory,
+    Reply, Sent, Settings, Step, Supervisor, Task, Times, Transport,
 };
 use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
 use std::future::poll_fn;
@@ -18,7 +18,7 @@ pub(crate) struct Server {
     pub(crate) counts: Limiter,
     pub(crate) health: Arc<Health>,
     transport: Transport,
-    asked: Mutex<Vec<(Operation<OwnedKey>, Answer)>>,
+    asked: Mutex<Vec<(Query<OwnedKey>, Answer)>>,
     tasks: Mutex<Vec<Task<()>>>,
 }
 
@@ -42,7 +42,7 @@ impl Backend for Server {
     fn send(&self, query: Query<KeyRef<'_>>, _: Times) -> Sent {
         let answer = Answer::default();
         self.health.asked(self.counts.clock().now_ms());
-        self.asked.lock().unwrap().push((query.operation().map(OwnedKey::new), Arc::clone(&answer)));
+        self.asked.lock().unwrap().push((query.map(OwnedKey::new), Arc::clone(&answer)));
         Sent::Later(Box::pin(poll_fn(move |context| {
             let mut answer = answer.lock().unwrap();
             answer.1 = Some(context.waker().clone());
@@ -121,9 +121,13 @@ impl World {
 
     /// Answers one of these, or lets it fail.
     pub(crate) fn answer(&self, index: usize, failure: Option<Failure>) {
-        let (operation, answer) = self.server.asked.lock().unwrap().remove(index);
+        let (query, answer) = self.server.asked.lock().unwrap().remove(index);
         self.server.health.answered(self.clock.now_ms(), self.open() > 0);
-        let reply = || Ok(apply_in_memory(&self.server.counts, operation.map(OwnedKey::as_key), None).unwrap());
+        let times = Times { at_ms: None, deadline_ms: 0, send_until_ms: u64::MAX };
+        let reply = || match self.server.counts.send(query.map(OwnedKey::as_key), times) {
+            Sent::Done(reply) => reply,
+            _ => unreachable!("memory replies at once"),
+        };
         let (_, waker) = mem::replace(&mut *answer.lock().unwrap(), (Some(failure.map_or_else(reply, Err)), None));
         waker.into_iter().for_each(Waker::wake);
         self.run_tasks();
