@@ -70,16 +70,20 @@ impl LateGrants {
         let (Operation::Refund { key, decision } | Operation::Release { key, decision }) = operation else {
             return None;
         };
-        if decision.decided_by == DecidedBy::Store || !decision.is_allowed() {
+        if decision.decided_by == DecidedBy::Store || !decision.is_allowed() || decision.cost == 0 {
             return None;
         }
         let mut entries = self.entries.lock();
-        let alike = entries.iter_mut().filter(|Entry { key: own, stand_in, .. }| {
-            let is_same = (stand_in.at_ms, stand_in.decided_by) == (decision.at_ms, decision.decided_by);
-            is_same && (1..=stand_in.cost).contains(&decision.cost) && own.as_key() == key
-        });
-        // The closest cost leaves larger entries for larger decisions.
-        let entry = alike.min_by_key(|entry| entry.stand_in.cost)?;
+        // A decision does not refer to its request. Only one of the fallback can be settled to a part of its cost.
+        let costs = if decision.decided_by == DecidedBy::Local {
+            decision.cost..=u32::MAX
+        } else {
+            decision.cost..=decision.cost
+        };
+        let fields = |it: &Decision| (it.at_ms, it.decided_by, it.limit, it.remaining);
+        let entry = entries.iter_mut().find(|Entry { key: own, stand_in, .. }| {
+            fields(stand_in) == fields(&decision) && costs.contains(&stand_in.cost) && own.as_key() == key
+        })?;
         entry.stand_in.cost -= decision.cost;
         entry.is_refunded |= matches!(operation, Operation::Refund { .. });
         Some(Unused { grant: Decision { cost: decision.cost, ..entry.grant? }, is_refund: entry.is_refunded })

@@ -1,9 +1,10 @@
 //! Deadlines, busy and failed stores, skipping, and late answers.
 
 use crate::world::{World, done, sleeps};
+use ratelimit_core::AsKey;
 use ratelimit_core::DecidedBy::{Local, Nobody, Store};
 use ratelimit_core::driver::OnFailure::{Allow, Deny};
-use ratelimit_core::driver::{Failure, Health, Step, Transport};
+use ratelimit_core::driver::{Failure, Health, Operation, Step, Transport};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -181,4 +182,16 @@ fn a_warning_says_what_happens_to_calls_and_why() {
     sleeps(&mut world.wait(1, 500));
     let effects = ["calls are denied", "calls wait for it"];
     assert_eq!(world.warnings(), effects.map(|effect| format!("cannot be used, so {effect}: connection refused")));
+}
+
+#[test]
+fn a_refund_leaves_the_late_grant_of_another_call_alone() {
+    let world = World::new("sliding 5/hour", Allow);
+    let mut late = world.check("ada", 2);
+    world.advance(sleeps(&mut late));
+    assert!(done(&mut late).is_allowed());
+    let decision = done(&mut world.check("ada", 1));
+    world.handle.start(Operation::Refund { key: "ada".as_key(), decision }, None).wait().unwrap();
+    world.answer_all();
+    assert_eq!(world.server.counts.remaining("ada"), 3);
 }
