@@ -35,12 +35,12 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                         matches!(request.operation, Operation::Release { .. }) == history.scenario.has_quotas();
                     violations.require(is_whole, call, "5 conservation: a rollback releases the whole cost");
                 }
-                // Part of a late grant follows a settlement, or the rollback of a smaller decision that looks alike.
+                // Part of a late grant follows a settlement.
                 let is_part_of = |grant: Decision| grant.at_ms == decision.at_ms && grant.cost > decision.cost;
-                let is_partial =
-                    history.requests_for(slot).any(|it| it.is_late && it.decision().is_some_and(is_part_of));
-                let is_whole_grant = |it: &Request| it.is_check() && it.decision() == Some(decision);
-                if call.takes() && (!is_partial || history.requests_for(slot).any(is_whole_grant)) {
+                let is_partial = history
+                    .requests_for(slot)
+                    .any(|it| it.call == call.id && it.is_late && it.decision().is_some_and(is_part_of));
+                if call.takes() && !is_partial {
                     accounts.entry(id(slot, decision)).or_default().spent.push(call);
                 }
             }
