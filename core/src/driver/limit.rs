@@ -2,7 +2,6 @@
 
 use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
-use super::error::Failure;
 use super::health::Health;
 use super::late_grants::LateGrants;
 use super::resend::Backoff;
@@ -38,8 +37,6 @@ pub struct Limit {
     pub(super) health: Arc<Health>,
     /// The state of each shard, if there are several.
     pub(super) shards: Vec<Arc<Health>>,
-    /// Why the store did not answer the last try of a waiter. Waiters behind it send nothing, and give this reason.
-    pub(super) last_try: Lock<Option<Failure>>,
     pub(super) backoff: Lock<Backoff>,
     pub(super) warnings: Warnings,
     /// The local fallback. It is created at its first use.
@@ -65,7 +62,6 @@ impl Limit {
             deny_cache: DenyCache::default(),
             late_grants: LateGrants::default(),
             health: Arc::default(),
-            last_try: Lock::default(),
             backoff: Lock::default(),
             shards: (0..shards).map(|_| Arc::default()).collect(),
             warnings: Warnings::default(),

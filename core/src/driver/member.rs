@@ -5,7 +5,7 @@ use super::call::Call;
 use super::error::CallError;
 use super::mode::Mode;
 use super::supervisor::Supervisor;
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::key::KeyRef;
 use crate::limiter::{Limiter, apply_in_memory};
 use crate::operation::{Operation, Reply};
@@ -76,7 +76,7 @@ impl<L: Deref<Target = Limiter>> Member<L> {
             Member::Stored(supervisor) => store_only(|| supervisor.call(operation, at_ms, mode, Ok)),
             Member::Memory(limiter) => {
                 let lockout_ms = limiter.lockout_ms().filter(|_| mode == Mode::Immediate);
-                let deferred_ms = lockout_ms.filter(|_| take && self.queue().is_in_doubt(key, None));
+                let deferred_ms = lockout_ms.filter(|_| take && self.queue().is_in_doubt(key, None, DecidedBy::Store));
                 if !take || (mode == Mode::Immediate && deferred_ms.is_none()) {
                     return Call::done(apply_in_memory(limiter, operation, at_ms).map_err(CallError::from));
                 }

@@ -7,7 +7,7 @@
 //! 5. The breaker and the deny cache see the result. Without a reply, the fallback answers.
 //! 6. If the caller has stopped waiting, a background task reads the reply, and rolls back a grant.
 
-use super::backend::{Sent, Times};
+use super::backend::{Capabilities, Sent, Times};
 use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
@@ -67,7 +67,7 @@ struct InFlight {
     stand_in: Option<Decision>,
     /// Whether the limit's late grants have an entry for this request that still waits for its reply.
     is_expected: bool,
-    /// For a rollback: it shows other calls that permits are on their way back.
+    /// Shows other calls that permits are on their way back, or will be if the store grants them.
     hold: Option<Hold>,
 }
 
@@ -260,7 +260,8 @@ impl Work<Outcome> for Request {
             };
             let is_late = matches!(self.sent, Some(Sent::Later(_))) && breaker.expects_late_reply(deadline_ms, now_ms);
             let expects_reply = matches!(failure, Failure::Busy(_)) && (will_end || is_late);
-            if !expects_reply || now_ms >= self.ends_ms {
+            let is_closed = matches!(in_flight.mode, Mode::Waiting { .. }) && supervisor.is_closed();
+            if !expects_reply || is_closed || now_ms >= self.ends_ms {
                 return Ok(in_flight.finish(Err(failure)));
             }
             // The store is only busy and the caller has time left, so it waits for the same reply.
@@ -279,9 +280,15 @@ impl Drop for Request {
         match self.sent.take() {
             Some(Sent::Later(reply)) => {
                 let Supervisor { backend, settings, limit, .. } = &*Arc::clone(&in_flight.supervisor);
-                if let (Some(stand_in), Some(key)) = (in_flight.stand_in, in_flight.operation.key()) {
-                    limit.late_grants.expect(in_flight.ticket.number(), key, stand_in, limit.clock.now_ms());
-                    in_flight.is_expected = true;
+                if let Operation::Decide { key, take: true, .. } =
+                    in_flight.ticket.to_send(in_flight.operation.map(|key| key))
+                {
+                    if let Some(stand_in) = in_flight.stand_in {
+                        limit.late_grants.expect(in_flight.ticket.number(), key, stand_in, limit.clock.now_ms());
+                        in_flight.is_expected = true;
+                    } else if backend.capabilities() == Capabilities::Remote && !backend.loses_late_replies() {
+                        in_flight.hold = Some(limit.queue.hold_late(key.as_key()));
+                    }
                 }
                 let task = Box::pin(async move { in_flight.finish_late(reply.await) });
                 backend.spawn(task, LATE_MS.max(settings.deadline_ms));

@@ -2,6 +2,7 @@
 
 use super::call::{Call, Step, Work};
 use super::error::{CallError, Failure};
+use super::fallback::unverified;
 use super::member::Member;
 use super::mode::Mode;
 use super::request::Outcome;
@@ -11,8 +12,9 @@ use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::limiter::{Limiter, validate_cost};
 use crate::operation::{Operation, Reply};
-use crate::queue::{Caller, Hold, Joint, Line, Next, Permits, Watch, timeout_ms};
+use crate::queue::{Caller, Hold, Joint, Line, Next, Permits, Place, Watch, timeout_ms};
 use crate::store_only::store_only;
+use alloc::string::String;
 use core::ops::Deref;
 use core::task::Waker;
 use core::time::Duration;
@@ -61,8 +63,8 @@ impl Wait {
             let line = Line { watch: watch.as_ref(), ..member.line(self.caller.cost, joint.map(|(joint, _)| joint)) };
             let decided = outcome.map(|outcome| {
                 self.was_busy = outcome.failure.as_ref().map(Failure::is_busy);
-                if let Some(supervisor) = member.remote().filter(|_| line.is_remote && self.is_trying) {
-                    *supervisor.limit.last_try.lock() = outcome.failure;
+                if let Some(place) = self.caller.place.as_ref().filter(|_| line.is_remote && self.is_trying) {
+                    store_only(|| place.note_try(self.was_busy));
                 }
                 self.hold.take_if(|_| !outcome.reply.decision().is_allowed());
                 outcome.reply.decision()
@@ -97,7 +99,7 @@ impl Wait {
                     Call::done(Reply::Decision(limiter.attempt(key, now_ms, cost, take)).into())
                 }
                 Member::Stored(supervisor) => store_only(|| match line.is_remote && !take {
-                    true => Call::done(supervisor.peek_cached(key, cost, now_ms)),
+                    true => Call::done(supervisor.peek_cached(&self.caller, now_ms)),
                     false => supervisor.request(Operation::Decide { key, cost, take }, None, Mode::of_try(left_ms)),
                 }),
             });
@@ -121,7 +123,7 @@ impl Wait {
         {
             store_only(|| supervisor.discard(self.caller.key.as_key(), grant, None));
         }
-        self.caller.take_place();
+        self.caller.place = None;
     }
 }
 
@@ -218,14 +220,18 @@ impl Supervisor {
     }
 
     /// Peeks without a request, or each caller of a long queue would load the store.
-    fn peek_cached(&self, key: KeyRef<'_>, cost: u32, now_ms: u64) -> Outcome {
-        if let Some(denial) = self.limit.deny_cache.last_denial(key, self.rules().limits, cost, now_ms) {
-            return Reply::Decision(denial).into();
-        }
-        let (mut decision, failure) = (self.rules().plain_decision(cost, now_ms), self.limit.last_try.lock().clone());
-        if failure.is_some() {
-            (decision.degraded, decision.decided_by) = (true, DecidedBy::Nobody);
-        }
+    fn peek_cached(&self, caller: &Caller, now_ms: u64) -> Outcome {
+        let (rules, key, cost) = (self.rules(), caller.key.as_key(), caller.cost);
+        let was_busy = caller.place.as_ref().and_then(Place::last_try);
+        let failure = was_busy.map(|was_busy| if was_busy { Failure::Busy } else { Failure::Error }(String::new()));
+        let decision = match (self.limit.deny_cache.last_denial(key, rules.limits, cost, now_ms), &failure) {
+            (Some(denial), None) => denial,
+            (Some(denial), Some(_)) => unverified(denial),
+            (None, None) => rules.plain_decision(cost, now_ms),
+            (None, Some(_)) => {
+                Decision { degraded: true, decided_by: DecidedBy::Nobody, ..rules.plain_decision(cost, now_ms) }
+            }
+        };
         Outcome { reply: Reply::Decision(decision), failure }
     }
 }

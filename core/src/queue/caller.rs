@@ -21,7 +21,7 @@ pub(crate) struct Caller {
     pub(crate) cost: u32,
     timeout_ms: u64,
     deadline_ms: u64,
-    place: Option<Place>,
+    pub(crate) place: Option<Place>,
     stage: Stage,
 }
 
@@ -120,13 +120,10 @@ impl Caller {
     }
 
     /// Joins the queue as a caller that the key has just denied. It tries again at `try_at_ms`, or when it is woken.
-    pub(crate) fn claim(&mut self, line: &Line<'_>, try_at_ms: u64) {
-        self.join_early(line).claim(try_at_ms);
-    }
-
-    /// Returns the caller's place. Dropping it leaves the queue.
-    pub(crate) fn take_place(&mut self) -> Option<Place> {
-        self.place.take()
+    pub(crate) fn claim(&mut self, line: &Line<'_>, try_at_ms: u64) -> &Place {
+        let place = self.join_early(line);
+        place.claim(try_at_ms);
+        place
     }
 
     /// Removes a grant that was kept for this caller until those in front have theirs.
@@ -165,15 +162,19 @@ impl Caller {
     fn retry_at(&self, line: &Line<'_>, decision: &Decision, now_ms: u64) -> Option<u64> {
         let retry_at_ms = retry_at(decision, now_ms)?;
         let ends_early = (now_ms + 1..retry_at_ms).contains(&self.deadline_ms) && !decision.blocked;
-        let is_in_doubt = ends_early && line.queue.is_in_doubt(self.key.as_key(), line.watch);
+        let is_in_doubt = ends_early && line.queue.is_in_doubt(self.key.as_key(), line.watch, decision.decided_by);
         Some(if is_in_doubt { self.deadline_ms.min(now_ms + DOUBT_MS) } else { retry_at_ms })
     }
 
     /// Starts waiting, unless the result is known at once.
     #[cfg_attr(feature = "std", inline(always))]
     fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
+        // A remote peek repeats an earlier denial, which may have been lifted if the first waiter is still trying.
+        let is_current = || !line.is_remote || store_only(|| self.place.as_ref().is_some_and(Place::is_claimed));
         match self.retry_at(line, &decision, now_ms) {
-            Some(retry_at_ms) if retry_at_ms > self.deadline_ms => return Some(Ok(timed_out(decision))),
+            Some(retry_at_ms) if retry_at_ms > self.deadline_ms && is_current() => {
+                return Some(Ok(timed_out(decision)));
+            }
             None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
             _ => self.stage = Stage::Waits,
         }

@@ -5,6 +5,7 @@
 //! for the outcome, so it leaves its lockout to the taker.
 
 use super::line::{Queue, QueueKey};
+use crate::decision::DecidedBy;
 use crate::key::KeyRef;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -26,8 +27,8 @@ struct Entry {
     key: u64,
     /// How many holds and watches it has.
     users: u32,
-    /// The holds that may still be kept, oldest first.
-    open: Vec<u64>,
+    /// The holds that may still be kept, oldest first. Each says whether it is [late](Queue::hold_late).
+    open: Vec<(u64, bool)>,
     /// How many holds are being rolled back, and the sequence number at which the last rollback ended.
     returning: u32,
     returned: u64,
@@ -42,12 +43,15 @@ impl Entry {
         self.returning > 0 || self.returned > since
     }
 
-    fn is_in_doubt(&self, since: u64) -> bool {
-        self.has_returned_since(since) || !self.open.is_empty()
+    fn is_in_doubt(&self, since: u64, by: DecidedBy) -> bool {
+        self.has_returned_since(since) || self.is_open_until(u64::MAX, by)
     }
 
-    fn is_open_until(&self, until: u64) -> bool {
-        self.open.first().is_some_and(|oldest| *oldest <= until)
+    fn is_open_until(&self, until: u64, by: DecidedBy) -> bool {
+        self.open
+            .iter()
+            .take_while(|(number, _)| *number <= until)
+            .any(|(_, is_late)| !is_late || by == DecidedBy::Store)
     }
 }
 
@@ -56,13 +60,13 @@ impl Provisional {
         self.entries.find_mut(key, |entry| entry.key == key)
     }
 
-    /// Adds a user to a key. Returns its number.
-    fn enter(&mut self, key: u64, is_hold: bool) -> u64 {
+    /// Adds a hold that may be late, or with `None` a watch. Returns its number.
+    fn enter(&mut self, key: u64, is_late: Option<bool>) -> u64 {
         self.sequence += 1;
         let entry = self.entries.entry(key, |entry| entry.key == key, |entry| entry.key);
         let entry = entry.or_insert_with(|| Entry { key, ..Entry::default() }).into_mut();
         entry.users += 1;
-        entry.open.extend(is_hold.then_some(self.sequence));
+        entry.open.extend(is_late.map(|is_late| (self.sequence, is_late)));
         self.sequence
     }
 
@@ -96,21 +100,27 @@ impl Queue {
     /// Starts a hold. Call it before the request that takes the permits is sent.
     pub(crate) fn hold(self: &Arc<Queue>, key: KeyRef<'_>) -> Hold {
         let key = self.key(key);
-        Hold { number: key.enter_provisional(true), key, is_returning: false }
+        Hold { number: key.enter_provisional(Some(false)), key, is_returning: false }
+    }
+
+    /// Starts a hold for a request whose caller has left. Its permits can only cause a denial of the store.
+    pub(crate) fn hold_late(self: &Arc<Queue>, key: KeyRef<'_>) -> Hold {
+        let key = self.key(key);
+        Hold { number: key.enter_provisional(Some(true)), key, is_returning: false }
     }
 
     /// Starts a watch. Call it before the request that may be denied is sent.
     pub(crate) fn watch(self: &Arc<Queue>, key: KeyRef<'_>) -> Watch {
         let key = self.key(key);
-        Watch { since: key.enter_provisional(false), key, until: None }
+        Watch { since: key.enter_provisional(None), key, until: None }
     }
 
     /// Returns whether the key has provisional permits, or has had some rolled back since `watch` began.
-    pub(crate) fn is_in_doubt(&self, key: KeyRef<'_>, watch: Option<&Watch>) -> bool {
+    pub(crate) fn is_in_doubt(&self, key: KeyRef<'_>, watch: Option<&Watch>, by: DecidedBy) -> bool {
         let (key, since) = (self.hash(key), watch.map_or(u64::MAX, |watch| watch.since));
         self.update(|state| {
             let entry = state.provisional.as_mut().and_then(|provisional| provisional.entry(key));
-            entry.is_some_and(|entry| entry.is_in_doubt(since))
+            entry.is_some_and(|entry| entry.is_in_doubt(since, by))
         })
     }
 
@@ -119,10 +129,10 @@ impl Queue {
         let key = self.hash(key);
         self.update(|state| {
             let Some(entry) = state.provisional.as_mut().and_then(|it| it.entry(key)) else { return false };
-            if let (Some(newest), 0) = (entry.open.last(), entry.returning) {
+            if let (Some((newest, _)), 0) = (entry.open.last(), entry.returning) {
                 entry.deferred.get_or_insert((*newest, for_ms));
             }
-            entry.is_in_doubt(u64::MAX)
+            entry.is_in_doubt(u64::MAX, DecidedBy::Store)
         })
     }
 }
@@ -147,7 +157,7 @@ impl Hold {
     pub(crate) fn keep(self) -> Option<u64> {
         let mut due = None;
         self.update(&mut |entry, _| {
-            if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until)) {
+            if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until, DecidedBy::Store)) {
                 due = entry.deferred.take();
             }
         });
@@ -160,11 +170,11 @@ impl Hold {
             let provisional = state.provisional.as_mut()?.unless_forgotten(self.number)?;
             provisional.sequence += 1;
             let (now, entry) = (provisional.sequence, provisional.entry(self.key.hash)?);
-            if let Ok(index) = entry.open.binary_search(&self.number) {
+            if let Ok(index) = entry.open.binary_search_by_key(&self.number, |(number, _)| *number) {
                 entry.open.remove(index);
             }
             change(entry, now);
-            let oldest = entry.open.first().copied().filter(|_| entry.returning == 0).unwrap_or(u64::MAX);
+            let oldest = entry.open.first().filter(|_| entry.returning == 0).map_or(u64::MAX, |(number, _)| *number);
             let due = entry.wakers.partition_point(|(until, _)| *until < oldest);
             Some(entry.wakers.drain(..due).collect::<Vec<_>>())
         });
@@ -195,7 +205,7 @@ pub(crate) struct Watch {
 impl Watch {
     /// Returns whether the denial stands: no permits that it may have counted come back. Returns `None` as long as some
     /// are provisional, and calls the waker when that changes. Call it only once the request is denied.
-    pub(crate) fn poll_denial_stands(&mut self, waker: &Waker) -> Option<bool> {
+    pub(crate) fn poll_denial_stands(&mut self, by: DecidedBy, waker: &Waker) -> Option<bool> {
         self.key.queue.update(|state| {
             let provisional = state.provisional.get_or_insert_default();
             let until = *self.until.get_or_insert(provisional.sequence);
@@ -203,7 +213,7 @@ impl Watch {
             if entry.has_returned_since(self.since) {
                 return Some(false);
             }
-            if !entry.is_open_until(until) {
+            if !entry.is_open_until(until, by) {
                 return Some(true);
             }
             let index = entry.wakers.partition_point(|(other, _)| *other <= until);
@@ -220,8 +230,8 @@ impl Drop for Watch {
 }
 
 impl QueueKey {
-    fn enter_provisional(&self, is_hold: bool) -> u64 {
-        self.queue.update(|state| state.provisional.get_or_insert_default().enter(self.hash, is_hold))
+    fn enter_provisional(&self, is_late: Option<bool>) -> u64 {
+        self.queue.update(|state| state.provisional.get_or_insert_default().enter(self.hash, is_late))
     }
 
     fn leave_provisional(&self, number: u64) {

@@ -35,6 +35,8 @@ pub(super) struct Remote {
     grant: Option<Box<Decision>>,
     /// Whether it can receive the grant of another waiter, and pass on its own.
     shares_grants: bool,
+    /// For the first waiter: set if the store did not answer the last try for its key. Those behind it send nothing.
+    pub(super) was_busy: Option<bool>,
 }
 
 impl Remote {
@@ -87,6 +89,18 @@ impl Place {
         });
         wake([follower, None]);
         turn
+    }
+
+    /// Notes whether the store was busy or had failed at the caller's try. `None` stands for a reply.
+    pub(crate) fn note_try(&self, was_busy: Option<bool>) {
+        self.queue.update(|state| {
+            state.first(self.at.0).and_then(|first| state.remote(first)).map(|it| it.was_busy = was_busy)
+        });
+    }
+
+    /// Returns what was noted for the last try of the caller's key.
+    pub(crate) fn last_try(&self) -> Option<bool> {
+        self.queue.update(|state| state.of_key(self.at.0).next()?.1.remote.was_busy)
     }
 
     /// Notes that the caller's try was granted.

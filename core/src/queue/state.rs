@@ -139,6 +139,7 @@ impl State {
         let next =
             self.first(at.0).filter(|_| was_first).and_then(|next| self.waiters.get_mut(&next)).and_then(|next| {
                 (next.try_at_ms, next.was_denied) = (0, false);
+                next.remote.was_busy = waiter.as_ref().and_then(|waiter| waiter.remote.was_busy);
                 next.waker.take()
             });
         (waiter, [next, self.leave_saturated(at)])

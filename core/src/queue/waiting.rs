@@ -121,7 +121,7 @@ impl Waiting {
         if let Ok(decision) = &answer {
             limiter.count(decision);
         }
-        caller.take_place();
+        caller.place = None;
         repeat(self.answer.insert(answer))
     }
 

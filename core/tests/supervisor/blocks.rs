@@ -1,6 +1,6 @@
 //! How many blocks a process keeps, and how fast it resends them.
 
-use crate::world::{World, done};
+use crate::world::{World, done, sleeps};
 use ratelimit_core::driver::OnFailure::{Allow, Local};
 use ratelimit_core::driver::{Failure, Operation, Settings, Step, Supervisor, Transport};
 use ratelimit_core::{AsKey, DecidedBy};
@@ -147,4 +147,28 @@ fn a_reset_cancels_a_block_that_fails_after_it() {
     world.answer(0, Some(busy()));
     world.answer_all();
     assert!(reset.wait().is_ok() && !done(&mut blocking).blocked && world.checked("eve", 1).is_allowed());
+}
+
+#[test]
+fn the_permit_of_a_cancelled_check_starts_no_lockout() {
+    for is_granted in [true, false] {
+        let mut world = World::over(Transport::Shards(1), "sliding 1/hour", Local);
+        let settings = Settings { lockout_ms: Some(60_000), ..world.handle.settings().clone() };
+        world.handle = Arc::new(Supervisor::new(world.limit.clone(), world.server.clone(), settings));
+        let (cancelled, mut denied) = (world.check("ada", 1), world.check("ada", 1));
+        drop(cancelled);
+        // The store has run both requests, and the second reply comes first.
+        let _ = world.server.counts.check("ada");
+        world.answer(1, None);
+        assert_eq!(sleeps(&mut denied), 1_000);
+        if is_granted {
+            world.server.counts.reset("ada");
+        }
+        world.answer_all();
+        if !is_granted {
+            sleeps(&mut denied);
+            world.answer_all();
+        }
+        assert_eq!(done(&mut denied).blocked, !is_granted);
+    }
 }

@@ -90,3 +90,29 @@ fn a_block_leaves_the_fallback_when_the_store_reports_its_key_unblocked() {
     run(&world, peek(1));
     assert!(in_outage(&world, 1).is_allowed());
 }
+
+#[test]
+fn usage_lifts_a_denial_only_if_it_shows_the_missing_permits() {
+    for (settled, expected) in [(600, Store), (10, Local)] {
+        let world = world("5000/day; 1000/month");
+        let estimate = world.checked("ada", 600);
+        let _ = world.checked("ada", 600);
+        world.server.counts.settle("ada", &estimate, settled).unwrap();
+        let usage = world.handle.start_usage("ada".as_key(), None);
+        world.answer_all();
+        usage.wait().unwrap();
+        assert_eq!(in_outage(&world, 600).decided_by, expected);
+    }
+}
+
+#[test]
+fn an_outage_caps_the_reported_wait_but_not_the_denial() {
+    let world = world("sliding 1/hour");
+    let _ = world.checked("ada", 1);
+    let _ = world.checked("ada", 1);
+    for (advance_ms, wait_ms) in [(0, 60_000), (120_000, 60_000), (3_479_000, 1_000)] {
+        world.advance(advance_ms);
+        let made = in_outage(&world, 1);
+        assert_eq!((made.kind, made.retry_after_ms, made.reset_after_ms), (Kind::Denied, Some(wait_ms), wait_ms));
+    }
+}

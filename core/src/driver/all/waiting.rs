@@ -3,7 +3,7 @@
 //! `queue/joint.rs` has the rules that make such calls fair within a process.
 
 use super::{All, AllResult};
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::driver::call::Step;
 use crate::driver::error::CallError;
 use crate::driver::wait::{Wait, WaitEnd};
@@ -90,7 +90,10 @@ impl<L: Deref<Target = Limiter>> All<L> {
                 jitter_ms = jitter(&seed, supervisor.name(), part.key.as_key(), took_ms);
             }
         }
-        wait.caller.claim(&part.member.line(part.cost, Some(&waiter.joint)), part.member.time_ms() + jitter_ms);
+        let line = part.member.line(part.cost, Some(&waiter.joint));
+        // Only a busy store leaves a waiting call undecided.
+        let was_busy = denial.degraded.then_some(denial.decided_by == DecidedBy::Nobody);
+        wait.caller.claim(&line, part.member.time_ms() + jitter_ms).note_try(was_busy);
     }
 
     /// Advances the wait for a part, until it ends or moves to another part.
@@ -99,7 +102,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
         let (index, joint) = (*index, self.waiter.as_ref().map(|waiter| &waiter.joint));
         let part = &mut self.parts[index];
         let end = wait.advance(&part.member, joint.map(|joint| (joint, index)), waker).or_else(Step::answer)?;
-        let (place, parked) = (wait.caller.take_place(), self.waiter.as_mut().and_then(|it| it.parked.take()));
+        let (place, parked) = (wait.caller.place.take(), self.waiter.as_mut().and_then(|it| it.parked.take()));
         drop(parked);
         match end {
             WaitEnd::Done(Err(error)) => return Ok(Err(error)),
