@@ -126,6 +126,15 @@ impl CallRecord {
         matches!(&self.result, Some(Ok(decisions)) if decisions.iter().all(|(_, decision)| decision.is_allowed()))
     }
 
+    pub(crate) fn overlaps(&self, other: &CallRecord) -> bool {
+        self.started < other.ended && other.started < self.ended
+    }
+
+    /// Returns when the timeout of a call that waits expires.
+    pub(crate) fn timeout_at_ms(&self) -> u64 {
+        self.action.ms.map_or(NEVER.ms, |timeout_ms| self.started.ms + timeout_ms)
+    }
+
     pub(crate) fn is_rejected(&self) -> bool {
         matches!(self.result, Some(Err(CallError::Unsupported(_) | CallError::Argument(_))))
     }
@@ -143,6 +152,22 @@ impl Request {
 
     pub(crate) fn is_check(&self) -> bool {
         matches!(self.operation, Operation::Decide { take: true, .. })
+    }
+
+    /// Returns the denial that the driver has read in its reply.
+    pub(crate) fn denial(&self) -> Option<Decision> {
+        self.decision().filter(|made| !made.is_allowed() && self.is_confirmed())
+    }
+
+    /// Returns whether it gives permits back.
+    pub(crate) fn frees_permits(&self) -> bool {
+        use Operation::{Clear, Refund, Release, Reset};
+        matches!(self.operation, Refund { .. } | Release { .. } | Reset(()) | Clear)
+    }
+
+    /// Returns the result that its caller has read.
+    pub(crate) fn result_in_time(&self) -> Option<&Result<Reply, Failure>> {
+        self.result.as_ref().filter(|_| self.read != NEVER && !self.is_late)
     }
 
     /// Returns the length of the block that it asks for.
@@ -197,6 +222,11 @@ impl History<'_> {
 
     pub(crate) fn requests_for(&self, slot: Slot) -> impl Iterator<Item = &Request> {
         self.requests.iter().filter(move |request| request.slot() == Some(slot))
+    }
+
+    /// Returns the requests that a call has sent for a slot, without those of its background tasks.
+    pub(crate) fn own_requests(&self, call: &CallRecord, slot: Slot) -> impl Iterator<Item = &Request> {
+        self.requests_of(call).filter(move |request| request.slot() == Some(slot) && !request.is_background)
     }
 
     /// Returns the valid calls that concern a slot, including each `clear` of its limit.

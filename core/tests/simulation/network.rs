@@ -129,7 +129,14 @@ impl Network {
     ) -> usize {
         let (id, [process, limit, view]) = (self.requests.len(), path);
         let key = operation.key().and_then(|key| key_index(key.as_key()));
-        let faults = [Fault::Delay, Fault::LostRequest, Fault::LostReply, Fault::ErrorReply, Fault::Overload];
+        let faults = [
+            Fault::Delay,
+            Fault::LostRequest,
+            Fault::LostReply,
+            Fault::ReplacedConnection,
+            Fault::ErrorReply,
+            Fault::Overload,
+        ];
         let (fault, sent) = (faults.into_iter().find(|fault| self.strikes(*fault)), self.stamp());
         self.requests.push(Request {
             process,
@@ -160,7 +167,13 @@ impl Network {
         let connection = self.connection(id);
         connection.unanswered += 1;
         connection.health.asked(sent.ms);
-        let reach_ms = self.travel(id, 0);
+        let reach_ms = if fault == Some(Fault::ReplacedConnection) {
+            let lost_ms = sent.ms + self.scenario.latency_ms;
+            self.schedule(lost_ms, Event::Arrive(id, Err(Failure::Error("connection lost".into()))));
+            lost_ms + self.random.below(3_000)
+        } else {
+            self.travel(id, 0)
+        };
         self.schedule(reach_ms, Event::Reach(id, operation, send_until_ms));
         id
     }
@@ -176,7 +189,9 @@ impl Network {
             if outage.fault == Fault::ExhaustedShard {
                 return self.respond(id, Err(Failure::Exhausted("out of memory".into())), true);
             }
-            self.connection(id).last_ms[0] = self.connection(id).last_ms[0].max(outage.until_ms + 1);
+            if self.requests[id].arrived == NEVER {
+                self.connection(id).last_ms[0] = self.connection(id).last_ms[0].max(outage.until_ms + 1);
+            }
             return self.schedule(outage.until_ms, Event::Reach(id, operation, send_until_ms));
         }
         if has_connections && was_held && self.now_ms() > send_until_ms && self.random.one_in(2) {
@@ -206,6 +221,9 @@ impl Network {
     }
 
     fn respond(&mut self, id: usize, result: Result<Reply, Failure>, is_answered: bool) {
+        if self.requests[id].arrived != NEVER {
+            return;
+        }
         self.requests[id].is_answered = is_answered;
         let arrive_ms = self.travel(id, 1);
         self.schedule(arrive_ms, Event::Arrive(id, result));

@@ -29,6 +29,8 @@ pub(crate) enum Fault {
     Delay,
     LostRequest,
     LostReply,
+    /// The connection is lost, but its request still reaches the store, after newer ones.
+    ReplacedConnection,
     ErrorReply,
     Overload,
     /// A shard rejects every request for some time, because it is out of memory or connections.
@@ -67,12 +69,13 @@ pub(crate) enum Verb {
     Close,
 }
 
-pub(crate) const FAULTS: [Fault; 12] = {
+pub(crate) const FAULTS: [Fault; 13] = {
     use Fault::*;
     [
         Delay,
         LostRequest,
         LostReply,
+        ReplacedConnection,
         ErrorReply,
         Overload,
         ExhaustedShard,
@@ -276,8 +279,9 @@ impl Scenario {
         random.subset(&VERBS).into_iter().for_each(|(verb, weight)| verbs.extend(vec![verb; weight]));
         let longest_gap_ms = random.pick(&[10, 200, 800]);
         for _ in 0..20 + random.below(100) {
-            // Half of the calls come in bursts.
-            self.healed_ms += if random.one_in(2) { 0 } else { random.below(longest_gap_ms) };
+            // Half of the calls come in bursts, and a few after a quiet time.
+            let gap_ms = if random.one_in(60) { 12_000 } else { longest_gap_ms };
+            self.healed_ms += if random.one_in(2) { 0 } else { random.below(gap_ms) };
             let verb = random.pick(&verbs);
             let action = self.action(verb, random);
             self.workload.push((self.healed_ms, action));
@@ -329,7 +333,8 @@ impl Scenario {
             };
             if is_possible {
                 let from_ms = START_MS + random.below(span_ms);
-                let until_ms = from_ms + 1 + random.below(8_000);
+                let longest_ms = random.pick(&[8_000, 25_000]);
+                let until_ms = from_ms + 1 + random.below(longest_ms);
                 self.outages.push(Outage { fault, shard: random.index(self.shards), from_ms, until_ms });
                 self.healed_ms = self.healed_ms.max(until_ms);
             }

@@ -13,6 +13,8 @@ struct Account<'a> {
     granted: Vec<&'a Request>,
     /// The calls that received a grant or rolled one back.
     spent: Vec<&'a CallRecord>,
+    /// The calls that were allowed without the store, and whose late grant has to stay.
+    kept: Vec<&'a CallRecord>,
 }
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
@@ -56,9 +58,17 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             accounts.entry(id(made.slot, made.decision)).or_default().spent.push(made.call);
         }
     }
-    for Account { granted, spent } in accounts.into_values() {
+    for request in history.requests.iter().filter(|request| must_stay(history, request)) {
+        let grant = id(request.slot().unwrap(), request.decision().unwrap());
+        accounts.entry(grant).or_default().kept.push(&history.calls[request.call]);
+    }
+    for Account { kept, granted, spent } in accounts.into_values() {
         if let Some(call) = spent.last() {
             violations.require(spent.len() <= granted.len(), call, "1 bound: a grant is used or rolled back only once");
+        }
+        if let Some(call) = kept.last() {
+            let rule = "5 conservation: a late grant stays if its caller was allowed";
+            violations.require(kept.len() + spent.len() <= granted.len(), call, rule);
         }
         let owed: Vec<_> = granted.into_iter().filter(|request| !may_stay(history, request)).collect();
         if let Some(request) = owed.last() {
@@ -71,6 +81,23 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         let is_needed = call.held.is_some_and(|held| held.decided_by == DecidedBy::Store);
         violations.require(is_sent || !is_needed, call, "5 conservation: a middleware's rollback is sent");
     }
+}
+
+/// Returns whether a request got a late grant for a caller that was allowed, and has kept its permits.
+fn must_stay(history: &History<'_>, request: &Request) -> bool {
+    let call = &history.calls[request.call];
+    let is_granted = request.is_check() && request.is_late && request.decision().is_some_and(|made| made.is_allowed());
+    let Some(made) = history.deliveries_of(call).next().filter(|_| is_granted && call.is(&[Verb::Check])) else {
+        return false;
+    };
+    // Equal decisions cannot be told apart, and a call with several parts rolls back some that no caller sees.
+    let may_return = |other: &CallRecord| {
+        let is_hidden =
+            other.takes() && !other.is(&[Verb::Check]) && (other.is(&[Verb::ConsumeAll]) || !other.has_passed());
+        other.held == Some(made.decision)
+            || (is_hidden && (other.started.ms..=other.ended.ms).contains(&made.decision.at_ms))
+    };
+    made.decision.is_allowed() && !history.calls_for(made.slot).any(may_return)
 }
 
 /// Returns whether a grant may stay in the store although no caller received it.
@@ -92,7 +119,7 @@ fn may_stay(history: &History<'_>, request: &Request) -> bool {
     let was_allowed = match call.action.verb {
         Verb::Check => history.deliveries_of(call).any(|made| made.decision.is_allowed()),
         // Degraded decisions of one key and millisecond look alike, so only a lone call is sure to return its own grant.
-        Verb::CheckAll | Verb::ConsumeAll if call.result.is_some() && !call.has_passed() && is_alone => false,
+        _ if is_alone && !history.deliveries_of(call).any(|made| made.decision.is_allowed()) => false,
         _ => history.scenario.handles[part.handle].options.on_failure != OnFailure::Deny,
     };
     let has_timed_out =

@@ -4,8 +4,8 @@ use super::Violations;
 use crate::history::{CallRecord, History, NEVER, Request};
 use crate::scenario::{StoreKind, Verb};
 use crate::world::RECOVERY_MS;
-use ratelimit_core::driver::{CallError, Failure, OnFailure};
-use ratelimit_core::{DecidedBy, Decision};
+use ratelimit_core::Decision;
+use ratelimit_core::driver::CallError;
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     let scenario = history.scenario;
@@ -86,7 +86,7 @@ fn check_waiter(history: &History<'_>, call: &CallRecord, violations: &mut Viola
     let is_closed =
         history.calls[..call.id].iter().any(|other| other.is(&[Verb::Close]) && original(other) == original(call));
     violations.require(!is_closed, call, "8 liveness: nobody waits on a closed handle");
-    let timeout_at_ms = call.action.ms.map_or(u64::MAX, |timeout_ms| call.started.ms + timeout_ms);
+    let timeout_at_ms = call.timeout_at_ms();
     let has_late_try = history.requests_of(call).any(|it| it.is_check() && it.sent.ms > timeout_at_ms);
     let is_remote = history.scenario.store != StoreKind::File;
     violations.require(
@@ -99,18 +99,6 @@ fn check_waiter(history: &History<'_>, call: &CallRecord, violations: &mut Viola
         call,
         "8 liveness: a waiter gets its permits",
     );
-    let last_try = history.requests_of(call).filter(|it| it.is_check()).last();
-    if last_try.is_some_and(|it| matches!(it.result, Some(Err(Failure::Exhausted(_)))) && it.read < call.ended) {
-        let is_alone = history.calls_for(made.slot).all(|other| {
-            other.id == call.id || !other.waits() || other.ended < call.started || other.started > call.ended
-        });
-        let is_paced = made.decision.decided_by != DecidedBy::Nobody || made.options.on_failure == OnFailure::Deny;
-        violations.require(
-            is_paced || !is_alone || call.paused_ms > 0,
-            call,
-            "8 liveness: the fallback paces waiters while the store is exhausted",
-        );
-    }
     if made.decision.is_allowed() && call.ended.ms < timeout_at_ms && call.paused_ms == 0 {
         let is_ahead = |other: &CallRecord| other.is(&[Verb::Consume]) && other.waits() && other.started < call.started;
         // In the file store a call can have its result before its paused caller collects it.

@@ -1,14 +1,19 @@
 //! The invariants of `docs/internals/simulation.md`. They judge the history, and never look into the driver.
 
 mod blocks;
+mod denials;
 mod deny_cache;
+mod evidence;
 mod fail_open;
 mod fallback;
 mod grants;
 mod liveness;
 mod provisional;
+mod round_trips;
 mod usage;
 mod visibility;
+mod waits;
+mod windows;
 
 use crate::history::{CallRecord, History};
 
@@ -36,6 +41,10 @@ pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
         visibility::check,
         provisional::check,
         usage::check,
+        windows::check,
+        denials::check,
+        waits::check,
+        round_trips::check,
     ];
     let mut violations = Violations::default();
     checks.iter().for_each(|check| check(history, &mut violations));

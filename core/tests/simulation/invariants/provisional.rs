@@ -3,7 +3,7 @@
 use super::Violations;
 use super::blocks::lockout_ms;
 use crate::history::{CallRecord, History, NEVER, Request, Slot, Stamp};
-use crate::scenario::Verb;
+use crate::scenario::{StoreKind, Verb};
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{DecidedBy, Kind};
 
@@ -62,6 +62,22 @@ pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Sl
 /// Returns whether the store counted permits for a denial that another call of the same process rolled back later.
 fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
     let of_key = || history.requests_for(denial.slot().unwrap());
+    // Its caller has left without permits, so the process knows that it will roll back what the store grants.
+    let is_abandoned = |grant: &Request| {
+        let caller = &history.calls[grant.call];
+        let is_granted = grant.is_check() && grant.is_late && grant.is_confirmed() && grant.denial().is_none();
+        is_granted
+            && history.scenario.store != StoreKind::Function
+            && !history.scenario.loses_late_replies
+            && caller.is(&[Verb::Check])
+            && !caller.has_passed()
+            && caller.ended < denial.read
+            && grant.applied < denial.applied
+            && grant.read > denial.sent
+    };
+    if of_key().any(is_abandoned) {
+        return true;
+    }
     let is_held = |grant: &Request, until: Stamp| {
         let is_granted = grant.is_check() && grant.decision().is_some_and(|made| made.is_allowed());
         // A late grant belongs to no call any more.

@@ -1,9 +1,9 @@
 //! Invariant 12: usage is what the store said, or an error.
 
 use super::Violations;
-use super::fail_open::has_failed;
+use super::evidence::Evidence;
 use crate::history::{History, NEVER};
-use crate::scenario::Verb;
+use crate::scenario::{Part, Verb};
 use ratelimit_core::Usage;
 use ratelimit_core::driver::CallError;
 
@@ -15,7 +15,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         let only_reads = requests.iter().all(|it| it.usage_of.is_some() && it.sent.ms == call.started.ms);
         violations.require(only_reads, call, "12 usage: it sends only reads, all together");
         violations.require(call.is_rejected() != history.scenario.has_quotas(), call, "12 usage: built-in stores only");
-        let handle = call.action.parts[0].handle;
+        let part @ Part { handle, .. } = call.action.parts[0];
         match &call.result {
             Some(Ok(items)) => {
                 let stored = requests.iter().filter(|it| it.read != NEVER).filter_map(|it| it.usage);
@@ -30,7 +30,8 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                     Some(Err(_)) if it.arrived < call.ended => true,
                     _ => it.arrived > call.ended && call.ended.ms >= deadline_at_ms,
                 });
-                let is_rejected = requests.is_empty() && has_failed(history, call, call.action.parts[0]);
+                let is_rejected =
+                    requests.is_empty() && Evidence::new(history, history.slot(part)).has_failed(call, part);
                 violations.require(has_cause || is_rejected, call, "12 usage: it fails only if the store does");
             }
             Some(Err(_)) | None => {}

@@ -1,0 +1,120 @@
+//! What a process could know about the server of a key. Several invariants depend on it.
+
+use crate::history::{CallRecord, History, NEVER, Request, Slot, Stamp};
+use crate::scenario::{Fault, Part, StoreKind};
+use ratelimit_core::driver::{Failure, Operation};
+
+/// The requests that share a circuit breaker with a slot.
+pub(super) struct Evidence<'a> {
+    history: &'a History<'a>,
+    slot: Slot,
+    pub(super) requests: Vec<&'a Request>,
+}
+
+impl<'a> Evidence<'a> {
+    pub(super) fn new(history: &'a History<'a>, slot: Slot) -> Evidence<'a> {
+        let scenario = history.scenario;
+        let is_related = |request: &&Request| {
+            let is_same_shard = scenario.shard(request.key) == scenario.shard(Some(slot.key));
+            let is_clear = matches!(request.operation, Operation::Clear);
+            request.process == slot.process
+                && match scenario.store {
+                    StoreKind::Connections => is_same_shard,
+                    StoreKind::Objects => {
+                        request.limit == slot.limit && is_same_shard && (!is_clear || scenario.shards == 1)
+                    }
+                    _ => request.limit == slot.limit,
+                }
+        };
+        Evidence { history, slot, requests: history.requests.iter().filter(is_related).collect() }
+    }
+
+    fn has_connections(&self) -> bool {
+        self.history.scenario.store == StoreKind::Connections
+    }
+
+    /// Connections see a reply when it arrives. Otherwise the driver learns of it when it reads it.
+    pub(super) fn seen(&self, request: &Request) -> Stamp {
+        if self.has_connections() { request.arrived } else { request.read }
+    }
+
+    pub(super) fn is_error(&self, request: &Request) -> bool {
+        match (&request.result, self.history.scenario.store) {
+            (Some(Err(Failure::Error(_))), _) | (Some(Err(_)), StoreKind::Function) => true,
+            (Some(Err(failure)), StoreKind::File) => !failure.is_busy(),
+            _ => false,
+        }
+    }
+
+    /// Returns when the server last showed that it works.
+    pub(super) fn alive(&self, before: Stamp) -> Stamp {
+        let replies =
+            self.requests.iter().filter(|it| it.is_answered && (self.has_connections() || !self.is_error(it)));
+        replies.map(|it| self.seen(it)).filter(|at| *at < before).max().unwrap_or(Stamp { ms: 0, order: 0 })
+    }
+
+    /// Returns when each failure between two times was seen. Requests that were in flight together count once; a
+    /// connection does that by itself.
+    pub(super) fn failures(&self, after: Stamp, before: Stamp, counts: impl Fn(&Request) -> bool) -> Vec<Stamp> {
+        let is_new =
+            |it: &&&Request| self.is_error(it) && counts(it) && after < self.seen(it) && self.seen(it) < before;
+        let mut errors: Vec<_> = self.requests.iter().filter(is_new).collect();
+        errors.sort_by_key(|request| self.seen(request));
+        let mut failures = Vec::new();
+        for request in errors {
+            if self.has_connections() || Some(&request.sent) > failures.last() {
+                failures.push(self.seen(request));
+            }
+        }
+        failures
+    }
+
+    /// Returns whether the process had evidence of a failed server at some point of the call.
+    pub(super) fn has_failed(&self, call: &CallRecord, part: Part) -> bool {
+        let scenario = self.history.scenario;
+        if self.history.own_requests(call, self.slot).any(|it| it.read <= call.ended && self.is_error(it)) {
+            return true;
+        }
+        let deadline_ms = scenario.handles[part.handle].options.deadline_ms;
+        let replies = self.requests.iter().map(|request| self.seen(request));
+        replies.filter(|at| (call.started..call.ended).contains(at)).chain([call.ended]).any(|now| {
+            let alive = self.alive(now);
+            let since: Vec<_> = self.requests.iter().filter(|it| it.sent < now && self.seen(it) > alive).collect();
+            let is_silent = since.iter().any(|request| request.sent.ms.max(alive.ms) + deadline_ms <= now.ms);
+            // With unknown shards, the failure of other keys proves nothing right after a reply.
+            let is_about_key = scenario.store != StoreKind::Client
+                || since.iter().any(|request| request.key == Some(self.slot.key))
+                || (since.iter().any(|request| request.key != since[0].key) && now.ms >= alive.ms + 1_000);
+            ((is_silent && !scenario.loses_late_replies) || self.failures(alive, now, |_| true).len() >= 5)
+                && is_about_key
+        })
+    }
+
+    /// Returns whether something other than a dead server can explain why a request had no reply by its deadline.
+    pub(super) fn may_be_busy(&self, call: &CallRecord, request: &Request) -> bool {
+        let was_slow = |it: &&Request| it.is_answered && it.read < call.ended && it.read.ms >= it.sent.ms + 100;
+        self.history.scenario.loses_late_replies
+            || call.paused_ms > 0
+            || self.alive(call.ended).ms >= request.sent.ms
+            || self.has_election(request.sent.ms, call.ended.ms)
+            || self.requests.iter().any(was_slow)
+    }
+
+    pub(super) fn has_election(&self, from_ms: u64, until_ms: u64) -> bool {
+        let scenario = self.history.scenario;
+        let elections = scenario.outages.iter().filter(|it| it.fault == Fault::Election);
+        elections
+            .filter(|it| it.shard == scenario.shard(Some(self.slot.key)))
+            .any(|it| it.from_ms <= until_ms && from_ms <= it.until_ms)
+    }
+
+    /// Returns whether the driver has certainly counted a request as a failure.
+    pub(super) fn is_counted(&self, request: &Request) -> bool {
+        if self.has_connections() {
+            return !request.is_answered;
+        }
+        let overlaps =
+            |other: &&Request| self.is_error(other) && request.sent < other.read && other.read < request.read;
+        !request.is_late && request.read != NEVER && !self.requests.iter().any(overlaps)
+    }
+}

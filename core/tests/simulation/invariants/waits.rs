@@ -1,0 +1,133 @@
+//! Invariant 14: every wait and every timeout has a cause.
+
+use super::Violations;
+use super::denials::is_lifted;
+use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot};
+use crate::scenario::Verb;
+use ratelimit_core::driver::{CallError, Failure, OnFailure};
+use ratelimit_core::{DecidedBy, WaitError};
+
+pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
+    for call in history.calls.iter().filter(|call| call.waits() && call.ended != NEVER) {
+        history
+            .deliveries_of(call)
+            .filter(|made| made.decision.timed_out)
+            .for_each(|made| check_timeout(history, made, violations));
+        check_errors(history, call, violations);
+        let slot = history.slot(call.action.parts[0]);
+        if call.is(&[Verb::Consume]) && is_calm(history, call, slot) {
+            violations.require(
+                is_prompt(history, call, slot),
+                call,
+                "14 waits: a waiter sleeps only while its key is denied",
+            );
+        }
+    }
+}
+
+fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Violations) {
+    let Delivery { call, slot, options, decision, .. } = made;
+    let waiters =
+        || history.calls_for(slot).filter(|other| other.waits() && other.id != call.id && other.overlaps(call));
+    let last_try = history.own_requests(call, slot).filter(|it| it.is_check()).last().and_then(Request::result_in_time);
+    if matches!(last_try, Some(Err(Failure::Error(_) | Failure::Exhausted(_)))) && call.is(&[Verb::Consume]) {
+        let is_paced = decision.decided_by != DecidedBy::Nobody || options.on_failure == OnFailure::Deny;
+        let rule = "14 waits: the fallback paces waiters while the store has failed or is exhausted";
+        violations.require(is_paced || waiters().next().is_some() || call.paused_ms > 0, call, rule);
+    }
+    if call.ended.ms >= call.timeout_at_ms() {
+        return;
+    }
+    let fits = call.ended.ms + decision.retry_after_ms.unwrap() <= call.timeout_at_ms();
+    violations.require(!fits, call, "14 waits: a waiter gives up early only if its wait is too long");
+    if decision.decided_by == DecidedBy::Store && !decision.degraded {
+        // A waiter behind others relies on the denial that the first one sleeps on.
+        let since_ms = waiters().map(|other| other.started.ms).fold(call.started.ms, u64::min);
+        let is_cause = |source: &Request| {
+            source.denial().is_some()
+                && source.read < call.ended
+                && (source.read.ms >= call.started.ms
+                    || source.sent.ms + 5_000 > since_ms
+                    || source.read.ms >= since_ms)
+                && !is_lifted(history, source, call.started)
+        };
+        let rule = "14 waits: a waiter gives up early only after a current denial";
+        violations.require(history.requests_for(slot).any(is_cause), call, rule);
+    }
+}
+
+fn check_errors(history: &History<'_>, call: &CallRecord, violations: &mut Violations) {
+    let original = |handle: usize| handle - history.scenario.handles[handle].view;
+    let closes = |other: &&CallRecord| {
+        let closed = original(other.action.parts[0].handle);
+        other.is(&[Verb::Close])
+            && other.started < call.ended
+            && call.action.parts.iter().any(|it| original(it.handle) == closed)
+    };
+    let close = history.calls.iter().find(closes);
+    match call.result {
+        Some(Err(CallError::Wait(WaitError::Closed))) => {
+            violations.require(close.is_some(), call, "14 waits: only close ends a wait as closed");
+        }
+        Some(Err(CallError::Wait(WaitError::TooManyWaiters { max_waiters }))) => {
+            let process = history.slot(call.action.parts[0]).process;
+            let is_waiting = |other: &&CallRecord| {
+                other.waits() && other.overlaps(call) && history.slot(other.action.parts[0]).process == process
+            };
+            let is_full = history.calls.iter().filter(is_waiting).count() > max_waiters as usize;
+            violations.require(is_full, call, "14 waits: only a full queue rejects a waiter");
+        }
+        _ => {}
+    }
+    if let Some(close) = close.filter(|_| call.is(&[Verb::Consume]) && call.paused_ms == 0) {
+        // A try that is in flight still gets its reply, for one more deadline.
+        let latest_ms = close.started.ms + history.scenario.handles[call.action.parts[0].handle].options.deadline_ms;
+        let tries = history.requests_of(call).filter(|it| it.sent < close.started);
+        let due_ms = tries
+            .map(|it| it.read.min(it.dropped).ms.min(latest_ms))
+            .fold(close.started.ms.max(call.started.ms), u64::max);
+        violations.require(call.ended.ms <= due_ms, call, "14 waits: close ends a wait at once");
+    }
+}
+
+/// Returns whether the history shows every try for a slot: no request has failed, and all its waiters are plain and awake.
+fn is_calm(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
+    let has_fault = |it: &Request| it.process == slot.process && it.fault.is_some() && it.sent < call.ended;
+    let is_unusual =
+        |other: &CallRecord| other.overlaps(call) && (other.is(&[Verb::ConsumeAll]) || other.paused_ms > 0);
+    !history.requests.iter().any(has_fault) && !history.calls_for(slot).any(is_unusual)
+}
+
+/// Returns whether at each moment of a wait a try was in flight, or a denial held that this process had not lifted.
+fn is_prompt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
+    let waiters: Vec<_> = history.calls_for(slot).filter(|other| other.waits() && other.overlaps(call)).collect();
+    let frees = |it: &&Request| {
+        (it.process, it.limit) == (slot.process, slot.limit)
+            && it.key.is_none_or(|key| key == slot.key)
+            && it.frees_permits()
+    };
+    let mut reasons = Vec::new();
+    for request in history.requests_for(slot).filter(|it| it.is_check()) {
+        if waiters.iter().any(|waiter| waiter.id == request.call) {
+            reasons.push((request.sent.ms, request.read.min(history.calls[request.call].ended).ms));
+        }
+        let Some(denial) = request.denial() else { continue };
+        let freed = history.requests.iter().filter(frees).filter(|it| it.key.is_some() || it.operation.key().is_none());
+        let freed_ms = freed.filter(|it| it.read > request.read).map(|it| it.read.ms).min().unwrap_or(NEVER.ms);
+        let is_denied = |waiter: &&&CallRecord| {
+            let part = waiter.action.parts[0];
+            (part.cost, history.scenario.handles[part.handle].view) == (denial.cost, request.view)
+        };
+        let left_ms = waiters.iter().filter(is_denied).map(|waiter| waiter.ended.ms).max().unwrap_or(0);
+        reasons.push((request.read.ms, (request.read.ms + denial.retry_after_ms.unwrap()).min(freed_ms).min(left_ms)));
+    }
+    reasons.sort_unstable();
+    let explained_ms =
+        reasons.iter().fold(
+            call.started.ms,
+            |until_ms, (from_ms, to_ms)| {
+                if *from_ms <= until_ms { until_ms.max(*to_ms) } else { until_ms }
+            },
+        );
+    explained_ms >= call.ended.ms.min(call.timeout_at_ms())
+}
