@@ -58,29 +58,13 @@ pub enum Transport {
 }
 
 impl Transport {
-    pub(super) fn reports_health(self) -> bool {
-        self.has_connections()
-    }
-
-    pub(super) fn keeps_order(self) -> bool {
-        self.has_connections()
-    }
-
-    pub(super) fn ends_requests(self) -> bool {
-        self.has_connections()
-    }
-
-    pub(super) fn has_timers(self) -> bool {
-        self.has_connections()
-    }
-
     /// Returns whether a store that replies at once can fail. Without an operating system, only memory replies at once.
     pub(super) fn can_fail_directly(self) -> bool {
         cfg!(feature = "std") && self != Transport::Memory
     }
 
     /// Connections need an operating system. Without one, the compiler drops the code for them.
-    fn has_connections(self) -> bool {
+    pub(super) fn has_connections(self) -> bool {
         cfg!(feature = "std") && self == Transport::Connections
     }
 }

@@ -28,7 +28,7 @@ pub(super) const PROBE_PAUSE_MS: u64 = 250;
 
 /// The circuit breaker of a server, as one request uses it.
 pub(super) struct Breaker {
-    health: Arc<Health>,
+    pub(super) health: Arc<Health>,
     transport: Transport,
     /// `None` for an operation on all keys.
     key_hash: Option<u64>,
@@ -37,35 +37,30 @@ pub(super) struct Breaker {
     sent_epoch: u64,
 }
 
-impl Supervisor {
+impl Breaker {
     /// Returns the breaker of the server that has a key.
-    pub(super) fn breaker(&self, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
-        let health = match (self.transport, key) {
-            _ if self.transport.reports_health() => self.backend.health(key),
-            (Transport::Shards(2..), Some(key)) => Arc::clone(&self.limit.shards[self.backend.shard(key)]),
-            _ => Arc::clone(&self.limit.health),
+    pub(super) fn new(supervisor: &Supervisor, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
+        let &Supervisor { transport, ref backend, ref limit, .. } = supervisor;
+        let health = match (transport, key) {
+            _ if transport.has_connections() => backend.health(key),
+            (Transport::Shards(2..), Some(key)) => Arc::clone(&limit.shards[backend.shard(key)]),
+            _ => Arc::clone(&limit.health),
         };
-        Breaker { health, transport: self.transport, key_hash, sent_ms: 0, sent_epoch: 0 }
+        Breaker { health, transport, key_hash, sent_ms: 0, sent_epoch: 0 }
     }
 
     /// Starts to probe in the background, so that the first call after an outage is counted by the store.
-    pub(super) fn probe_if_open(&self, breaker: &Breaker, key: Option<KeyRef<'_>>) {
-        let (deadline_ms, clock) = (self.settings.deadline_ms, &self.limit.clock);
-        if self.transport.has_timers()
-            && breaker.is_open(deadline_ms, clock.now_ms())
-            && let Some(probing) = breaker.health.begin_probing()
+    pub(super) fn probe_if_open(&self, supervisor: &Supervisor, key: Option<KeyRef<'_>>) {
+        let (deadline_ms, clock) = (supervisor.settings.deadline_ms, &supervisor.limit.clock);
+        if self.transport.has_connections()
+            && self.is_open(deadline_ms, clock.now_ms())
+            && let Some(probing) = self.health.begin_probing()
         {
             // A view can be dropped with its call, so the probe uses the backend of the original limit.
-            let backend = Arc::downgrade(&self.original().backend);
+            let backend = Arc::downgrade(&supervisor.original().backend);
             let task = probe(backend, key.map(OwnedKey::new), probing, clock.clone(), deadline_ms);
-            self.backend.spawn(Box::pin(task), u64::MAX);
+            supervisor.backend.spawn(Box::pin(task), u64::MAX);
         }
-    }
-}
-
-impl Breaker {
-    pub(super) fn health(&self) -> &Arc<Health> {
-        &self.health
     }
 
     pub(super) fn is_open(&self, deadline_ms: u64, now_ms: u64) -> bool {
@@ -75,14 +70,14 @@ impl Breaker {
     /// Returns the failure if the breaker is open, unless this request may serve as its probe.
     pub(super) fn reject(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
         // `clear` goes to every server of the store, so one open breaker does not reject it.
-        let is_for_all = self.transport.reports_health() && self.key_hash.is_none();
+        let is_for_all = self.transport.has_connections() && self.key_hash.is_none();
         let is_other_key = || self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
         self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !self.health.take_turn(is_other_key(), now_ms))
     }
 
     pub(super) fn sending(&mut self, now_ms: u64) {
         self.sent_ms = now_ms;
-        if !self.transport.reports_health() {
+        if !self.transport.has_connections() {
             self.health.asked(now_ms);
             self.sent_epoch = self.health.epoch();
         }
@@ -91,7 +86,7 @@ impl Breaker {
     /// Records the result of a request whose caller is still waiting.
     pub(super) fn observe(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
-            Err(Failure::Error(cause)) if !self.transport.reports_health() => {
+            Err(Failure::Error(cause)) if !self.transport.has_connections() => {
                 self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
                 // Requests that were in flight together count as one failure, like those on one lost connection.
                 if self.health.epoch() == self.sent_epoch {
@@ -105,7 +100,7 @@ impl Breaker {
     /// Records a result that arrives after its caller has left. An error is not counted: its timeout may have been.
     pub(super) fn observe_late(&self, result: &Result<Reply, Failure>, now_ms: u64) {
         match result {
-            _ if self.transport.reports_health() => {}
+            _ if self.transport.has_connections() => {}
             Ok(_) | Err(Failure::Busy(_) | Failure::Exhausted(_) | Failure::Outdated(_)) => {
                 self.health.answered(now_ms, false)
             }

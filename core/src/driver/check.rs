@@ -1,5 +1,6 @@
 //! A check as its caller sees it: the request, then the block of a lockout, and one count in the stats.
 
+use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
@@ -94,11 +95,11 @@ impl Supervisor {
         let Some(failure) = denied.failure else { return self.request(block, at_ms, Mode::Immediate) };
         // The store has just failed, and would cost a second deadline. The block is sent when it is back.
         let now_ms = at_ms.unwrap_or_else(|| self.time_ms());
-        let mut ticket = self.ticket(Query::Apply(block), now_ms, at_ms.is_some(), Mode::Immediate);
+        let mut ticket = Ticket::new(self, Query::Apply(block), now_ms, at_ms.is_some(), Mode::Immediate);
         self.limit.deny_cache.lookup_blocks(&mut ticket, block);
         self.observe(block, &ticket, None, now_ms);
-        let breaker = self.breaker(Some(key), ticket.key_hash());
-        Call::done(self.fall_back(block, now_ms, Mode::Immediate, failure, breaker.health()))
+        let breaker = Breaker::new(self, Some(key), ticket.key_hash());
+        Call::done(self.fall_back(block, now_ms, Mode::Immediate, failure, &breaker.health))
     }
 
     fn counted(&self, outcome: Outcome) -> Reply {
@@ -137,7 +138,7 @@ impl Check {
     ) -> Call<Reply> {
         let lockout = lockout.map(|(key, for_ms)| {
             let now_ms = at_ms.unwrap_or_else(|| supervisor.time_ms());
-            let mut ticket = supervisor.ticket(Query::Apply(operation), now_ms, at_ms.is_some(), mode);
+            let mut ticket = Ticket::new(supervisor, Query::Apply(operation), now_ms, at_ms.is_some(), mode);
             supervisor.limit.deny_cache.lookup(&mut ticket, operation, None, true);
             let (limit, deadline_ms) = (&supervisor.limit, supervisor.settings.deadline_ms);
             let (watch, ends_ms) = (limit.queue.watch(key), limit.clock.now_ms() + deadline_ms);

@@ -4,6 +4,7 @@
 //! holds the blocks that this process has made. Only making one, by `block` or a lockout, can allocate.
 
 use super::backend::{Sent, Times};
+use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::mode::Mode;
 use super::query::Query;
@@ -43,7 +44,7 @@ impl Supervisor {
         mode: Mode,
     ) -> Outcome {
         let (operation, now_ms) = (query.operation(), || at_ms.unwrap_or_else(|| self.time_ms()));
-        let mut ticket = self.ticket(query, now_ms(), has_own_time, mode);
+        let mut ticket = Ticket::new(self, query, now_ms(), has_own_time, mode);
         self.limit.deny_cache.lookup_blocks(&mut ticket, operation);
         let result = self.send_directly(ticket.to_query(query), at_ms, mode);
         let now_ms = now_ms();

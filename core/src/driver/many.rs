@@ -39,7 +39,7 @@ impl Supervisor {
                 cost,
                 // A store on this machine decides all keys at one time.
                 at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
-                at_once: if self.transport.keeps_order() && self.settings.lockout_ms.is_none() {
+                at_once: if self.transport.has_connections() && self.settings.lockout_ms.is_none() {
                     keys.len()
                 } else {
                     1

@@ -102,7 +102,7 @@ impl Supervisor {
             return Call::done(reply.into());
         }
 
-        let mut ticket = self.ticket(query, at_ms.unwrap_or(now_ms), has_own_time, mode);
+        let mut ticket = Ticket::new(self, query, at_ms.unwrap_or(now_ms), has_own_time, mode);
         let locks_out = self.lockout_ms(mode).is_some();
         let max_age_ms = (!has_own_time && mode.has_fallback()).then_some(self.settings.refusal_memory_ms);
         if let Some(denial) = self.limit.deny_cache.lookup(&mut ticket, operation, max_age_ms, locks_out) {
@@ -113,7 +113,7 @@ impl Supervisor {
             operation: operation.map(OwnedKey::new),
             at_ms,
             mode,
-            breaker: self.breaker(operation.key().copied(), ticket.key_hash()),
+            breaker: Breaker::new(self, operation.key().copied(), ticket.key_hash()),
             ticket,
             is_settled: false,
             stand_in: None,
@@ -233,13 +233,13 @@ impl Work<Outcome> for Request {
             match result {
                 // The request was never sent. A store that reports its health shows at the deadline whether its server
                 // was to blame. For any other store, only this process was.
-                Err(Failure::Silence(_)) if supervisor.transport.reports_health() => {}
+                Err(Failure::Silence(_)) if supervisor.transport.has_connections() => {}
                 Err(Failure::Silence(cause)) => return Ok(in_flight.finish(Err(Failure::Busy(cause)))),
                 result => return Ok(in_flight.finish(result)),
             }
         }
 
-        let will_end = self.sent.is_some() && supervisor.transport.ends_requests();
+        let will_end = self.sent.is_some() && supervisor.transport.has_connections();
         // Clearing many keys takes longer than a decision.
         match in_flight.operation {
             Operation::Clear if will_end => return Err(Step::Sleep(None)),
@@ -284,7 +284,7 @@ impl Drop for Request {
                     in_flight.ticket.to_send(in_flight.operation.map(|key| key))
                 {
                     if let Some(stand_in) = in_flight.stand_in {
-                        limit.late_grants.expect(in_flight.ticket.number(), key, stand_in, limit.clock.now_ms());
+                        limit.late_grants.expect(in_flight.ticket.number, key, stand_in, limit.clock.now_ms());
                         in_flight.is_expected = true;
                     } else if backend.capabilities() == Capabilities::Remote && !backend.loses_late_replies() {
                         in_flight.hold = Some(limit.queue.hold_late(key.as_key()));
@@ -313,12 +313,12 @@ impl InFlight {
         let outcome = match result {
             Ok(reply) => {
                 let has_written = self.ticket.to_send(operation).has_written(&reply);
-                supervisor.catch_up(self.at_ms, self.mode, has_written.then(|| self.breaker.health()));
+                supervisor.catch_up(self.at_ms, self.mode, has_written.then_some(&self.breaker.health));
                 self.ticket.to_return(reply, now_ms)
             }
             Err(failure) => {
-                supervisor.probe_if_open(&self.breaker, operation.key().copied());
-                supervisor.fall_back(operation, now_ms, self.mode, failure, self.breaker.health())
+                self.breaker.probe_if_open(supervisor, operation.key().copied());
+                supervisor.fall_back(operation, now_ms, self.mode, failure, &self.breaker.health)
             }
         };
         (self.is_settled, self.hold) = (true, None);
@@ -343,8 +343,7 @@ impl InFlight {
         if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
             if !mem::take(&mut self.is_expected) {
                 supervisor.discard(key, reply.decision(), self.at_ms);
-            } else if let Some(unused) =
-                supervisor.limit.late_grants.arrive(self.ticket.number(), Some(reply.decision()))
+            } else if let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))
             {
                 supervisor.return_unused(key, unused, self.at_ms);
             }
@@ -360,7 +359,7 @@ impl InFlight {
             let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
             let now_ms = self.now_ms();
             supervisor.observe(operation, &self.ticket, None, now_ms);
-            supervisor.keep_missed_write(operation, now_ms, self.mode, failure, self.breaker.health());
+            supervisor.keep_missed_write(operation, now_ms, self.mode, failure, &self.breaker.health);
             if let Mode::Resend { .. } = self.mode {
                 supervisor.resent(false, 0, self.at_ms);
             }
@@ -375,7 +374,7 @@ impl Drop for InFlight {
             self.abandon(&Failure::Silence(TIMED_OUT.into()));
         }
         if self.is_expected {
-            self.supervisor.limit.late_grants.arrive(self.ticket.number(), None);
+            self.supervisor.limit.late_grants.arrive(self.ticket.number, None);
         }
         self.supervisor.limit.deny_cache.release(&self.ticket);
     }

@@ -58,7 +58,7 @@ impl Supervisor {
     /// Lets a block reach the store even if this process makes no further call.
     pub(super) fn resend_in_background(self: &Arc<Self>) {
         // A task must not read a user's clock: in C that is freed with the limiter.
-        let is_possible = self.transport.has_timers() && self.settings.clock.is_none();
+        let is_possible = self.transport.has_connections() && self.settings.clock.is_none();
         let mut token = is_possible.then(|| self.limit.deny_cache.claim_resender(None)).flatten();
         if token.is_none() {
             return;

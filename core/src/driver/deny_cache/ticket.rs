@@ -18,7 +18,7 @@ pub(in crate::driver) struct Ticket {
     pub(super) limits: Limits,
     pub(super) sent_ms: u64,
     /// The sequence number at which the request started.
-    pub(super) number: u64,
+    pub(in crate::driver) number: u64,
     pub(super) has_own_time: bool,
     pub(super) has_fallback: bool,
     pub(super) is_usage: bool,
@@ -28,18 +28,18 @@ pub(in crate::driver) struct Ticket {
     pub(super) blocked_until_ms: Option<u64>,
 }
 
-impl Supervisor {
+impl Ticket {
     /// Returns the ticket for a lookup. A call `has_own_time` if `now_ms` is not from the limiter's clock.
-    pub(in crate::driver) fn ticket(
-        &self,
+    pub(in crate::driver) fn new(
+        supervisor: &Supervisor,
         query: Query<KeyRef<'_>>,
         now_ms: u64,
         has_own_time: bool,
         mode: Mode,
     ) -> Ticket {
         Ticket {
-            id: query.operation().key().map(|key| Id::new(*key, &self.limit.deny_cache.seed)),
-            limits: self.rules().limits,
+            id: query.operation().key().map(|key| Id::new(*key, &supervisor.limit.deny_cache.seed)),
+            limits: supervisor.rules().limits,
             sent_ms: now_ms,
             number: 0,
             has_own_time,
@@ -49,12 +49,6 @@ impl Supervisor {
             caches_denial: false,
             blocked_until_ms: None,
         }
-    }
-}
-
-impl Ticket {
-    pub(in crate::driver) fn number(&self) -> u64 {
-        self.number
     }
 
     pub(in crate::driver) fn key_hash(&self) -> Option<u64> {
