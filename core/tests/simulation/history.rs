@@ -3,6 +3,7 @@
 use crate::scenario::{Action, Fault, Options, Part, START_MS, Scenario, Verb};
 use ratelimit_core::driver::{CallError, Failure, Operation, Reply};
 use ratelimit_core::{Decision, Usage};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// A point in a run. No two are equal, so they also order the events of one millisecond.
@@ -91,6 +92,15 @@ pub(crate) struct History<'a> {
     pub(crate) warnings: Vec<Warning>,
     /// What was still alive after the last event.
     pub(crate) leaks: Vec<&'static str>,
+    pub(crate) index: Index,
+}
+
+/// Positions in the lists of a history. Without them, the invariants would take most of the time of a run.
+#[derive(Default)]
+pub(crate) struct Index {
+    requests_of_call: BTreeMap<usize, Vec<usize>>,
+    requests_for_slot: BTreeMap<Option<Slot>, Vec<usize>>,
+    calls_for_slot: BTreeMap<Slot, Vec<usize>>,
 }
 
 /// A decision that a caller received.
@@ -194,6 +204,21 @@ impl Request {
 }
 
 impl History<'_> {
+    pub(crate) fn indexed(mut self) -> Self {
+        for (id, request) in self.requests.iter().enumerate() {
+            self.index.requests_of_call.entry(request.call).or_default().push(id);
+            self.index.requests_for_slot.entry(request.slot()).or_default().push(id);
+        }
+        for call in self.calls.iter().filter(|call| !call.is_rejected()) {
+            let mut slots: BTreeSet<_> = call.action.parts.iter().map(|part| self.slot(*part)).collect();
+            if call.is(&[Verb::Clear]) {
+                slots.extend((0..self.scenario.keys).map(|key| self.slot(Part { key, ..call.action.parts[0] })));
+            }
+            slots.into_iter().for_each(|slot| self.index.calls_for_slot.entry(slot).or_default().push(call.id));
+        }
+        self
+    }
+
     pub(crate) fn slot(&self, part: Part) -> Slot {
         let handle = self.scenario.handles[part.handle];
         Slot { process: handle.process, limit: handle.limit, key: part.key }
@@ -217,11 +242,11 @@ impl History<'_> {
     }
 
     pub(crate) fn requests_of(&self, call: &CallRecord) -> impl Iterator<Item = &Request> {
-        self.requests.iter().filter(|request| request.call == call.id)
+        self.index.requests_of_call.get(&call.id).into_iter().flatten().map(|id| &self.requests[*id])
     }
 
     pub(crate) fn requests_for(&self, slot: Slot) -> impl Iterator<Item = &Request> {
-        self.requests.iter().filter(move |request| request.slot() == Some(slot))
+        self.index.requests_for_slot.get(&Some(slot)).into_iter().flatten().map(|id| &self.requests[*id])
     }
 
     /// Returns the requests that a call has sent for a slot, without those of its background tasks.
@@ -231,11 +256,7 @@ impl History<'_> {
 
     /// Returns the valid calls that concern a slot, including each `clear` of its limit.
     pub(crate) fn calls_for(&self, slot: Slot) -> impl Iterator<Item = &CallRecord> {
-        self.calls.iter().filter(move |call| {
-            let key = |part: &Part| if call.action.verb == Verb::Clear { slot.key } else { part.key };
-            !call.is_rejected()
-                && call.action.parts.iter().any(|part| self.slot(Part { key: key(part), ..*part }) == slot)
-        })
+        self.index.calls_for_slot.get(&slot).into_iter().flatten().map(|id| &self.calls[*id])
     }
 
     pub(crate) fn resets_for(&self, slot: Slot) -> impl Iterator<Item = &CallRecord> {

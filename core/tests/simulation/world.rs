@@ -2,7 +2,7 @@
 
 use crate::backend::{SharedNetwork, SimulatedFunction, SimulatedStore};
 use crate::calls;
-use crate::history::{CallRecord, CallResult, History, NEVER, Warning};
+use crate::history::{CallRecord, CallResult, History, Index, NEVER, Warning};
 use crate::network::{Event, LIFETIME_MS, Network};
 use crate::random::Random;
 use crate::scenario::{Action, Fault, Handle, Part, Scenario, StoreKind, Verb};
@@ -82,7 +82,7 @@ pub(crate) fn run(scenario: &Arc<Scenario>, random: Random) -> History<'_> {
     std::mem::forget(std::mem::take(&mut world.callers));
     let network = &mut *network.lock();
     let (requests, warnings) = (std::mem::take(&mut network.requests), std::mem::take(&mut network.warnings));
-    History { scenario, calls: world.records, requests, warnings, leaks }
+    History { scenario, calls: world.records, requests, warnings, leaks, index: Index::default() }.indexed()
 }
 
 fn open_handles(scenario: &Arc<Scenario>, network: &SharedNetwork) -> (Vec<Arc<Supervisor>>, Vec<Weak<Limit>>) {
