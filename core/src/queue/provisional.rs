@@ -1,4 +1,4 @@
-//! Permits that a call of this process has taken, and may still roll back.
+//! Permits that a call of this process has taken or requested, and may still roll back.
 //!
 //! A denial that such permits may have caused proves nothing about its key. So it starts no lockout, and ends no wait
 //! early. The taker has a [`Hold`], and whoever may be denied has a [`Watch`]. A check in memory or in a file cannot wait
