@@ -428,6 +428,9 @@ class _Outbox(Generic[_T]):
     def take(self) -> _T | None:
         """Returns this thread's next job: a command to send, a background call to finish, or an increment."""
 
+    def note_late_job(self, is_lost: bool) -> None:
+        """Reports whether a job that outlived its deadline was cancelled, or has ended by itself."""
+
 @final
 class _Increment:
     """One call of the store function. Only the first `reply` or `fail` takes effect. Dropping it abandons the call."""

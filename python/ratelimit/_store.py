@@ -9,6 +9,9 @@ from ._ratelimit import _Increment, _Outbox
 if TYPE_CHECKING:
     from ._tasks import Scheduler
 
+GRACE_PERIOD_S = 10.0
+"""How long a store function may outlive its call. Its late count shows that the store is slow, and has not failed."""
+
 NEEDS_AWAIT = (
     "{} is async, so a call that blocks cannot use it: await the same call with an `a` before its name, such as "
     "`await limiter.acheck(key)`"
@@ -38,6 +41,16 @@ class StoreFunction:
 
     async def run_async(self, job: _Increment, scheduler: "Scheduler") -> None:
         """Calls the function without blocking the event loop. A sync function runs in a worker thread."""
+        started, is_lost = scheduler.now(), self.is_async
+        try:
+            await self._call_async(job, scheduler)
+            is_lost = False
+        finally:
+            # With an event loop per request, as in Flask, the function is cancelled before its late count arrives.
+            if job.is_overdue() and scheduler.now() < started + GRACE_PERIOD_S:
+                self.outbox.note_late_job(is_lost)
+
+    async def _call_async(self, job: _Increment, scheduler: "Scheduler") -> None:
         try:
             pending = self._call(job) if self.is_async else await scheduler.run_in_thread(self._call_if_due, job)
             if pending is not None:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from ._lazy import LazyModule
 from ._ratelimit import _Call, _Command, _Notifier
 from ._sleep import MAX_SLEEP_S, POLL_S, Stores, wait_for
+from ._store import GRACE_PERIOD_S
 
 if TYPE_CHECKING:
     import asyncio
@@ -24,8 +25,6 @@ T = TypeVar("T")
 
 MAX_STALE_TIMERS = 64
 """How many cancelled timers the heap may hold, beyond one per live timer, before it is compacted."""
-GRACE_PERIOD_S = 10.0
-"""How long a store function may outlive its call. Its late count shows that the store is slow, and has not failed."""
 
 
 class Scheduler(ABC):

@@ -204,7 +204,7 @@ def run_in(library: Any, main: Callable[[], Any]) -> Any:
 
 
 @pytest.mark.parametrize("library", [asyncio, trio])
-@pytest.mark.parametrize("kind", ["async", "sync", "sync, with a loop per call"])
+@pytest.mark.parametrize("kind", ["async", "sync", "sync, with a loop per call", "async, with a loop per call"])
 def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any, kind: str) -> None:
     def increment(*_: Any) -> int:
         time.sleep(0.05)
@@ -214,7 +214,7 @@ def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any
         await library.sleep(0.05)
         return 1
 
-    limiter = shared(increment_later if kind == "async" else increment, deadline_ms=10)
+    limiter = shared(increment_later if kind.startswith("async") else increment, deadline_ms=10)
 
     async def is_denied(tries: int = 1) -> bool:
         for _ in range(tries):

@@ -25,6 +25,10 @@ impl Incrementer for Outbox {
         Arc::new(LateReader { task: Mutex::new(Some(task)), process: process_id() }).wake();
     }
 
+    fn loses_late_replies(&self) -> bool {
+        self.has_lost_late_job()
+    }
+
     fn waits_for_caller(&self) -> bool {
         self.has_job()
     }

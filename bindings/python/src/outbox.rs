@@ -27,6 +27,7 @@ struct State {
     /// One slot per command in flight. A client with an exhausted pool returns errors, so without this bound a burst
     /// would make the limiter fail open.
     slots: Arc<Semaphore>,
+    loses_late_replies: bool,
     process: u32,
 }
 
@@ -52,6 +53,11 @@ impl Outbox {
         let mut state = self.lock();
         state.next().map(|at| state.jobs.remove(at).1)
     }
+
+    /// Reports whether a job that outlived its deadline was cancelled, or has ended by itself.
+    fn note_late_job(&self, is_lost: bool) {
+        self.lock().loses_late_replies = is_lost;
+    }
 }
 
 impl Outbox {
@@ -62,6 +68,10 @@ impl Outbox {
     /// Returns whether this thread has a job to take.
     pub(crate) fn has_job(&self) -> bool {
         self.lock().next().is_some()
+    }
+
+    pub(crate) fn has_lost_late_job(&self) -> bool {
+        self.lock().loses_late_replies
     }
 
     pub(crate) fn slots(&self) -> Arc<Semaphore> {
@@ -81,7 +91,7 @@ impl Outbox {
 impl State {
     fn new(max_concurrency: Option<u16>) -> State {
         let slots = Arc::new(Semaphore::new(max_concurrency.unwrap_or(0).into()));
-        State { jobs: Vec::new(), slots, process: process_id() }
+        State { jobs: Vec::new(), slots, loses_late_replies: false, process: process_id() }
     }
 
     fn next(&self) -> Option<usize> {
