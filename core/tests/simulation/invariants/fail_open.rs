@@ -2,7 +2,7 @@
 
 use super::Violations;
 use super::evidence::Evidence;
-use crate::history::{Delivery, History, Request};
+use crate::history::{CallRecord, Delivery, History, Request};
 use crate::scenario::{StoreKind, Verb};
 use ratelimit_core::DecidedBy;
 use ratelimit_core::driver::{Failure, OnFailure};
@@ -29,16 +29,27 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                 "2 fail open: only while the key's server has failed",
             );
             violations.require(had_fault(history, made), call, "2 fail open: a healthy shard is probed at once");
-            let is_recent = |it: &&Request| {
-                it.fault.is_some() && it.sent < call.ended && evidence.seen(it).ms + 2_000 > call.started.ms
-            };
-            violations.require(evidence.requests.iter().any(is_recent), call, "2 fail open: never for an old failure");
+            violations.require(is_recent(&evidence, call), call, "2 fail open: never for an old failure");
             let is_stuck =
                 history.requests_of(call).all(|request| matches!(request.result, Some(Err(Failure::Stuck(_)))));
             let is_file = history.scenario.store == StoreKind::File;
             violations.require(!(is_file && is_stuck), call, "2 fail open: never while the file's lock is stuck");
         }
     }
+}
+
+/// Returns whether a fault has ended in the last two seconds, or unread probes have followed it without such a gap.
+fn is_recent(evidence: &Evidence<'_>, call: &CallRecord) -> bool {
+    let until_ms = evidence.requests.iter().filter(|it| it.sent < call.ended).fold(0, |until_ms: u64, request| {
+        let is_unread_probe = request.sent.ms < until_ms && evidence.seen(request) > call.started;
+        let last = if request.fault.is_some() {
+            Some(evidence.seen(request))
+        } else {
+            is_unread_probe.then_some(request.sent)
+        };
+        until_ms.max(last.map_or(0, |at| at.ms + 2_000))
+    });
+    call.started.ms < until_ms
 }
 
 /// Returns whether the simulator has really hit the key's shard in the last moments, or its probe is still in flight.
