@@ -82,10 +82,13 @@ fn check_errors(history: &History<'_>, call: &CallRecord, violations: &mut Viola
     if let Some(close) = close.filter(|_| call.is(&[Verb::Consume]) && call.paused_ms == 0) {
         // A try that is in flight still gets its reply, for one more deadline.
         let latest_ms = close.started.ms + history.scenario.handles[call.action.parts[0].handle].options.deadline_ms;
+        // If it ends unsent, only its deadline shows whether the server was to blame.
+        let ended_ms = |it: &Request| match it.result {
+            Some(Err(Failure::Silence(_))) => NEVER.ms,
+            _ => it.read.min(it.dropped).ms,
+        };
         let tries = history.requests_of(call).filter(|it| it.sent < close.started);
-        let due_ms = tries
-            .map(|it| it.read.min(it.dropped).ms.min(latest_ms))
-            .fold(close.started.ms.max(call.started.ms), u64::max);
+        let due_ms = tries.map(|it| ended_ms(it).min(latest_ms)).fold(close.started.ms.max(call.started.ms), u64::max);
         violations.require(call.ended.ms <= due_ms, call, "14 waits: close ends a wait at once");
     }
 }
