@@ -38,7 +38,11 @@ fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Vio
     if call.ended.ms >= call.timeout_at_ms() {
         return;
     }
-    let fits = call.ended.ms + decision.retry_after_ms.unwrap() <= call.timeout_at_ms();
+    let fits = |wait_ms: Option<u64>| call.ended.ms + wait_ms.unwrap() <= call.timeout_at_ms();
+    // In an outage the reported wait is capped, so the store's denial has to show the true one.
+    let is_capped = decision.degraded && decision.retry_after_ms == Some(60_000);
+    let mut denials = history.requests_for(slot).filter(|it| it.read < call.ended).filter_map(Request::denial);
+    let fits = fits(decision.retry_after_ms) && (!is_capped || denials.all(|it| fits(it.retry_after_ms)));
     violations.require(!fits, call, "14 waits: a waiter gives up early only if its wait is too long");
     if decision.decided_by == DecidedBy::Store && !decision.degraded {
         // A waiter behind others relies on the denial that the first one sleeps on.
