@@ -1,6 +1,6 @@
 //! The simulated store as the driver sees it.
 
-use crate::network::{Event, Network, key_index};
+use crate::network::{Event, Network, count_of, key_index};
 use crate::scenario::{Scenario, StoreKind};
 use ratelimit_core::driver::{
     Backend, Capabilities, Failure, Health, Incrementer, Operation, OwnedKey, Query, Reply, Sent, Task, Times,
@@ -118,8 +118,7 @@ impl Incrementer for SimulatedFunction {
         let reply =
             PendingReply(network.clone(), network.lock().send([*process, *limit, 0], check, None, send_until_ms));
         Box::pin(async {
-            let made = reply.await.map_err(|failure| Failure::Error(failure.cause().into()))?.decision();
-            Ok(u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed()))
+            Ok(count_of(reply.await.map_err(|failure| Failure::Error(failure.cause().into()))?.decision()))
         })
     }
 

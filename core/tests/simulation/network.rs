@@ -4,7 +4,7 @@ use crate::history::{NEVER, Request, Stamp, Warning};
 use crate::random::Random;
 use crate::scenario::{Fault, Outage, START_MS, Scenario, StoreKind};
 use ratelimit_core::driver::{Failure, Health, Operation, OwnedKey, Reply, Task, apply_in_memory};
-use ratelimit_core::{AsKey, Config, Decision, Limiter, ManualClock, Usage};
+use ratelimit_core::{AsKey, Config, Decision, Increments, Limiter, ManualClock, Usage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
@@ -267,7 +267,12 @@ impl Network {
                 .collect()
         };
         let before = remaining();
-        let reply = apply_in_memory(&views[request.view], operation.map(OwnedKey::as_key), Some(at_ms)).unwrap();
+        let mut reply = apply_in_memory(&views[request.view], operation.map(OwnedKey::as_key), Some(at_ms)).unwrap();
+        if self.scenario.store == StoreKind::Function {
+            // A function returns only the count, even if its key has moved on to a newer window.
+            let increments = Increments::new("", views[request.view].policies()).unwrap();
+            reply = Reply::Decision(increments.decide(count_of(reply.decision()), at_ms));
+        }
         request.has_raised_remaining = remaining().iter().zip(before).any(|(after, before)| *after > before);
         (request.applied, request.reply) = (applied, Some(reply));
         Ok(reply)
@@ -309,6 +314,11 @@ pub(crate) fn as_decision(usage: Usage) -> Decision {
     (made.policy, made.limit, made.cost, made.remaining) = (usage.policy, usage.limit, usage.used, usage.remaining);
     (made.reset_after_ms, made.blocked) = (usage.reset_after_ms, usage.blocked);
     made
+}
+
+/// Returns what a store function would return for a decision.
+pub(crate) fn count_of(made: Decision) -> u64 {
+    u64::from(made.limit - made.remaining) + u64::from(!made.is_allowed())
 }
 
 pub(crate) fn key_name(key: usize) -> String {
