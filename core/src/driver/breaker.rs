@@ -72,7 +72,10 @@ impl Breaker {
         // `clear` goes to every server of the store, so one open breaker does not reject it.
         let is_for_all = self.transport.has_connections() && self.key_hash.is_none();
         let is_other_key = || self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
-        self.cause(deadline_ms, now_ms).filter(|_| !is_for_all && !self.health.take_turn(is_other_key(), now_ms))
+        let is_rejected =
+            self.is_open(deadline_ms, now_ms) && !is_for_all && !self.health.take_turn(is_other_key(), now_ms);
+        // Read last, because the thread that takes the probe may find the failure old.
+        is_rejected.then(|| self.cause(deadline_ms, now_ms))?
     }
 
     pub(super) fn sending(&mut self, now_ms: u64) {

@@ -4,6 +4,7 @@ use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
+use super::fallback::reported;
 use super::mode::Mode;
 use super::query::Query;
 use super::request::Outcome;
@@ -74,7 +75,7 @@ impl Supervisor {
             Operation::Decide { key, take: true, .. } => {
                 Check::start(self, operation, at_ms, mode, self.lockout_ms(mode).map(|for_ms| (key, for_ms)))
             }
-            _ => self.request(operation, at_ms, mode).map(|outcome| outcome.reply),
+            _ => self.request(operation, at_ms, mode).map(Outcome::reported),
         }
     }
 
@@ -104,7 +105,7 @@ impl Supervisor {
 
     fn counted(&self, outcome: Outcome) -> Reply {
         self.count_check(&outcome);
-        outcome.reply
+        outcome.reported()
     }
 
     #[inline]
@@ -116,6 +117,13 @@ impl Supervisor {
 }
 
 impl Outcome {
+    fn reported(self) -> Reply {
+        match (self.reply, self.failure) {
+            (Reply::Decision(decision), Some(_)) => Reply::Decision(reported(decision)),
+            (reply, _) => reply,
+        }
+    }
+
     /// Returns whether this denial starts a lockout. A cached one, repeated during a failure, may be stale and does not.
     fn starts_lockout(&self) -> bool {
         let decision = self.reply.decision();

@@ -19,13 +19,18 @@ const DENIED_MS: u64 = 1_000;
 /// The pause of a call that waits for its store.
 pub(super) const PAUSE_MS: u64 = 50;
 /// The longest wait that a denial reports if it is repeated during a failure.
-const UNVERIFIED_MS: u64 = 60_000;
+const REPEATED_MS: u64 = 60_000;
 
-/// Marks a denial that the store cannot confirm now. It may have been lifted, so no client is sent away for days.
-pub(super) fn unverified(denial: Decision) -> Decision {
-    let cap = |ms: u64| if denial.blocked { ms } else { ms.min(UNVERIFIED_MS) };
-    let (retry_after_ms, reset_after_ms) = (denial.retry_after_ms.map(cap), cap(denial.reset_after_ms));
-    Decision { retry_after_ms, reset_after_ms, degraded: true, ..denial }
+/// Returns what a caller sees of a decision without the store. A repeated denial may have been lifted, so it sends no
+/// client away for days. The queue needs the true wait.
+pub(super) fn reported(decision: Decision) -> Decision {
+    let is_repeated = decision.decided_by == DecidedBy::Store && !decision.blocked;
+    let cap = |ms: u64| if is_repeated { ms.min(REPEATED_MS) } else { ms };
+    Decision {
+        retry_after_ms: decision.retry_after_ms.map(cap),
+        reset_after_ms: cap(decision.reset_after_ms),
+        ..decision
+    }
 }
 
 /// Returns who answers an operation that has failed: nobody (`Allow` fails open, `Deny` fails closed), or the fallback.
@@ -145,7 +150,7 @@ impl Supervisor {
         let cache = &self.limit.deny_cache;
         let blocked_ms = cache.blocked_for_ms(key, now_ms);
         let count = || self.run_locally(Operation::Decide { key, cost, take: take && blocked_ms.is_none() }, now_ms);
-        let decision = cache.last_denial(key, self.rules().limits, cost, now_ms).map(unverified).or_else(count)?;
+        let decision = cache.last_denial(key, self.rules().limits, cost, now_ms).or_else(count)?;
         Some(blocked_ms.map_or(decision, |blocked_ms| decision.blocked_for(blocked_ms, now_ms)))
     }
 

@@ -1,11 +1,15 @@
-//! Grants that the store makes after a caller was allowed without it.
+//! Grants that the store makes after their caller has left.
 //!
-//! Such a grant stays, because the caller does its work. But the caller only knows its degraded decision. If it rolls that
-//! back or refunds it, the permits must also return to the store, whether the late grant has arrived by then or not.
+//! If the caller was allowed, such a grant stays. But the caller only knows its degraded decision. If it rolls that back or
+//! refunds it, the permits must also return to the store, whether the late grant has arrived by then or not.
+//!
+//! If the caller was not allowed, a late grant is rolled back. Its request has a hold until then, for a limited time.
 
+use super::request::LATE_MS;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::operation::Operation;
+use crate::queue::Hold;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::vec::Vec;
 
@@ -30,6 +34,8 @@ struct Entry {
     /// Whether the caller has used `refund`, which returns less to a bucket than a rollback.
     is_refunded: bool,
     grant: Option<Decision>,
+    /// Dropping it wakes other calls, so that must happen without the lock.
+    _hold: Option<Hold>,
 }
 
 /// Permits of a late grant that have to return to the store.
@@ -39,14 +45,15 @@ pub(super) struct Unused {
 }
 
 impl LateGrants {
-    /// Records a request that is still in flight, and whose caller has received `stand_in`.
-    pub(super) fn expect(&self, request: u64, key: &OwnedKey, stand_in: Decision, now_ms: u64) {
-        let (mut entries, expires_ms) = (self.entries.lock(), now_ms + KEPT_MS);
+    /// Records a request that is still in flight. Its caller has received `stand_in`, or else it has a hold.
+    pub(super) fn expect(&self, request: u64, key: &OwnedKey, stand_in: Decision, hold: Option<Hold>, now_ms: u64) {
+        let (mut entries, expires_ms) = (self.entries.lock(), now_ms + if hold.is_some() { LATE_MS } else { KEPT_MS });
         if entries.is_empty() {
-            self.sweep_at_ms.store(expires_ms, Ordering::Relaxed);
+            self.sweep_at_ms.store(now_ms + LATE_MS, Ordering::Relaxed);
         }
         if entries.len() < MAX_GRANTS {
-            entries.push(Entry { request, key: key.clone(), expires_ms, stand_in, is_refunded: false, grant: None });
+            let key = key.clone();
+            entries.push(Entry { request, key, expires_ms, stand_in, is_refunded: false, grant: None, _hold: hold });
         }
     }
 
@@ -57,9 +64,8 @@ impl LateGrants {
         let (entry, grant) = (&mut entries[index], decision.filter(Decision::is_allowed));
         let (kept, is_refund) = (entry.stand_in.cost, entry.is_refunded);
         entry.grant = grant;
-        if grant.is_none() || kept == 0 {
-            entries.swap_remove(index);
-        }
+        let _ended = (grant.is_none() || kept == 0).then(|| entries.swap_remove(index));
+        drop(entries);
         let grant = grant.filter(|grant| grant.cost > kept)?;
         Some(Unused { grant: Decision { cost: grant.cost - kept, ..grant }, is_refund })
     }
@@ -93,9 +99,10 @@ impl LateGrants {
     pub(super) fn sweep(&self, now_ms: u64) {
         if (1..=now_ms).contains(&self.sweep_at_ms.load(Ordering::Relaxed)) {
             let mut entries = self.entries.lock();
-            entries.retain(|entry| entry.expires_ms > now_ms);
+            let _expired: Vec<_> = entries.extract_if(.., |entry| entry.expires_ms <= now_ms).collect();
             entries.shrink_to_fit();
-            self.sweep_at_ms.store(if entries.is_empty() { 0 } else { now_ms + KEPT_MS }, Ordering::Relaxed);
+            self.sweep_at_ms.store(if entries.is_empty() { 0 } else { now_ms + LATE_MS }, Ordering::Relaxed);
+            drop(entries);
         }
     }
 }

@@ -67,7 +67,7 @@ struct InFlight {
     stand_in: Option<Decision>,
     /// Whether the limit's late grants have an entry for this request that still waits for its reply.
     is_expected: bool,
-    /// Shows other calls that permits are on their way back, or will be if the store grants them.
+    /// For a rollback: it shows other calls that permits are on their way back.
     hold: Option<Hold>,
 }
 
@@ -280,15 +280,20 @@ impl Drop for Request {
         match self.sent.take() {
             Some(Sent::Later(reply)) => {
                 let Supervisor { backend, settings, limit, .. } = &*Arc::clone(&in_flight.supervisor);
-                if let Operation::Decide { key, take: true, .. } =
-                    in_flight.ticket.to_send(in_flight.operation.map(|key| key))
+                let (ticket, stand_in) = (&in_flight.ticket, in_flight.stand_in);
+                let can_roll_back = backend.capabilities() == Capabilities::Remote && !backend.loses_late_replies();
+                if let Operation::Decide { key, take: true, .. } = ticket.to_send(in_flight.operation.map(|key| key))
+                    && (stand_in.is_some() || can_roll_back)
                 {
-                    if let Some(stand_in) = in_flight.stand_in {
-                        limit.late_grants.expect(in_flight.ticket.number, key, stand_in, limit.clock.now_ms());
-                        in_flight.is_expected = true;
-                    } else if backend.capabilities() == Capabilities::Remote && !backend.loses_late_replies() {
-                        in_flight.hold = Some(limit.queue.hold_late(key.as_key()));
-                    }
+                    let hold = stand_in.is_none().then(|| limit.queue.hold_late(key.as_key()));
+                    limit.late_grants.expect(
+                        ticket.number,
+                        key,
+                        stand_in.unwrap_or_default(),
+                        hold,
+                        limit.clock.now_ms(),
+                    );
+                    in_flight.is_expected = true;
                 }
                 let task = Box::pin(async move { in_flight.finish_late(reply.await) });
                 backend.spawn(task, LATE_MS.max(settings.deadline_ms));
@@ -341,9 +346,10 @@ impl InFlight {
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
         if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
-            if !mem::take(&mut self.is_expected) {
+            if self.stand_in.is_none() {
                 supervisor.discard(key, reply.decision(), self.at_ms);
-            } else if let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))
+            } else if mem::take(&mut self.is_expected)
+                && let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))
             {
                 supervisor.return_unused(key, unused, self.at_ms);
             }

@@ -2,7 +2,7 @@
 
 use super::call::{Call, Step, Work};
 use super::error::{CallError, Failure};
-use super::fallback::unverified;
+use super::fallback::reported;
 use super::member::Member;
 use super::mode::Mode;
 use super::request::Outcome;
@@ -81,6 +81,8 @@ impl Wait {
                 },
                 Next::Done(answer) => {
                     self.leave(member);
+                    let answer =
+                        answer.map(|it| if self.was_busy.is_some() { store_only(|| reported(it)) } else { it });
                     return Ok(WaitEnd::Done(answer.map_err(CallError::from)));
                 }
             };
@@ -226,7 +228,7 @@ impl Supervisor {
         let failure = was_busy.map(|was_busy| if was_busy { Failure::Busy } else { Failure::Error }(String::new()));
         let decision = match (self.limit.deny_cache.last_denial(key, rules.limits, cost, now_ms), &failure) {
             (Some(denial), None) => denial,
-            (Some(denial), Some(_)) => unverified(denial),
+            (Some(denial), Some(_)) => Decision { degraded: true, ..denial },
             (None, None) => rules.plain_decision(cost, now_ms),
             (None, Some(_)) => {
                 Decision { degraded: true, decided_by: DecidedBy::Nobody, ..rules.plain_decision(cost, now_ms) }

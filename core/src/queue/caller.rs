@@ -169,12 +169,12 @@ impl Caller {
     /// Starts waiting, unless the result is known at once.
     #[cfg_attr(feature = "std", inline(always))]
     fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
-        // A remote peek repeats an earlier denial, which may have been lifted if the first waiter is still trying.
-        let is_current = || !line.is_remote || store_only(|| self.place.as_ref().is_some_and(Place::is_claimed));
         match self.retry_at(line, &decision, now_ms) {
-            Some(retry_at_ms) if retry_at_ms > self.deadline_ms && is_current() => {
-                return Some(Ok(timed_out(decision)));
-            }
+            Some(retry_at_ms) if retry_at_ms > self.deadline_ms => match &self.place {
+                // A remote peek repeats an earlier denial, which may have been lifted. So it peeks again after the next one.
+                Some(place) if line.is_remote && store_only(|| place.await_denial()) => {}
+                _ => return Some(Ok(timed_out(decision))),
+            },
             None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
             _ => self.stage = Stage::Waits,
         }
@@ -220,7 +220,10 @@ impl Caller {
             _ => Turn::Closed,
         };
         match turn {
-            Turn::Try => Next::Try,
+            Turn::Try => {
+                self.stage = Stage::Waits;
+                Next::Try
+            }
             Turn::Sleep { until_ms } => Next::Sleep(until_ms.map(|until_ms| until_ms - now_ms)),
             Turn::TimedOut => {
                 self.stage = Stage::Leaves;

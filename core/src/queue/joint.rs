@@ -43,10 +43,6 @@ impl Joint {
 }
 
 impl Place {
-    pub(super) fn is_claimed(&self) -> bool {
-        self.queue.update(|state| state.claimant(self.at.0).is_some())
-    }
-
     /// Claims the key for a call that was denied before it joined. If it is the first waiter, it retries at `try_at_ms`.
     pub(super) fn claim(&self, try_at_ms: u64) {
         self.queue.update(|state| {

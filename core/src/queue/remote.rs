@@ -37,6 +37,8 @@ pub(super) struct Remote {
     shares_grants: bool,
     /// For the first waiter: set if the store did not answer the last try for its key. Those behind it send nothing.
     pub(super) was_busy: Option<bool>,
+    /// Whether the next denial wakes it.
+    pub(super) awaits_denial: bool,
 }
 
 impl Remote {
@@ -101,6 +103,16 @@ impl Place {
     /// Returns what was noted for the last try of the caller's key.
     pub(crate) fn last_try(&self) -> Option<bool> {
         self.queue.update(|state| state.of_key(self.at.0).next()?.1.remote.was_busy)
+    }
+
+    /// Asks to be woken at the next denial. Returns false if the first waiter has been denied already.
+    pub(super) fn await_denial(&self) -> bool {
+        self.queue.update(|state| {
+            let awaits_denial = state.claimant(self.at.0).is_none();
+            state.remote(self.at).into_iter().for_each(|remote| remote.awaits_denial = awaits_denial);
+            state.awaits_denial |= awaits_denial;
+            awaits_denial
+        })
     }
 
     /// Notes that the caller's try was granted.

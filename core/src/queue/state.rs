@@ -7,9 +7,11 @@ use super::provisional::Provisional;
 use super::remote::Remote;
 #[cfg(not(feature = "std"))]
 use super::sorted::Waiters;
+use crate::store_only::store_only;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem;
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::task::Waker;
 
@@ -52,6 +54,8 @@ pub(super) struct State {
     pub(super) passing: usize,
     pub(super) grants: usize,
     pub(super) is_closed: bool,
+    /// Whether some waiter of a remote limiter wants to be woken at the next denial.
+    pub(super) awaits_denial: bool,
     /// The latest time at which a waiter outlived its deadline, until the one in front was denied.
     late_ms: Option<u64>,
 }
@@ -202,6 +206,9 @@ impl State {
         let is_in_time = waiter.try_at_ms <= waiter.deadline_ms;
         if let Some(late_ms) = self.late_ms.take() {
             wakers.extend(self.wake_until(late_ms));
+        }
+        if mem::take(&mut self.awaits_denial) {
+            wakers.extend(store_only(|| self.take_wakers(|_, waiter| mem::take(&mut waiter.remote.awaits_denial))));
         }
         (is_in_time, wakers)
     }

@@ -152,9 +152,7 @@ fn a_reset_cancels_a_block_that_fails_after_it() {
 #[test]
 fn the_permit_of_a_cancelled_check_starts_no_lockout() {
     for is_granted in [true, false] {
-        let mut world = World::over(Transport::Shards(1), "sliding 1/hour", Local);
-        let settings = Settings { lockout_ms: Some(60_000), ..world.handle.settings().clone() };
-        world.handle = Arc::new(Supervisor::new(world.limit.clone(), world.server.clone(), settings));
+        let world = with_lockout();
         let (cancelled, mut denied) = (world.check("ada", 1), world.check("ada", 1));
         drop(cancelled);
         // The store has run both requests, and the second reply comes first.
@@ -171,4 +169,24 @@ fn the_permit_of_a_cancelled_check_starts_no_lockout() {
         }
         assert_eq!(done(&mut denied).blocked, !is_granted);
     }
+}
+
+#[test]
+fn a_cancelled_check_that_is_never_answered_holds_up_lockouts_for_a_limited_time() {
+    let world = with_lockout();
+    let _ = world.checked("ada", 1);
+    drop(world.check("ada", 1));
+    world.advance(10_000);
+    let mut denied = world.check("ada", 1);
+    world.answer(1, None);
+    sleeps(&mut denied);
+    world.answer(1, None);
+    assert!(done(&mut denied).blocked);
+}
+
+fn with_lockout() -> World {
+    let mut world = World::over(Transport::Shards(1), "sliding 1/hour", Local);
+    let settings = Settings { lockout_ms: Some(60_000), ..world.handle.settings().clone() };
+    world.handle = Arc::new(Supervisor::new(world.limit.clone(), world.server.clone(), settings));
+    world
 }

@@ -93,7 +93,7 @@ fn a_block_leaves_the_fallback_when_the_store_reports_its_key_unblocked() {
 
 #[test]
 fn usage_lifts_a_denial_only_if_it_shows_the_missing_permits() {
-    for (settled, expected) in [(600, Store), (10, Local)] {
+    for (settled, expected) in [(600, Store), (599, Store), (10, Local)] {
         let world = world("5000/day; 1000/month");
         let estimate = world.checked("ada", 600);
         let _ = world.checked("ada", 600);
@@ -102,6 +102,7 @@ fn usage_lifts_a_denial_only_if_it_shows_the_missing_permits() {
         world.answer_all();
         usage.wait().unwrap();
         assert_eq!(in_outage(&world, 600).decided_by, expected);
+        assert_eq!(in_outage(&world, 401).is_allowed(), settled < 600);
     }
 }
 

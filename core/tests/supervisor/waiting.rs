@@ -7,7 +7,7 @@ use ratelimit_core::driver::{Failure, Member, Transport};
 use ratelimit_core::{AsKey, Clock, Config, Limiter, Policy};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::Waker;
+use std::task::{Wake, Waker};
 use std::time::Duration;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -98,5 +98,47 @@ fn a_clock_that_moves_during_a_try_in_memory_does_not_delay_the_next_one() {
         let mut call = Member::Memory(Arc::new(limiter)).wait("ada".as_key(), 1, Some(Duration::from_secs(1)));
         let decision = (0..10).find_map(|_| call.poll(Waker::noop()).answer::<()>().ok());
         assert!(decision.is_some_and(|decision| decision.unwrap().is_allowed()), "after {jumps_after} readings");
+    }
+}
+
+#[test]
+fn in_an_outage_a_call_gives_up_by_the_true_wait() {
+    let world = World::new("sliding 1/day", Allow);
+    let _ = [world.checked("ada", 1), world.checked("ada", 1)];
+    world.advance(5_000);
+    world.lose_connections(5);
+    let made = done(&mut world.wait(1, HOUR_MS));
+    assert_eq!((made.timed_out, made.retry_after_ms), (true, Some(60_000)));
+}
+
+#[test]
+fn a_call_behind_a_try_gives_up_only_when_that_is_denied() {
+    for is_reset in [true, false] {
+        let world = World::new("sliding 3/hour", Allow);
+        let _ = [world.checked("ada", 3), world.checked("ada", 1)];
+        world.advance(5_000);
+        if is_reset {
+            world.server.counts.reset("ada");
+        }
+        let (mut first, mut second) = (world.wait(1, 2 * HOUR_MS), world.wait(2, 30_000));
+        let woken = Arc::new(Woken::default());
+        assert!(second.poll(&Arc::clone(&woken).into()).answer::<()>().is_err());
+        world.answer_all();
+        let _ = first.poll(Waker::noop());
+        assert_eq!(woken.0.load(Ordering::Relaxed), 1);
+        if is_reset {
+            sleeps(&mut second);
+            world.answer_all();
+        }
+        assert_eq!(done(&mut second).is_allowed(), is_reset);
+    }
+}
+
+#[derive(Default)]
+struct Woken(AtomicU64);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Woken>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -35,8 +35,8 @@ impl Denial {
         now_ms.checked_sub(self.sent_ms).is_some_and(|age_ms| Some(age_ms) < self.decision.retry_after_ms)
     }
 
-    /// Returns whether a later read has found permits that this denial rules out.
-    pub(super) fn is_refuted(&self, read: &Ticket, reply: &Reply, now_ms: u64) -> bool {
+    /// Takes note of the permits that a later read has found. Returns whether they are enough for the denied cost.
+    pub(super) fn is_refuted(&mut self, read: &Ticket, reply: &Reply, now_ms: u64) -> bool {
         let permits = match reply {
             // What is used is the same in every view.
             Reply::Decision(usage) if read.is_usage && usage.policy == self.decision.policy => {
@@ -45,7 +45,10 @@ impl Denial {
             _ if read.is_usage || read.limits != self.limits => 0,
             _ => reply.permits(),
         };
-        self.extrapolate(self.limits, permits, now_ms).is_some()
+        if self.extrapolate(self.limits, permits, now_ms).is_some() {
+            (self.decision.remaining, self.is_exact) = (permits, false);
+        }
+        permits >= self.decision.cost
     }
 
     /// Returns the denial for the same check, if it is younger than `max_age_ms` and all its fields still hold.

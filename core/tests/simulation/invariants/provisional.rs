@@ -52,7 +52,13 @@ pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Sl
         let has_passed_at_once = other.has_passed() && history.requests_of(other).count() == other.action.parts.len();
         other.is(&[Verb::CheckAll, Verb::ConsumeAll]) && overlaps && !(has_passed_at_once && other.ended < call.ended)
     };
-    let is_abandoned = |it: &Request| it.is_check() && it.call != call.id && (it.is_late || it.read == NEVER);
+    let is_abandoned = |it: &Request| {
+        let caller = &history.calls[it.call];
+        it.is_check()
+            && it.call != call.id
+            && it.result_in_time().is_none()
+            && !(caller.is(&[Verb::Check]) && caller.has_passed())
+    };
     history
         .requests_for(slot)
         .any(|it| (is_rollback(it) || is_abandoned(it)) && it.sent < call.ended && call.started < it.dropped)
