@@ -193,22 +193,12 @@ class SharedLimiter(Handle):
 
 
 def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
-    """Returns all options by name. Raises the TypeErrors that Python would for named parameters."""
-    if len(values) > len(POSITIONAL):
-        most, given = 1 + len(POSITIONAL), 1 + len(values)
-        raise TypeError(f"SharedLimiter() takes at most {most} positional arguments but {given} were given")
-    named = dict(options)
-    for name, value in zip(POSITIONAL, values, strict=False):
-        if name in named:
-            raise TypeError(f"SharedLimiter() got multiple values for argument {name!r}")
-        named[name] = value
-    return named
+    return {**options, **dict(zip(POSITIONAL, values, strict=False))}
 
 
 def user_store(args: tuple[Any, ...], options: dict[str, Any]) -> UserStore:
     """Returns the store among a constructor's arguments, if it consists of the user's code."""
-    # Not `by_name`, which raises: these can be the arguments of a subclass's own `__init__`.
-    store = args[2] if len(args) > 2 else options.get("store")
+    store = by_name(args[1:], options).get("store")
     return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
 
 

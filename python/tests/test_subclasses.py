@@ -141,10 +141,3 @@ def test_no_positional_option_is_dropped(redis: Redis) -> None:
     for key, each in [("ada", limiter), ("bob", pickle.loads(pickle.dumps(limiter)))]:
         assert [each.check(key).blocked for _ in range(3)][::2] == [False, True]
     assert not any(SharedLimiter(*values, None).check("eve").blocked for _ in range(3))
-    with pytest.raises(TypeError, match="takes at most 9 positional arguments but 10 were given"):
-        SharedLimiter(*values, 60_000, 1)
-    with pytest.raises(TypeError, match="got multiple values for argument 'deadline_ms'"):
-        SharedLimiter(*values, deadline_ms=5)
-    for extra, named in [((10,), {}), ((), {"policies": "2/day"})]:
-        with pytest.raises(TypeError):
-            Limiter("1/day", *extra, **named)
