@@ -437,6 +437,9 @@ class _Increment:
 
     @property
     def args(self) -> tuple[str, int, int]: ...
+    def abandon(self) -> bool:
+        """Ends the call without a result. Returns false if it had ended already."""
+
     def is_overdue(self) -> bool:
         """Returns whether the deadline has passed."""
     def reply(self, count: int) -> None: ...

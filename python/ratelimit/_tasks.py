@@ -270,20 +270,22 @@ async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     scheduler = current()
     waiter = TaskWaiter(scheduler, call)
     function = stores._function if stores else None
-    function_task, grace_s = None, 0.0
+    function_task, last_job, grace_s = None, None, 0.0
     try:
         while type(step := call.poll()) is float:
             # In a separate task, so that the count still arrives after the deadline.
             while function and (job := function.outbox.take()):
                 if function_task:
                     scheduler.cancel(function_task, GRACE_PERIOD_S)
-                function_task = scheduler.start(function.run_async, job, scheduler)
+                function_task, last_job = scheduler.start(function.run_async, job, scheduler), job
             start_jobs(stores)
             await waiter.sleep(step)
         # A cancelled call stops its function at once, because a count cannot be rolled back.
         grace_s = GRACE_PERIOD_S
         return cast(T, step)
     finally:
+        if last_job and not grace_s:
+            last_job.abandon()
         if function_task and running() is scheduler.loop:
             scheduler.cancel(function_task, grace_s)
         waiter.end()

@@ -229,6 +229,25 @@ def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any
         assert run_in(library, lambda: is_denied(200))
 
 
+def test_a_cancelled_call_does_not_make_a_dead_function_look_slow() -> None:
+    async def hang(*_: Any) -> None:
+        await asyncio.sleep(LONG_MS)
+
+    async def run() -> None:
+        limiter = shared(hang, deadline_ms=10)
+        cancelled = asyncio.ensure_future(limiter.acheck("ada"))
+        for _ in range(2):
+            await asyncio.sleep(0)
+        time.sleep(0.02)
+        cancelled.cancel()
+        await asyncio.sleep(0.01)
+        for _ in range(100):
+            await limiter.acheck("ada")
+        assert limiter.stats.failed
+
+    asyncio.run(run())
+
+
 def test_a_function_that_waits_for_a_thread_past_its_deadline_is_not_started() -> None:
     counts, go_on = Counts(), threading.Event()
 

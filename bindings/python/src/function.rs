@@ -50,6 +50,12 @@ impl Increment {
         Clock::system().now_ms() > self.send_until_ms
     }
 
+    /// Ends the call without a result. Returns false if it had ended already.
+    fn abandon(&self) -> bool {
+        let sender = self.sender.lock().unwrap_or_else(PoisonError::into_inner).take();
+        sender.is_some()
+    }
+
     fn reply(&self, count: u64) {
         self.end(Ok(count));
     }
