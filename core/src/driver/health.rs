@@ -16,7 +16,7 @@ const PROBE_MS: u64 = 1_000;
 const MAX_FAILED_KEYS: usize = 16;
 const FAILED_KEY_MS: u64 = 5_000;
 /// A timer that is later than this shows that the process itself had no time.
-const LATE_MS: u64 = 100;
+pub(super) const STALL_MS: u64 = 100;
 /// A server stays slow for this long after a late reply. A slow one has failed after this long without any reply.
 const SLOW_MS: u64 = 10_000;
 
@@ -142,12 +142,12 @@ impl Health {
         let is_slow = self.slow_latency_ms(deadline_ms, now_ms).is_some();
         let state = self.state.lock();
         // A request is written a moment after its call starts.
-        let written_ms = began_ms + LATE_MS.min(deadline_ms / 2);
+        let written_ms = began_ms + STALL_MS.min(deadline_ms / 2);
         let busy = if state.is_busy {
             "the store prepares its counts"
         } else if state.answered_ms > began_ms {
             "other calls were answered"
-        } else if now_ms > began_ms.saturating_add(deadline_ms).saturating_add(LATE_MS) {
+        } else if now_ms > began_ms.saturating_add(deadline_ms).saturating_add(STALL_MS) {
             "this process had no time"
         } else if state.failures == 0 && state.silent_since_ms.is_none_or(|since_ms| since_ms > written_ms) {
             "the call waited in this process"
@@ -165,8 +165,7 @@ impl Health {
     /// Returns the failure, if the circuit breaker is open for a limiter with this deadline.
     pub fn skipped(&self, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
         let state = self.is_troubled().then(|| self.state.lock())?;
-        let silence_ms = state.silent_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms));
-        let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(silence_ms) >= deadline_ms);
+        let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(state.silence_ms(now_ms)) >= deadline_ms);
         let has_failed = is_silent || state.failures >= MAX_FAILURES;
         (has_failed && !state.is_busy).then(|| match state.is_old {
             true => Failure::Busy("a probe after an earlier failure is in flight".into()),
@@ -206,6 +205,10 @@ impl Health {
         self.state.lock().last_error.clone()
     }
 
+    pub(super) fn silence_ms(&self, now_ms: u64) -> u64 {
+        self.state.lock().silence_ms(now_ms)
+    }
+
     pub(super) fn epoch(&self) -> u64 {
         self.state.lock().epoch
     }
@@ -242,6 +245,10 @@ impl Drop for Probing {
 }
 
 impl State {
+    fn silence_ms(&self, now_ms: u64) -> u64 {
+        self.silent_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms))
+    }
+
     fn has_key_failed(&self, key_hash: u64, now_ms: u64) -> bool {
         self.failed_keys.iter().any(|(failed, at_ms)| *failed == key_hash && now_ms < at_ms + FAILED_KEY_MS)
     }

@@ -7,7 +7,7 @@
 //! 5. The breaker and the deny cache see the result. Without a reply, the fallback answers.
 //! 6. If the caller has stopped waiting, a background task reads the reply, and rolls back a grant.
 
-use super::backend::{Capabilities, Sent, Times};
+use super::backend::{Sent, Times};
 use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
@@ -15,6 +15,7 @@ use super::error::{CallError, Failure};
 use super::late_grants::Unused;
 use super::mode::Mode;
 use super::query::Query;
+use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -125,7 +126,11 @@ impl Supervisor {
         let rejection = match mode {
             Mode::Waiting { .. } if timeout_ms == 0 => Some(Failure::Busy(TIMED_OUT.into())),
             Mode::Strict { fails_fast: false, .. } | Mode::Rollback { .. } => None,
-            _ => in_flight.breaker.reject(deadline_ms, now_ms),
+            // After an old failure, a request that the fallback cannot decide goes along with the probe.
+            _ => in_flight.breaker.reject(deadline_ms, now_ms).filter(|failure| {
+                let is_check = matches!(operation, Operation::Decide { .. });
+                !failure.is_busy() || (is_check && self.settings.on_failure != OnFailure::Deny)
+            }),
         };
         if let Some(failure) = rejection {
             return Call::done(in_flight.finish(Err(failure)));
@@ -140,6 +145,10 @@ impl Supervisor {
         let is_awaited = !matches!(mode, Mode::Rollback { .. }) || !in_flight.breaker.is_open(deadline_ms, now_ms);
         if let (Mode::Rollback { .. }, Some(key), true) = (mode, operation.key(), is_awaited) {
             in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
+        }
+        // Its reply can be overtaken by that of a denial that it causes, and its caller can still leave then.
+        if locks_out && !self.transport.has_connections() {
+            in_flight.expect_late_grant();
         }
         in_flight.breaker.sending(now_ms);
         let sent = self.backend.send(in_flight.ticket.to_query(query), Times { at_ms, deadline_ms, send_until_ms });
@@ -279,22 +288,12 @@ impl Drop for Request {
         let Some(mut in_flight) = self.in_flight.take() else { return };
         match self.sent.take() {
             Some(Sent::Later(reply)) => {
-                let Supervisor { backend, settings, limit, .. } = &*Arc::clone(&in_flight.supervisor);
-                let (ticket, stand_in) = (&in_flight.ticket, in_flight.stand_in);
-                let can_roll_back = backend.capabilities() == Capabilities::Remote && !backend.loses_late_replies();
-                if let Operation::Decide { key, take: true, .. } = ticket.to_send(in_flight.operation.map(|key| key))
-                    && (stand_in.is_some() || can_roll_back)
-                {
-                    let hold = stand_in.is_none().then(|| limit.queue.hold_late(key.as_key()));
-                    limit.late_grants.expect(
-                        ticket.number,
-                        key,
-                        stand_in.unwrap_or_default(),
-                        hold,
-                        limit.clock.now_ms(),
-                    );
-                    in_flight.is_expected = true;
+                let supervisor = Arc::clone(&in_flight.supervisor);
+                let Supervisor { backend, settings, limit, .. } = &*supervisor;
+                if !in_flight.is_settled && supervisor.reads_late_replies() {
+                    in_flight.breaker.cancelled(settings.deadline_ms, limit.clock.now_ms());
                 }
+                in_flight.expect_late_grant();
                 let task = Box::pin(async move { in_flight.finish_late(reply.await) });
                 backend.spawn(task, LATE_MS.max(settings.deadline_ms));
             }
@@ -308,6 +307,21 @@ impl InFlight {
     /// Returns the time of the decision. A user's clock was read into `at_ms`, so a background task never calls it.
     fn now_ms(&self) -> u64 {
         self.at_ms.unwrap_or_else(|| self.supervisor.limit.clock.now_ms())
+    }
+
+    /// Tracks a check whose grant may come after its caller has left. Unless that was allowed, the key gets a hold.
+    fn expect_late_grant(&mut self) {
+        let (limit, operation) = (&self.supervisor.limit, self.ticket.to_send(self.operation.map(|key| key)));
+        let Operation::Decide { key, take: true, .. } = operation else { return };
+        if let Some(stand_in) = self.stand_in {
+            if mem::replace(&mut self.is_expected, true) {
+                limit.late_grants.arrive(self.ticket.number, None);
+            }
+            limit.late_grants.expect(self.ticket.number, key, stand_in, None, limit.clock.now_ms());
+        } else if self.supervisor.reads_late_replies() && !mem::replace(&mut self.is_expected, true) {
+            let hold = Some(limit.queue.hold_late(key.as_key()));
+            limit.late_grants.expect(self.ticket.number, key, Decision::default(), hold, limit.clock.now_ms());
+        }
     }
 
     /// Returns what the caller gets.

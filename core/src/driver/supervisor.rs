@@ -217,6 +217,11 @@ impl Supervisor {
         !matches!(self.capabilities, Capabilities::Direct { .. })
     }
 
+    /// Returns whether a request is sure to outlive its caller, so that a late grant can be rolled back.
+    pub(super) fn reads_late_replies(&self) -> bool {
+        self.capabilities == Capabilities::Remote && !self.backend.loses_late_replies()
+    }
+
     #[inline]
     pub(super) fn validate<K>(&self, operation: &Operation<K>, at_ms: Option<u64>) -> Result<(), CallError> {
         validate_time(at_ms)?;

@@ -154,10 +154,11 @@ fn the_permit_of_a_cancelled_check_starts_no_lockout() {
     for is_granted in [true, false] {
         let world = with_lockout();
         let (cancelled, mut denied) = (world.check("ada", 1), world.check("ada", 1));
-        drop(cancelled);
         // The store has run both requests, and the second reply comes first.
         let _ = world.server.counts.check("ada");
         world.answer(1, None);
+        assert_eq!(sleeps(&mut denied), 1_000);
+        drop(cancelled);
         assert_eq!(sleeps(&mut denied), 1_000);
         if is_granted {
             world.server.counts.reset("ada");

@@ -2,7 +2,7 @@
 
 use crate::world::{World, done, sleeps};
 use ratelimit_core::AsKey;
-use ratelimit_core::driver::OnFailure::Allow;
+use ratelimit_core::driver::OnFailure::{Allow, Deny};
 use ratelimit_core::driver::{Failure, Operation, Step, Transport};
 use std::task::Waker;
 use std::time::Duration;
@@ -164,4 +164,28 @@ fn usage_fails_at_once_while_it_is_open_and_can_probe() {
     let probe = usage();
     world.answer_all();
     assert_eq!(probe.wait().unwrap().len(), 2);
+}
+
+#[test]
+fn callers_that_cancel_before_the_deadline_open_it_too() {
+    for transport in [Transport::Connections, Transport::UnknownShards] {
+        let world = World::over(transport, LIMIT, Allow);
+        for _ in 0..2 {
+            let mut cancelled = world.check("ada", 1);
+            sleeps(&mut cancelled);
+            world.advance(500);
+        }
+        assert!(!is_sent(&world, "ada"));
+    }
+}
+
+#[test]
+fn after_an_old_failure_what_has_no_fallback_goes_with_the_probe() {
+    let world = World::over(Transport::Shards(1), LIMIT, Deny);
+    fail(&world, "ada", 5);
+    world.advance(2_000);
+    assert!(is_sent(&world, "ada") && is_sent(&world, "ada"));
+    let usage = world.handle.start_usage("ada".as_key(), None);
+    world.answer_all();
+    usage.wait().unwrap();
 }

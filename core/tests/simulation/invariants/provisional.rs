@@ -71,13 +71,14 @@ fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
     // Its caller has left without permits, so the process knows that it will roll back what the store grants.
     let is_abandoned = |grant: &Request| {
         let caller = &history.calls[grant.call];
+        let has_lockout = lockout_ms(history, caller, denial.slot().unwrap()).is_some();
         let is_granted = grant.is_check() && grant.is_late && grant.is_confirmed() && grant.denial().is_none();
         is_granted
             && history.scenario.store != StoreKind::Function
             && !history.scenario.loses_late_replies
             && caller.is(&[Verb::Check])
             && !caller.has_passed()
-            && caller.ended < denial.read
+            && (caller.ended < denial.read || (has_lockout && history.scenario.store != StoreKind::Connections))
             && grant.applied < denial.applied
             && grant.read > denial.sent
     };
