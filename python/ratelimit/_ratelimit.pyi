@@ -429,7 +429,7 @@ class _Outbox(Generic[_T]):
         """Returns this thread's next job: a command to send, a background call to finish, or an increment."""
 
     def note_late_job(self, is_lost: bool) -> None:
-        """Reports whether a job that outlived its deadline was cancelled, or has ended by itself."""
+        """Reports whether a job that outlived its caller was cancelled, or has ended by itself."""
 
 @final
 class _Increment:

@@ -41,7 +41,7 @@ class StoreFunction:
 
     async def run_async(self, job: _Increment, scheduler: "Scheduler") -> None:
         """Calls the function without blocking the event loop. A sync function runs in a worker thread."""
-        started = scheduler.now()
+        started, pending = scheduler.now(), None
         try:
             pending = self._call(job) if self.is_async else await scheduler.run_in_thread(self._call_if_due, job)
             if pending is not None:
@@ -50,7 +50,7 @@ class StoreFunction:
             job.fail(describe(error))
         finally:
             # With an event loop per request, as in Flask, the function is cancelled before its late count arrives.
-            if self.is_async and job.is_overdue() and scheduler.now() < started + GRACE_PERIOD_S:
+            if pending is not None and job.is_overdue() and scheduler.now() < started + GRACE_PERIOD_S:
                 self.outbox.note_late_job(is_lost=job.abandon())
 
     def _call_if_due(self, job: _Increment) -> Awaitable[object] | None:

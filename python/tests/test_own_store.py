@@ -204,7 +204,7 @@ def run_in(library: Any, main: Callable[[], Any]) -> Any:
 
 
 @pytest.mark.parametrize("library", [asyncio, trio])
-@pytest.mark.parametrize("kind", ["async", "sync", "sync, with a loop per call", "async, with a loop per call"])
+@pytest.mark.parametrize("kind", ["async", "sync", "sync, with a loop per call", "async, with a loop per call", "lambda, with a loop per call"])
 def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any, kind: str) -> None:
     def increment(*_: Any) -> int:
         time.sleep(0.05)
@@ -214,7 +214,13 @@ def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any
         await library.sleep(0.05)
         return 1
 
-    limiter = shared(increment_later if kind.startswith("async") else increment, deadline_ms=10)
+    # Unlike a coroutine, it does not warn if the event loop ends before awaiting it.
+    class Count:
+        def __await__(self) -> Any:
+            return increment_later().__await__()
+
+    functions = {"sync": increment, "async": increment_later, "lambda": lambda *_: Count()}
+    limiter = shared(functions[kind.partition(",")[0]], deadline_ms=10)
 
     async def is_denied(tries: int = 1) -> bool:
         for _ in range(tries):
@@ -243,7 +249,7 @@ def test_a_cancelled_call_does_not_make_a_dead_function_look_slow() -> None:
         await asyncio.sleep(0.01)
         for _ in range(100):
             await limiter.acheck("ada")
-        assert limiter.stats.failed
+        assert limiter.stats().failed
 
     asyncio.run(run())
 

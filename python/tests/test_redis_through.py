@@ -246,3 +246,13 @@ def test_limiters_that_are_made_for_each_request_count_together_while_the_store_
 
     store = redis_through(refuse)
     assert sum(shared(LIMIT, name="api", store=store, on_store_error="local").allow("ada") for _ in range(9)) == 5
+
+
+def test_a_slow_client_keeps_the_limit_with_an_event_loop_per_call(client: Client) -> None:
+    async def send(*args: str) -> Any:
+        await asyncio.sleep(0.05)
+        return client.execute_command(*args)
+
+    limiter = through(send, deadline_ms=10)
+    # The first timeout opens the circuit breaker for a second.
+    assert not all(asyncio.run(asyncio.sleep(0.01)) or asyncio.run(limiter.acheck("ada")) for _ in range(1000))

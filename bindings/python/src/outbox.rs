@@ -54,8 +54,8 @@ impl Outbox {
         state.next().map(|at| state.jobs.remove(at).1)
     }
 
-    /// Reports whether a job that outlived its deadline was cancelled, or has ended by itself.
-    fn note_late_job(&self, is_lost: bool) {
+    /// Reports whether a job that outlived its caller was cancelled, or has ended by itself.
+    pub(crate) fn note_late_job(&self, is_lost: bool) {
         self.lock().loses_late_replies = is_lost;
     }
 }

@@ -47,8 +47,13 @@ impl ratelimit_redis_script::Client for Client {
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        let background = BackgroundTask { task, started: Instant::now(), timeout: Duration::from_millis(at_most_ms) };
+        let (timeout, outbox) = (Duration::from_millis(at_most_ms), self.outbox.clone());
+        let background = BackgroundTask { task, started: Instant::now(), timeout, outbox, has_ended: false };
         self.outbox.post(Job::Finish(PendingCall::of(background)));
+    }
+
+    fn loses_late_replies(&self) -> bool {
+        self.outbox.has_lost_late_job()
     }
 }
 
@@ -103,6 +108,15 @@ struct BackgroundTask {
     task: Task<()>,
     started: Instant,
     timeout: Duration,
+    outbox: Outbox,
+    has_ended: bool,
+}
+
+/// An event loop per request cancels the task before a late reply can show that the server works.
+impl Drop for BackgroundTask {
+    fn drop(&mut self) {
+        self.outbox.note_late_job(!self.has_ended);
+    }
 }
 
 impl PollCall for BackgroundTask {
@@ -112,7 +126,10 @@ impl PollCall for BackgroundTask {
         IS_BACKGROUND.set(false);
         Ok(match self.timeout.checked_sub(self.started.elapsed()) {
             left @ Some(_) if is_pending => Step::Sleep(Some(timeout_ms(left))),
-            _ => Step::Done(py.None()),
+            _ => {
+                self.has_ended = true;
+                Step::Done(py.None())
+            }
         })
     }
 }
