@@ -3,11 +3,12 @@
 use super::backend::{Backend, Capabilities, Transport};
 use super::call::Call;
 use super::error::CallError;
+use super::late_grants::Unused;
 use super::limit::{Limit, ViewRules};
 use super::mode::Mode;
 use super::settings::Settings;
 use crate::clock::Clock;
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::error::Field;
 use crate::key::KeyRef;
 use crate::limiter::Stats;
@@ -129,6 +130,48 @@ impl Supervisor {
     #[inline]
     pub fn start_valid(self: &Arc<Self>, operation: Operation<KeyRef<'_>>, at_ms: Option<u64>) -> Call<Reply> {
         self.call(operation, at_ms, Mode::Immediate, |reply| reply)
+    }
+
+    /// Rolls back a grant whose call was denied elsewhere or cancelled. Dropping the returned call does not cancel it.
+    ///
+    /// `left_ms` is what remains of that call's timeout, or `i64::MAX`.
+    pub fn roll_back(
+        self: &Arc<Self>,
+        key: KeyRef<'_>,
+        decision: Decision,
+        at_ms: Option<u64>,
+        left_ms: i64,
+    ) -> Call<Result<Reply, CallError>> {
+        // A refund subtracts what a bucket has refilled since the grant, so it is only for stores without `Release`.
+        let is_local = decision.decided_by == DecidedBy::Local;
+        let operation = match decision.is_allowed() && (is_local || self.backend.can_release(key)) {
+            true => Operation::Release { key, decision },
+            false => Operation::Refund { key, decision },
+        };
+        match self.validate(&operation, at_ms) {
+            Err(error) if !is_local => Call::done(Err(error)),
+            _ => self.request(operation, at_ms, Mode::Rollback { left_ms }).map(|outcome| Ok(outcome.reply)),
+        }
+    }
+
+    pub(super) fn return_unused(
+        self: &Arc<Self>,
+        key: KeyRef<'_>,
+        Unused { grant, is_refund }: Unused,
+        at_ms: Option<u64>,
+    ) {
+        if is_refund {
+            drop(self.request(Operation::Refund { key, decision: grant }, at_ms, Mode::Rollback { left_ms: i64::MAX }));
+        } else {
+            self.discard(key, grant, at_ms);
+        }
+    }
+
+    /// Rolls back a decision that no caller will receive, if it is a grant.
+    pub(super) fn discard(self: &Arc<Self>, key: KeyRef<'_>, decision: Decision, at_ms: Option<u64>) {
+        if decision.is_allowed() {
+            drop(self.roll_back(key, decision, at_ms, i64::MAX));
+        }
     }
 
     /// Wakes the waiters that an operation may have freed permits or room for.
