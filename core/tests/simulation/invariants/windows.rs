@@ -2,7 +2,7 @@
 
 use super::Violations;
 use crate::history::{Delivery, History};
-use crate::scenario::Verb;
+use crate::scenario::{StoreKind, Verb};
 use ratelimit_core::driver::OnFailure;
 use ratelimit_core::{Config, DecidedBy, Limiter, Policy};
 
@@ -19,7 +19,8 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                 && (made.slot.limit, made.slot.key) == (limit, key)
                 && history.calls.iter().all(|call| call.held != Some(made.decision))
         };
-        if !is_reset {
+        // A function counts a delayed call in the newer window, but its decision has the time of the older one.
+        if !is_reset && scenario.store != StoreKind::Function {
             let grants: Vec<_> = history.deliveries().filter(is_kept).collect();
             let under =
                 |options: &[OnFailure]| grants.iter().filter(|it| options.contains(&it.options.on_failure)).collect();
