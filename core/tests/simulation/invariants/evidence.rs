@@ -81,10 +81,12 @@ impl<'a> Evidence<'a> {
             let alive = self.alive(now);
             let since: Vec<_> = self.requests.iter().filter(|it| it.sent < now && self.seen(it) > alive).collect();
             let is_silent = since.iter().any(|request| request.sent.ms.max(alive.ms) + deadline_ms <= now.ms);
+            // Each `ready` makes up a key of its own.
+            let name = |request: &Request| request.key.ok_or(request.call);
             // With unknown shards, the failure of other keys proves nothing right after a reply.
             let is_about_key = scenario.store != StoreKind::Client
                 || since.iter().any(|request| request.key == Some(self.slot.key))
-                || (since.iter().any(|request| request.key != since[0].key) && now.ms >= alive.ms + 1_000);
+                || (since.iter().any(|request| name(request) != name(since[0])) && now.ms >= alive.ms + 1_000);
             ((is_silent && !scenario.loses_late_replies) || self.failures(alive, now, |_| true).len() >= 5)
                 && is_about_key
         })
