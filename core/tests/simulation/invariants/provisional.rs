@@ -52,6 +52,13 @@ pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Sl
         let has_passed_at_once = other.has_passed() && history.requests_of(other).count() == other.action.parts.len();
         other.is(&[Verb::CheckAll, Verb::ConsumeAll]) && overlaps && !(has_passed_at_once && other.ended < call.ended)
     };
+    // Where replies can be reordered, a denial waits until its deadline for the checks in flight.
+    let deadline_ms = history.scenario.handles[call.action.parts[0].handle].options.deadline_ms;
+    let is_unresolved = |it: &Request| {
+        let has_waited =
+            history.scenario.store != StoreKind::Connections && call.ended.ms >= call.started.ms + deadline_ms;
+        has_waited && it.is_check() && it.call != call.id && it.sent < call.ended && call.ended < it.dropped
+    };
     let is_abandoned = |it: &Request| {
         let caller = &history.calls[it.call];
         it.is_check()
@@ -59,10 +66,9 @@ pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Sl
             && it.result_in_time().is_none()
             && !(caller.is(&[Verb::Check]) && caller.has_passed())
     };
-    history
-        .requests_for(slot)
-        .any(|it| (is_rollback(it) || is_abandoned(it)) && it.sent < call.ended && call.started < it.dropped)
-        || history.calls_for(slot).any(was_unsettled)
+    history.requests_for(slot).any(|it| {
+        (is_rollback(it) || is_abandoned(it) || is_unresolved(it)) && it.sent < call.ended && call.started < it.dropped
+    }) || history.calls_for(slot).any(was_unsettled)
 }
 
 /// Returns whether the store counted permits for a denial that another call of the same process rolled back later.
