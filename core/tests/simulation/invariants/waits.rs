@@ -4,7 +4,7 @@ use super::Violations;
 use super::denials::is_lifted;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot};
 use crate::scenario::Verb;
-use ratelimit_core::driver::{CallError, Failure, OnFailure};
+use ratelimit_core::driver::{CallError, Failure, OnFailure, Operation};
 use ratelimit_core::{DecidedBy, WaitError};
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
@@ -29,7 +29,11 @@ fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Vio
     let Delivery { call, slot, options, decision, .. } = made;
     let waiters =
         || history.calls_for(slot).filter(|other| other.waits() && other.id != call.id && other.overlaps(call));
-    let last_try = history.own_requests(call, slot).filter(|it| it.is_check()).last().and_then(Request::result_in_time);
+    let last_try = history
+        .own_requests(call, slot)
+        .filter(|it| matches!(it.operation, Operation::Decide { .. }))
+        .last()
+        .and_then(Request::result_in_time);
     if matches!(last_try, Some(Err(Failure::Error(_) | Failure::Exhausted(_)))) && call.is(&[Verb::Consume]) {
         let is_paced = decision.decided_by != DecidedBy::Nobody || options.on_failure == OnFailure::Deny;
         let rule = "14 waits: the fallback paces waiters while the store has failed or is exhausted";
