@@ -24,7 +24,12 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         // A batch can check one key several times.
         violations.require(!locks_out || call.is(&[Verb::CheckMany]), call, "11 fairness: no lockout is provisional");
 
-        let is_last = !later().any(Request::is_check);
+        // The deny cache can repeat another call's denial from the same millisecond.
+        let is_repeated = |it: &Request| {
+            let is_newer = it.applied > denial.applied && it.applied.ms == denial.applied.ms && it.read < call.ended;
+            is_newer && it.denial().is_some() && !was_provisional(history, it)
+        };
+        let is_last = !later().any(Request::is_check) && !history.requests_for(denial.slot().unwrap()).any(is_repeated);
         let ends_with_it = history.deliveries_of(call).any(|made| {
             let is_denied = made.decision.timed_out && made.decision.decided_by == DecidedBy::Store;
             is_denied && Some(made.slot) == denial.slot() && made.decision.at_ms == denial.decision().unwrap().at_ms
