@@ -11,7 +11,7 @@
 
 use super::backend::{Backend, Sent, Times, Transport};
 use super::error::Failure;
-use super::health::{Health, Probing, STALL_MS, no_answer};
+use super::health::{Health, Probing, no_answer};
 use super::query::Query;
 use super::request::LATE_MS;
 use super::supervisor::Supervisor;
@@ -121,13 +121,9 @@ impl Breaker {
         failure
     }
 
-    /// Counts a timeout if a caller cancels after the server has been silent for a deadline. Otherwise callers with a
-    /// shorter timeout of their own would never open the breaker.
     pub(super) fn cancelled(&self, deadline_ms: u64, now_ms: u64) {
-        // After a shorter or longer wait, this process may have been stalled with a reply unread.
-        let has_waited = (STALL_MS..deadline_ms).contains(&now_ms.saturating_sub(self.sent_ms));
-        if has_waited && self.health.silence_ms(now_ms) >= deadline_ms {
-            self.timed_out(now_ms - deadline_ms, deadline_ms, now_ms);
+        if self.health.cancelled(now_ms.saturating_sub(self.sent_ms), deadline_ms, now_ms) {
+            self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);
         }
     }
 

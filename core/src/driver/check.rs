@@ -177,7 +177,7 @@ impl Work<Reply> for Check {
             && outcome.starts_lockout()
         {
             let left_ms = ends_ms.saturating_sub(supervisor.limit.clock.now_ms());
-            match watch.poll_denial_stands(outcome.reply.decision().decided_by, waker) {
+            match watch.poll_denial_stands(outcome.reply.decision().decided_by, left_ms == 0, waker) {
                 Some(true) => {}
                 // Even at the deadline, a `check_all` gets one chance to drop its own hold.
                 None if left_ms > 0 || !was_in_doubt => {

@@ -24,7 +24,7 @@ const REPEATED_MS: u64 = 60_000;
 /// Returns what a caller sees of a decision without the store. A repeated denial may have been lifted, so it sends no
 /// client away for days. The queue needs the true wait.
 pub(super) fn reported(decision: Decision) -> Decision {
-    let is_repeated = decision.decided_by == DecidedBy::Store && !decision.blocked;
+    let is_repeated = decision.decided_by == DecidedBy::Store && !decision.blocked && !decision.is_allowed();
     let cap = |ms: u64| if is_repeated { ms.min(REPEATED_MS) } else { ms };
     Decision {
         retry_after_ms: decision.retry_after_ms.map(cap),

@@ -16,7 +16,7 @@ const PROBE_MS: u64 = 1_000;
 const MAX_FAILED_KEYS: usize = 16;
 const FAILED_KEY_MS: u64 = 5_000;
 /// A timer that is later than this shows that the process itself had no time.
-pub(super) const STALL_MS: u64 = 100;
+const STALL_MS: u64 = 100;
 /// A server stays slow for this long after a late reply. A slow one has failed after this long without any reply.
 const SLOW_MS: u64 = 10_000;
 
@@ -54,8 +54,8 @@ struct State {
     /// Whether different keys have failed, after a second without any reply.
     fails_all_keys: bool,
     is_busy: bool,
-    /// Whether nobody probed after the last failure, so that it says nothing about the present.
-    is_old: bool,
+    /// Whether the breaker is open on weak evidence: an old failure, or cancelled calls. The server then counts as busy.
+    is_unproven: bool,
     is_probed: bool,
     probe_at_ms: u64,
     other_key_probe_at_ms: u64,
@@ -109,7 +109,7 @@ impl Health {
     pub(super) fn failed_with(&self, now_ms: u64, cause: String) {
         let mut state = self.state.lock();
         (state.failures, state.epoch) = (state.failures.saturating_add(1), state.epoch + 1);
-        (state.last_error, state.probe_at_ms, state.is_old) = (Some(cause), now_ms + PROBE_MS, false);
+        (state.last_error, state.probe_at_ms, state.is_unproven) = (Some(cause), now_ms + PROBE_MS, false);
         if state.missed_ms.is_none() {
             state.silent_since_ms = None;
         }
@@ -126,9 +126,22 @@ impl Health {
     pub fn missed(&self, now_ms: u64, deadline_ms: u64) {
         let mut state = self.state.lock();
         // Each timeout postpones the next probe. Otherwise every call of a sequential caller would be a probe, and wait.
-        (state.probe_at_ms, state.is_old) = (now_ms + PROBE_MS, false);
+        (state.probe_at_ms, state.is_unproven) = (now_ms + PROBE_MS, false);
         state.missed_ms = state.missed_ms.max(Some(deadline_ms));
         self.is_troubled.store(1, Ordering::Relaxed);
+    }
+
+    /// Reports that a caller has cancelled after `waited_ms`. Callers with a shorter timeout of their own never reach the
+    /// deadline, so this opens the breaker if the server has been silent for that long. Returns whether it has.
+    pub(super) fn cancelled(&self, waited_ms: u64, deadline_ms: u64, now_ms: u64) -> bool {
+        let mut state = self.state.lock();
+        let is_silent = (STALL_MS..deadline_ms).contains(&waited_ms) && state.silence_ms(now_ms) >= deadline_ms;
+        // This process may have been stalled, with replies unread.
+        if is_silent && state.missed_ms.is_none() && state.failures < MAX_FAILURES {
+            (state.missed_ms, state.probe_at_ms, state.is_unproven) = (Some(deadline_ms), now_ms + PROBE_MS, true);
+            self.is_troubled.store(1, Ordering::Relaxed);
+        }
+        is_silent
     }
 
     /// Returns whether something has failed since the last reply. It takes no lock.
@@ -167,8 +180,8 @@ impl Health {
         let state = self.is_troubled().then(|| self.state.lock())?;
         let is_silent = state.missed_ms.is_some_and(|missed_ms| missed_ms.max(state.silence_ms(now_ms)) >= deadline_ms);
         let has_failed = is_silent || state.failures >= MAX_FAILURES;
-        (has_failed && !state.is_busy).then(|| match state.is_old {
-            true => Failure::Busy("a probe after an earlier failure is in flight".into()),
+        (has_failed && !state.is_busy).then(|| match state.is_unproven {
+            true => Failure::Busy([&state.cause(deadline_ms), "; a probe has no result yet"].concat()),
             false => Failure::Error(state.cause(deadline_ms)),
         })
     }
@@ -185,7 +198,7 @@ impl Health {
         let due_ms = if is_other_key { &mut state.other_key_probe_at_ms } else { &mut state.probe_at_ms };
         let is_due = !state.is_probed && now_ms >= *due_ms;
         if is_due {
-            (*due_ms, state.is_old) = (now_ms + PROBE_MS, state.is_old || is_overdue);
+            (*due_ms, state.is_unproven) = (now_ms + PROBE_MS, state.is_unproven || is_overdue);
         }
         is_due
     }
@@ -203,10 +216,6 @@ impl Health {
 
     pub(super) fn last_error(&self) -> Option<String> {
         self.state.lock().last_error.clone()
-    }
-
-    pub(super) fn silence_ms(&self, now_ms: u64) -> u64 {
-        self.state.lock().silence_ms(now_ms)
     }
 
     pub(super) fn epoch(&self) -> u64 {

@@ -60,7 +60,7 @@ impl LateGrants {
     /// Records the store's decision, or that there is none. Returns the part of a grant that was returned already.
     pub(super) fn arrive(&self, request: u64, decision: Option<Decision>) -> Option<Unused> {
         let mut entries = self.entries.lock();
-        let index = entries.iter().position(|entry| entry.request == request)?;
+        let index = entries.iter().rposition(|entry| entry.request == request)?;
         let (entry, grant) = (&mut entries[index], decision.filter(Decision::is_allowed));
         let (kept, is_refund) = (entry.stand_in.cost, entry.is_refunded);
         entry.grant = grant;

@@ -125,7 +125,7 @@ impl Supervisor {
         let rejection = match mode {
             Mode::Waiting { .. } if timeout_ms == 0 => Some(Failure::Busy(TIMED_OUT.into())),
             Mode::Strict { fails_fast: false, .. } | Mode::Rollback { .. } => None,
-            // After an old failure, a request that the fallback cannot decide goes along with the probe.
+            // On weak evidence of a failure, a request that the fallback cannot decide goes along with the probe.
             _ => in_flight.breaker.reject(deadline_ms, now_ms).filter(|failure| {
                 let is_check = matches!(operation, Operation::Decide { .. });
                 !failure.is_busy() || (is_check && self.settings.on_failure != OnFailure::Deny)
@@ -252,7 +252,7 @@ impl Drop for Request {
             Some(Sent::Later(reply)) => {
                 let supervisor = Arc::clone(&in_flight.supervisor);
                 let Supervisor { backend, settings, limit, .. } = &*supervisor;
-                if !in_flight.is_settled && supervisor.reads_late_replies() {
+                if !in_flight.is_settled && !backend.loses_late_replies() {
                     in_flight.breaker.cancelled(settings.deadline_ms, limit.clock.now_ms());
                 }
                 in_flight.expect_late_grant();

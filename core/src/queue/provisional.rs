@@ -44,14 +44,13 @@ impl Entry {
     }
 
     fn is_in_doubt(&self, since: u64, by: DecidedBy) -> bool {
-        self.has_returned_since(since) || self.is_open_until(u64::MAX, by)
+        self.has_returned_since(since) || self.is_open_until(u64::MAX, (by == DecidedBy::Store).then_some(u64::MAX))
     }
 
-    fn is_open_until(&self, until: u64, by: DecidedBy) -> bool {
-        self.open
-            .iter()
-            .take_while(|(number, _)| *number <= until)
-            .any(|(_, is_late)| !is_late || by == DecidedBy::Store)
+    /// Late holds count only up to `late_until`, if at all.
+    fn is_open_until(&self, until: u64, late_until: Option<u64>) -> bool {
+        let mut open = self.open.iter().take_while(|(number, _)| *number <= until);
+        open.any(|(number, is_late)| !is_late || Some(*number) <= late_until)
     }
 }
 
@@ -157,7 +156,7 @@ impl Hold {
     pub(crate) fn keep(self) -> Option<u64> {
         let mut due = None;
         self.update(&mut |entry, _| {
-            if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until, DecidedBy::Store)) {
+            if entry.deferred.is_some_and(|(until, _)| !entry.is_open_until(until, None)) {
                 due = entry.deferred.take();
             }
         });
@@ -205,7 +204,9 @@ pub(crate) struct Watch {
 impl Watch {
     /// Returns whether the denial stands: no permits that it may have counted come back. Returns `None` as long as some
     /// are provisional, and calls the waker when that changes. Call it only once the request is denied.
-    pub(crate) fn poll_denial_stands(&mut self, by: DecidedBy, waker: &Waker) -> Option<bool> {
+    ///
+    /// At the last poll, late holds that began after the watch count as kept.
+    pub(crate) fn poll_denial_stands(&mut self, by: DecidedBy, is_last: bool, waker: &Waker) -> Option<bool> {
         self.key.queue.update(|state| {
             let provisional = state.provisional.get_or_insert_default();
             let until = *self.until.get_or_insert(provisional.sequence);
@@ -213,7 +214,9 @@ impl Watch {
             if entry.has_returned_since(self.since) {
                 return Some(false);
             }
-            if !entry.is_open_until(until, by) {
+            // Otherwise a client of a slow store could avoid its lockout by sending more checks.
+            let late_until = if is_last { self.since } else { until };
+            if !entry.is_open_until(until, (by == DecidedBy::Store).then_some(late_until)) {
                 return Some(true);
             }
             let index = entry.wakers.partition_point(|(other, _)| *other <= until);

@@ -37,8 +37,10 @@ pub(super) struct Remote {
     shares_grants: bool,
     /// For the first waiter: set if the store did not answer the last try for its key. Those behind it send nothing.
     pub(super) was_busy: Option<bool>,
-    /// Whether the next denial wakes it.
-    pub(super) awaits_denial: bool,
+    /// Set if it has asked to be woken at the next denial of its key: whether that has come.
+    pub(super) has_seen_denial: Option<bool>,
+    /// For the first waiter: whether one behind it has asked for that.
+    pub(super) reports_denial: bool,
 }
 
 impl Remote {
@@ -105,14 +107,14 @@ impl Place {
         self.queue.update(|state| state.of_key(self.at.0).next()?.1.remote.was_busy)
     }
 
-    /// Asks to be woken at the next denial. Returns false if the first waiter has been denied already.
+    /// Asks to be woken when the first waiter is denied. Returns false if that has happened already.
     pub(super) fn await_denial(&self) -> bool {
-        self.queue.update(|state| {
-            let awaits_denial = state.claimant(self.at.0).is_none();
-            state.remote(self.at).into_iter().for_each(|remote| remote.awaits_denial = awaits_denial);
-            state.awaits_denial |= awaits_denial;
-            awaits_denial
-        })
+        let ask = |state: &mut State| {
+            let first = state.first(self.at.0).filter(|_| state.claimant(self.at.0).is_none())?;
+            state.remote(self.at).filter(|own| own.has_seen_denial != Some(true))?.has_seen_denial = Some(false);
+            state.remote(first).map(|first| first.reports_denial = true)
+        };
+        self.queue.update(ask).is_some()
     }
 
     /// Notes that the caller's try was granted.

@@ -54,8 +54,6 @@ pub(super) struct State {
     pub(super) passing: usize,
     pub(super) grants: usize,
     pub(super) is_closed: bool,
-    /// Whether some waiter of a remote limiter wants to be woken at the next denial.
-    pub(super) awaits_denial: bool,
     /// The latest time at which a waiter outlived its deadline, until the one in front was denied.
     late_ms: Option<u64>,
 }
@@ -143,7 +141,8 @@ impl State {
         let next =
             self.first(at.0).filter(|_| was_first).and_then(|next| self.waiters.get_mut(&next)).and_then(|next| {
                 (next.try_at_ms, next.was_denied) = (0, false);
-                next.remote.was_busy = waiter.as_ref().and_then(|waiter| waiter.remote.was_busy);
+                let Remote { was_busy, reports_denial, .. } = waiter.as_ref()?.remote;
+                (next.remote.was_busy, next.remote.reports_denial) = (was_busy, reports_denial);
                 next.waker.take()
             });
         (waiter, [next, self.leave_saturated(at)])
@@ -204,11 +203,15 @@ impl State {
         waiter.try_at_ms = if is_new { 0 } else { waiter.try_at_ms.min(try_at_ms) };
         waiter.was_denied = true;
         let is_in_time = waiter.try_at_ms <= waiter.deadline_ms;
+        if mem::take(&mut waiter.remote.reports_denial) {
+            let has_asked = |other: &At, waiter: &mut Waiter| {
+                let seen = waiter.remote.has_seen_denial.as_mut().filter(|_| other.0 == at.0);
+                seen.is_some_and(|seen| !mem::replace(seen, true))
+            };
+            wakers.extend(store_only(|| self.take_wakers(has_asked)));
+        }
         if let Some(late_ms) = self.late_ms.take() {
             wakers.extend(self.wake_until(late_ms));
-        }
-        if mem::take(&mut self.awaits_denial) {
-            wakers.extend(store_only(|| self.take_wakers(|_, waiter| mem::take(&mut waiter.remote.awaits_denial))));
         }
         (is_in_time, wakers)
     }

@@ -191,3 +191,15 @@ fn with_lockout() -> World {
     world.handle = Arc::new(Supervisor::new(world.limit.clone(), world.server.clone(), settings));
     world
 }
+
+#[test]
+fn later_checks_delay_a_lockout_only_until_the_deadline() {
+    let world = with_lockout();
+    let _ = world.checked("ada", 1);
+    let (mut denied, _later) = (world.check("ada", 1), world.check("ada", 1));
+    world.answer(0, None);
+    world.advance(sleeps(&mut denied));
+    sleeps(&mut denied);
+    world.answer(1, None);
+    assert!(done(&mut denied).blocked);
+}

@@ -1,9 +1,9 @@
 //! When the circuit breaker opens for a store that reports no health of its own.
 
 use crate::world::{World, done, sleeps};
-use ratelimit_core::AsKey;
 use ratelimit_core::driver::OnFailure::{Allow, Deny};
 use ratelimit_core::driver::{Failure, Operation, Step, Transport};
+use ratelimit_core::{AsKey, DecidedBy};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -175,7 +175,7 @@ fn callers_that_cancel_before_the_deadline_open_it_too() {
             sleeps(&mut cancelled);
             world.advance(500);
         }
-        assert!(!is_sent(&world, "ada"));
+        assert_eq!(done(&mut world.check("ada", 1)).decided_by, DecidedBy::Local);
     }
 }
 

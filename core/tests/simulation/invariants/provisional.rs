@@ -57,12 +57,12 @@ pub(super) fn may_be_in_doubt(history: &History<'_>, call: &CallRecord, slot: Sl
         let has_passed_at_once = other.has_passed() && history.requests_of(other).count() == other.action.parts.len();
         other.is(&[Verb::CheckAll, Verb::ConsumeAll]) && overlaps && !(has_passed_at_once && other.ended < call.ended)
     };
-    // Where replies can be reordered, a denial waits until its deadline for the checks in flight.
+    // Where replies can be reordered, a denial waits until its deadline for earlier checks in flight.
     let deadline_ms = history.scenario.handles[call.action.parts[0].handle].options.deadline_ms;
     let is_unresolved = |it: &Request| {
         let has_waited =
             history.scenario.store != StoreKind::Connections && call.ended.ms >= call.started.ms + deadline_ms;
-        has_waited && it.is_check() && it.call != call.id && it.sent < call.ended && call.ended < it.dropped
+        has_waited && it.is_check() && it.call != call.id && it.sent < call.started && call.ended < it.dropped
     };
     let is_abandoned = |it: &Request| {
         let caller = &history.calls[it.call];
