@@ -94,15 +94,23 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
             Some(result) => result.is_err(),
             None => evidence.may_be_busy(call, request),
         };
-        // The circuit breaker has rejected it, while a probe after an old failure was in flight.
+        // The circuit breaker has rejected it on weak evidence: an old failure, or a cancelled call.
+        let alive = evidence.alive(call.started);
+        let was_cancelled = |it: &&Request| {
+            let caller = &history.calls[it.call];
+            caller.result.is_none()
+                && caller.ended.ms >= it.sent.ms + 100
+                && (alive..call.ended).contains(&caller.ended)
+        };
         let checks = call.action.parts.iter().filter(|other| history.slot(**other) == slot).count();
         let recent = Stamp { ms: call.started.ms - 1_999, order: 0 };
-        let may_be_old = own.len() < checks
+        let may_be_unproven = own.len() < checks
             && history.scenario.store != StoreKind::File
             && (call.ended.ms > call.started.ms
+                || evidence.requests.iter().any(was_cancelled)
                 || evidence.failures(recent, call.started, |it| evidence.is_counted(it)).is_empty());
         violations.require(
-            own.iter().any(is_busy) || may_be_old,
+            own.iter().any(is_busy) || may_be_unproven,
             call,
             "13 denials: allow fails open if the store has failed",
         );
