@@ -3,7 +3,7 @@
 use super::Violations;
 use super::blocks::lockout_ms;
 use crate::history::{CallRecord, History, NEVER, Request, Slot, Stamp};
-use crate::scenario::{StoreKind, Verb};
+use crate::scenario::{Part, StoreKind, Verb};
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{DecidedBy, Kind};
 
@@ -84,12 +84,19 @@ fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
         let caller = &history.calls[grant.call];
         let has_lockout = lockout_ms(history, caller, denial.slot().unwrap()).is_some();
         let is_granted = grant.is_check() && grant.is_late && grant.is_confirmed() && grant.denial().is_none();
+        let is_unordered = history.scenario.store != StoreKind::Connections;
+        let held_since = if has_lockout && is_unordered { grant.sent } else { caller.ended };
+        // At its deadline, a denial stops waiting for holds that began after it.
+        let denied = &history.calls[denial.call];
+        let is_in_time =
+            |part: &Part| grant.read.ms < denial.sent.ms + history.scenario.handles[part.handle].options.deadline_ms;
         is_granted
             && history.scenario.store != StoreKind::Function
             && !history.scenario.loses_late_replies
             && caller.is(&[Verb::Check])
             && !caller.has_passed()
-            && (caller.ended < denial.read || (has_lockout && history.scenario.store != StoreKind::Connections))
+            && held_since < denial.read
+            && (held_since < denial.sent || denied.action.parts.iter().all(is_in_time))
             && grant.applied < denial.applied
             && grant.read > denial.sent
     };
