@@ -101,7 +101,7 @@ impl Job {
         if Clock::system().now_ms() <= self.send_until_ms {
             self.run(increment);
         } else {
-            self.fail(Failure::Silence("the deadline passed before the call was sent".into()));
+            self.fail(Failure::not_sent());
         }
     }
 

@@ -16,7 +16,7 @@ impl Incrementer for Outbox {
         let (args, sender) = ((hit.key, hit.window, hit.expires_at_ms), Mutex::new(Some(sender)));
         self.post(Job::Increment(Increment { args, send_until_ms, sender }));
         // The job was overdue or cancelled, which says nothing about the store.
-        let abandoned = |_| Err(Failure::Silence("the deadline passed before the call was sent".into()));
+        let abandoned = |_| Err(Failure::not_sent());
         Box::pin(async move { count.await.unwrap_or_else(abandoned) })
     }
 

@@ -68,6 +68,12 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Returns the timeout of a request that was never sent.
+    #[must_use]
+    pub fn not_sent() -> Failure {
+        Failure::Silence("the deadline passed before the call was sent".into())
+    }
+
     /// Returns whether the store works.
     #[must_use]
     pub fn is_busy(&self) -> bool {

@@ -226,14 +226,10 @@ impl Supervisor {
         let (rules, key, cost) = (self.rules(), caller.key.as_key(), caller.cost);
         let was_busy = caller.place.as_ref().and_then(Place::last_try);
         let failure = was_busy.map(|was_busy| if was_busy { Failure::Busy } else { Failure::Error }(String::new()));
-        let decision = match (self.limit.deny_cache.last_denial(key, rules.limits, cost, now_ms), &failure) {
-            (Some(denial), None) => denial,
-            (Some(denial), Some(_)) => Decision { degraded: true, ..denial },
-            (None, None) => rules.plain_decision(cost, now_ms),
-            (None, Some(_)) => {
-                Decision { degraded: true, decided_by: DecidedBy::Nobody, ..rules.plain_decision(cost, now_ms) }
-            }
-        };
+        let denial = self.limit.deny_cache.last_denial(key, rules.limits, cost, now_ms);
+        let decided_by = if failure.is_some() { DecidedBy::Nobody } else { DecidedBy::Store };
+        let mut decision = denial.unwrap_or(Decision { decided_by, ..rules.plain_decision(cost, now_ms) });
+        decision.degraded |= failure.is_some();
         Outcome { reply: Reply::Decision(decision), failure }
     }
 }

@@ -145,7 +145,7 @@ impl StoreError {
     #[doc(hidden)]
     #[must_use]
     pub fn not_sent() -> StoreError {
-        StoreError(Failure::Silence("the deadline passed before the call was sent".to_owned()))
+        StoreError(Failure::not_sent())
     }
 }
 
