@@ -74,7 +74,7 @@ impl Breaker {
         let is_other_key = || self.transport == Transport::UnknownShards && !self.has_key_failed(now_ms);
         let is_rejected =
             self.is_open(deadline_ms, now_ms) && !is_for_all && !self.health.take_turn(is_other_key(), now_ms);
-        // Read last, because the thread that takes the probe may find the failure old.
+        // The cause is read last, because the thread that takes the probe may turn it into `Busy`.
         is_rejected.then(|| self.cause(deadline_ms, now_ms))?
     }
 
@@ -121,6 +121,7 @@ impl Breaker {
         failure
     }
 
+    /// Records that the caller has cancelled the request before its deadline.
     pub(super) fn cancelled(&self, deadline_ms: u64, now_ms: u64) {
         if self.health.cancelled(now_ms.saturating_sub(self.sent_ms), deadline_ms, now_ms) {
             self.health.key_failed(self.key_hash.unwrap_or(0), self.sent_ms, now_ms);

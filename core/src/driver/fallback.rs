@@ -21,8 +21,8 @@ pub(super) const PAUSE_MS: u64 = 50;
 /// The longest wait that a denial reports if it is repeated during a failure.
 const REPEATED_MS: u64 = 60_000;
 
-/// Returns what a caller sees of a decision without the store. A repeated denial may have been lifted, so it sends no
-/// client away for days. The queue needs the true wait.
+/// Caps the waits that a cached denial reports during a store failure, because it may have been lifted since. Apply it
+/// only to the caller's result: the queue schedules by the true wait.
 pub(super) fn reported(decision: Decision) -> Decision {
     let is_repeated = decision.decided_by == DecidedBy::Store && !decision.blocked && !decision.is_allowed();
     let cap = |ms: u64| if is_repeated { ms.min(REPEATED_MS) } else { ms };

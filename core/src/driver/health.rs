@@ -136,7 +136,7 @@ impl Health {
     pub(super) fn cancelled(&self, waited_ms: u64, deadline_ms: u64, now_ms: u64) -> bool {
         let mut state = self.state.lock();
         let is_silent = (STALL_MS..deadline_ms).contains(&waited_ms) && state.silence_ms(now_ms) >= deadline_ms;
-        // This process may have been stalled, with replies unread.
+        // The evidence is weak, because this process may have been stalled with replies unread.
         if is_silent && state.missed_ms.is_none() && state.failures < MAX_FAILURES {
             (state.missed_ms, state.probe_at_ms, state.is_unproven) = (Some(deadline_ms), now_ms + PROBE_MS, true);
             self.is_troubled.store(1, Ordering::Relaxed);

@@ -80,7 +80,7 @@ impl LateGrants {
             return None;
         }
         let mut entries = self.entries.lock();
-        // A decision does not refer to its request. Only one of the fallback can be settled to a part of its cost.
+        // A decision has no request ID, so it is matched by its fields. `settle` can release part of a local grant.
         let costs = if decision.decided_by == DecidedBy::Local {
             decision.cost..=u32::MAX
         } else {

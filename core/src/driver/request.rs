@@ -125,7 +125,7 @@ impl Supervisor {
         let rejection = match mode {
             Mode::Waiting { .. } if timeout_ms == 0 => Some(Failure::Busy(TIMED_OUT.into())),
             Mode::Strict { fails_fast: false, .. } | Mode::Rollback { .. } => None,
-            // On weak evidence of a failure, a request that the fallback cannot decide goes along with the probe.
+            // On weak evidence of a failure, a request that the fallback cannot decide is sent anyway.
             _ => in_flight.breaker.reject(deadline_ms, now_ms).filter(|failure| {
                 let is_check = matches!(operation, Operation::Decide { .. });
                 !failure.is_busy() || (is_check && self.settings.on_failure != OnFailure::Deny)
@@ -145,7 +145,7 @@ impl Supervisor {
         if let (Mode::Rollback { .. }, Some(key), true) = (mode, operation.key(), is_awaited) {
             in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
         }
-        // Its reply can be overtaken by that of a denial that it causes, and its caller can still leave then.
+        // Replies can be reordered here: a denial that this check causes can arrive before the check is cancelled.
         if locks_out && !self.transport.has_connections() {
             in_flight.expect_late_grant();
         }

@@ -171,7 +171,7 @@ impl Caller {
     fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
         match self.retry_at(line, &decision, now_ms) {
             Some(retry_at_ms) if retry_at_ms > self.deadline_ms => match &self.place {
-                // A remote peek repeats an earlier denial, which may have been lifted. So it peeks again after the next one.
+                // A remote peek only repeats a cached denial, which may be stale. Peek again once the first waiter is denied.
                 Some(place) if line.is_remote && store_only(|| place.await_denial()) => {}
                 _ => return Some(Ok(timed_out(decision))),
             },

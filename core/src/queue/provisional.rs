@@ -102,7 +102,8 @@ impl Queue {
         Hold { number: key.enter_provisional(Some(false)), key, is_returning: false }
     }
 
-    /// Starts a hold for a request whose caller has left. Its permits can only cause a denial of the store.
+    /// Starts a late hold: one for a request whose grant may arrive after its caller has left. Only the store counts those
+    /// permits, so denials of the local fallback ignore it.
     pub(crate) fn hold_late(self: &Arc<Queue>, key: KeyRef<'_>) -> Hold {
         let key = self.key(key);
         Hold { number: key.enter_provisional(Some(true)), key, is_returning: false }

@@ -37,9 +37,9 @@ pub(super) struct Remote {
     shares_grants: bool,
     /// For the first waiter: set if the store did not answer the last try for its key. Those behind it send nothing.
     pub(super) was_busy: Option<bool>,
-    /// Set if it has asked to be woken at the next denial of its key: whether that has come.
+    /// `Some(false)` while it waits to be woken by the first waiter's denial, and `Some(true)` after that denial.
     pub(super) has_seen_denial: Option<bool>,
-    /// For the first waiter: whether one behind it has asked for that.
+    /// For the first waiter: whether its denial has to wake a waiter behind it.
     pub(super) reports_denial: bool,
 }
 
