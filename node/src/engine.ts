@@ -33,6 +33,7 @@ export interface Native {
   clusterStatus(limiter: number): ClusterStatus | null;
   share(limiter: number): number;
   openShared(handle: number): number;
+  expectSeveralPolicies(name: string): void;
   /** Subscribes to events from other threads. */
   listen(): void;
   /** Reports the limiters' native memory to the garbage collector. */

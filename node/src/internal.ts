@@ -6,7 +6,7 @@ export { asWritten, checkOptions, misuse, show, wrongType } from "./error.js";
 export { client, headerKey, makeClient, missingKey, refunds, respond, template, termsOf } from "./http.js";
 export { readKey } from "./key.js";
 export { Limiter } from "./limiter.js";
-export { hasFileStore } from "./open.js";
+export { expectSeveralPolicies, hasFileStore } from "./open.js";
 export { isStore, shared } from "./shared.js";
 export { applyToRecord, recordStore } from "./stores.js";
 export { report } from "./warning.js";

@@ -16,6 +16,7 @@ export type Addon = {
   Engine: new () => object;
   connect(engine: object): Omit<Hot, "integers"> & Pick<Native, "weigh">;
   join: Native["join"];
+  expectSeveralPolicies: Native["expectSeveralPolicies"];
   listen(engine: object, onEvents: () => void): void;
   trust(bundledRoots: string): void;
   command(args: readonly string[]): number;
@@ -50,6 +51,7 @@ export function useAddon(addon: Addon): void {
     share: guard(addon.share.bind(addon, engine)),
     openShared: guard(addon.openShared.bind(addon, engine)),
     join: guard(addon.join),
+    expectSeveralPolicies: addon.expectSeveralPolicies,
     weigh,
     listen() {
       if (listens) return;

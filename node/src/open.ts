@@ -19,6 +19,11 @@ export function hasFileStore(): boolean {
   return platform.hasFileStore === true;
 }
 
+/** Turns off the warnings about other policies under a name, which a plan function uses on purpose. */
+export function expectSeveralPolicies(name: string): void {
+  platform.native?.expectSeveralPolicies(name);
+}
+
 /** Opens the limiter of `new Limiter`. */
 export function openLocal(policies: Policies, options: Options): Counts {
   const ofFileStore = options?.path === undefined ? [] : ["name", "deadlineMs", "onStoreError"];

@@ -40,6 +40,7 @@ __all__ = [
     "_consume_all",
     "_denies_missing_key",
     "_detach",
+    "_expect_several_policies",
     "_forked",
     "_header_key",
     "_http_respond",
@@ -802,6 +803,9 @@ def _detach() -> None:
 
     A thread that waits for the GIL during finalization is killed, which takes the process down with it.
     """
+
+def _expect_several_policies(name: str) -> None:
+    """Turns off the warnings about other policies under a name, which a plan function uses on purpose."""
 
 def _forked() -> None:
     """Records a fork. Python calls it in each child process."""

@@ -38,6 +38,12 @@ pub fn trust(bundled: String) {
     ratelimit_any::set_runtime_roots(extra.unwrap_or_default(), bundled.into_bytes());
 }
 
+/// Turns off the warnings about other policies under a name, which a plan function uses on purpose.
+#[napi(catch_unwind)]
+pub fn expect_several_policies(name: String) {
+    ratelimit_any::catalog::expect_several_policies(&name);
+}
+
 /// Opens a limiter in a file store.
 #[napi(catch_unwind)]
 pub fn in_file(engine: &Engine, policies: &[f64], options: &[u8], path: String) -> Result<u32> {

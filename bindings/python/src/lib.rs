@@ -69,7 +69,7 @@ mod _ratelimit {
     #[pymodule_export]
     use super::wake::Notifier;
     #[pymodule_export]
-    use super::warning::detach;
+    use super::warning::{detach, expect_several_policies};
     #[pymodule_export]
     use super::{function::Increment, outbox::Outbox};
 

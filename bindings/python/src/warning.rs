@@ -78,6 +78,13 @@ pub(crate) fn forward() {
     }
 }
 
+/// Turns off the warnings about other policies under a name, which a plan function uses on purpose.
+#[pyfunction]
+#[pyo3(name = "_expect_several_policies")]
+pub(crate) fn expect_several_policies(name: &str) {
+    ratelimit_any::catalog::expect_several_policies(name);
+}
+
 /// The number of warnings in flight to the interpreter.
 static PENDING: AtomicU32 = AtomicU32::new(0);
 static HAS_ENDED: AtomicBool = AtomicBool::new(false);

@@ -169,6 +169,13 @@ pub trait Backend: Shared {
     fn waits_for_caller(&self) -> bool {
         false
     }
+
+    /// Returns the one warning that the store may have about its limit, as the end of a sentence about the store. The
+    /// driver asks after each reply to a caller until it is ready, and may ask again later.
+    #[cfg(feature = "std")]
+    fn poll_warning(&self) -> core::task::Poll<Option<String>> {
+        core::task::Poll::Ready(None)
+    }
 }
 
 impl Backend for Limiter {

@@ -38,7 +38,8 @@ pub struct Settings {
     pub max_identities: u64,
     pub max_waiters: u32,
     pub lockout_ms: Option<u64>,
-    /// Whether a file is created for a limit that has none. If not, a file also keeps its `max_identities`.
+    /// Whether a limit gets a file if it has none, and an entry in the catalog. If not, a file also keeps its
+    /// `max_identities`.
     pub creates: bool,
     /// Replaces the store's clock. Deadlines do not use it.
     pub clock: Option<Clock>,

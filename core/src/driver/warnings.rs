@@ -50,11 +50,17 @@ impl Topic {
 }
 
 /// The warnings of one limit.
-#[derive(Default)]
 pub(super) struct Warnings {
     state: Lock<State>,
-    /// 1 while something is queued, or a recovery is still to be reported. It is read without the lock.
+    /// 1 while something is queued, or a recovery or the store's own warning is still to be reported. It is read without
+    /// the lock.
     is_pending: AtomicU64,
+}
+
+impl Default for Warnings {
+    fn default() -> Warnings {
+        Warnings { state: Lock::default(), is_pending: AtomicU64::new(cfg!(feature = "std").into()) }
+    }
 }
 
 #[derive(Default)]
@@ -128,6 +134,17 @@ impl Supervisor {
         self.emit_warnings();
         if recovered.is_some() {
             (self.settings.warn)(&self.message("works again"));
+        }
+        #[cfg(feature = "std")]
+        self.emit_store_warning();
+    }
+
+    #[cfg(feature = "std")]
+    #[cold]
+    fn emit_store_warning(&self) {
+        match self.backend.poll_warning() {
+            core::task::Poll::Pending => self.limit.warnings.is_pending.store(1, Ordering::Relaxed),
+            core::task::Poll::Ready(text) => text.iter().for_each(|text| (self.settings.warn)(&self.message(text))),
         }
     }
 

@@ -1,5 +1,5 @@
 // The limiters for the policies that a plan function returns.
-import { Limiter } from "../internal.js";
+import { Limiter, expectSeveralPolicies } from "../internal.js";
 import { type Policies, checkPolicies, makeLimiter } from "./limiters.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { type Warn, ignored } from "./warnings.js";
@@ -74,8 +74,9 @@ export class Plans {
   }
 
   #make(policies: Policies, options: Options): RequestLimiter {
+    const { name, store } = options;
+    if (typeof store === "string" && typeof name === "string") expectSeveralPolicies(name);
     const limiter = makeLimiter(policies, options);
-    const { store } = options;
     if (Object(store) === store && store !== this.#inheritedStore) {
       fallbacks.set(limiter, () => this.limiterOf(policies, { ...options, store: undefined }));
     }

@@ -6,7 +6,7 @@ from typing import Any, TypeAlias
 from weakref import WeakSet
 
 from .._limiter import Limiter
-from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy
+from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
 from .._shared import SharedLimiter, shared
 from .options import Options
 
@@ -53,6 +53,8 @@ class Limiters:
             # A function store distinguishes limits by name only.
             words = f" {policies[0]}".replace("UTC+", "UTC plus ")
             suffix = re.sub(r"\W+", "-", words) if callable(self.options.get("store")) else ""
+            if isinstance(self.options.get("store"), str):
+                _expect_several_policies(self._name)
             self._by_policies.setdefault(policies, self.make(policies, suffix))
         return self._by_policies[policies]
 

@@ -66,8 +66,7 @@ def test_the_texts_of_plans_count_in_the_store(
         return RateLimit(lambda _: text, name=f"plans-{interface}", store=store)
 
     workers = [worker(text) for text in ("sliding 1/day", "sliding 1 per day", "sliding 2/day")]
-    # A folder reports a name that has several policies.
-    with warns(caplog, *(["store"] if kind == "folder" else [])):
+    with warns(caplog):
         assert [INTERFACES[interface]([limit], Request()).status for limit in workers] == [200, 429, 200]
 
 

@@ -74,8 +74,8 @@ pub use ratelimit_redis::set_runtime_roots;
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
 pub use ratelimit_shared::{
-    PerProcess, RuntimeThread, above_standard_streams, process_id, run_blocking, runtime, spawn_thread, uncancellable,
-    uncancellable_if,
+    PerProcess, RuntimeThread, above_standard_streams, catalog, process_id, run_blocking, runtime, spawn_thread,
+    uncancellable, uncancellable_if,
 };
 pub use system::{OnStoreError, OpenError};
 #[cfg(not(target_os = "unknown"))]

@@ -146,7 +146,7 @@ impl Options {
     }
 
     /// Never creates the directory or file of a file store. If an operator's account owned them, the service could not
-    /// open them. The file keeps its `max_identities`.
+    /// open them. The file keeps its `max_identities`, and no store's catalog is written.
     #[doc(hidden)]
     pub fn existing_only(mut self) -> Options {
         self.settings.creates = false;

@@ -102,7 +102,7 @@ impl OpenRequest<'_> {
     }
 
     pub(crate) fn open_remote_store(&self, store: &dyn Store) -> Result<Arc<dyn Backend>, OpenError> {
-        Remote::open(store, self.name, self.policies, Some(runtime))
+        Remote::open_recorded(store, self.name, self.policies, Some(runtime), self.settings.creates)
     }
 }
 

@@ -4,8 +4,10 @@ use crate::current::CurrentFile;
 use ratelimit_core::driver::{Backend, Capabilities, Query, Sent, Settings, Times};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
+use ratelimit_shared::catalog::Recorder;
 use std::path::Path;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 struct FileBackend {
@@ -13,6 +15,7 @@ struct FileBackend {
     /// The limits of a view.
     view: Option<Records>,
     address: Arc<str>,
+    recorder: Option<Arc<Recorder>>,
 }
 
 /// Opens the counters of a limit in the directory `path`.
@@ -27,7 +30,11 @@ pub fn open_backend(
     settings: &Settings,
 ) -> Result<Arc<dyn Backend>, OpenError> {
     let file = CurrentFile::open(path, name, policies, settings.clone())?;
-    Ok(Arc::new(FileBackend { file: Arc::new(file), view: None, address: format!("file://{}", path.display()).into() }))
+    let address: Arc<str> = format!("file://{}", path.display()).into();
+    let recorder = settings.creates.then(|| Arc::new(Recorder::new(&address, name, policies)));
+    #[cfg(all(target_os = "linux", target_endian = "little"))]
+    recorder.iter().for_each(|recorder| crate::catalog::record(path, recorder));
+    Ok(Arc::new(FileBackend { file: Arc::new(file), view: None, address, recorder }))
 }
 
 impl FileBackend {
@@ -55,7 +62,13 @@ impl Backend for FileBackend {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         let view = Some(self.file.records().with_policies(policies).ok()?);
-        Some(Arc::new(FileBackend { file: Arc::clone(&self.file), view, address: Arc::clone(&self.address) }))
+        self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
+        let (file, address, recorder) = (Arc::clone(&self.file), Arc::clone(&self.address), self.recorder.clone());
+        Some(Arc::new(FileBackend { file, view, address, recorder }))
+    }
+
+    fn poll_warning(&self) -> Poll<Option<String>> {
+        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning())
     }
 
     fn time_ms(&self) -> Option<u64> {

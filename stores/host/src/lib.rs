@@ -27,6 +27,9 @@ mod legacy;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod boot;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+#[doc(hidden)]
+pub mod catalog;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod clock;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod descriptor;

@@ -1,5 +1,6 @@
 //! File names, and the warning about one name being used with different policies.
 
+use ratelimit_shared::catalog::expects_several_policies;
 use ratelimit_shared::{Warner, hex, plain_letters};
 use rustix::fs::{FlockOperation, flock};
 use sha2::{Digest, Sha256};
@@ -16,6 +17,11 @@ pub(crate) fn stem(name: &str, identity: &[u8; 32]) -> String {
     prefix(name) + &hex(&identity[..6])
 }
 
+/// Returns the file name of a name's catalog.
+pub(crate) fn catalog(name: &str) -> String {
+    format!("{}.catalog", prefix(name).trim_end_matches('-'))
+}
+
 /// Warns if another process uses the name with other policies.
 pub(crate) fn warn_of_other_policies(folder: &Path, name: &str, identity: &[u8; 32], warner: &Warner) {
     let (prefix, stem) = (prefix(name), stem(name, identity));
@@ -24,7 +30,7 @@ pub(crate) fn warn_of_other_policies(folder: &Path, name: &str, identity: &[u8; 
     let mut others = files.filter(|file| file.file_name().to_str().is_some_and(is_other));
     // Only an unused file can be locked exclusively. Closing the file releases the lock right away.
     let is_in_use = |file: File| flock(&file, FlockOperation::NonBlockingLockExclusive).is_err();
-    if others.any(|file| File::open(file.path()).is_ok_and(is_in_use)) {
+    if !expects_several_policies(name) && others.any(|file| File::open(file.path()).is_ok_and(is_in_use)) {
         let folder = folder.display();
         warner
             .warn(&format!("other processes use the name {name:?} in {folder} with other policies; they count apart"));

@@ -130,7 +130,7 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
 }
 
 /// Gives the owner of a new file or directory the permissions that the umask has removed. Other processes need them.
-fn undo_umask(metadata: io::Result<Metadata>, needed: u32, set: impl FnOnce(Permissions) -> io::Result<()>) {
+pub(crate) fn undo_umask(metadata: io::Result<Metadata>, needed: u32, set: impl FnOnce(Permissions) -> io::Result<()>) {
     if let Some(mode) = metadata.ok().map(|metadata| metadata.mode()).filter(|mode| mode & needed != needed) {
         // Some file systems have no permissions.
         let _ = set(Permissions::from_mode(mode | needed));

@@ -1,6 +1,7 @@
-//! One operation on one key, on its way to a server.
+//! One script run for one key, on its way to a server.
 
 use crate::address::Node;
+use crate::catalog::CatalogCall;
 use ratelimit_core::driver::Reply;
 use ratelimit_redis_script::{Script, ScriptRequest};
 use ratelimit_shared::StoreError;
@@ -9,16 +10,19 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 pub(crate) struct RedisCall {
-    pub(crate) script: Arc<Script>,
     /// The Redis key.
     pub(crate) key: Arc<[u8]>,
-    pub(crate) request: ScriptRequest,
+    pub(crate) job: Job,
     pub(crate) deadline_ms: u64,
     pub(crate) send_until_ms: u64,
     /// How often it was requeued without having been executed.
     pub(crate) retries: u8,
     pub(crate) redirect: Option<Box<Redirect>>,
-    pub(crate) reply: oneshot::Sender<Result<Reply, StoreError>>,
+}
+
+pub(crate) enum Job {
+    Counters { script: Arc<Script>, request: ScriptRequest, reply: oneshot::Sender<Result<Reply, StoreError>> },
+    Catalog(Box<CatalogCall>),
 }
 
 /// The target of a `MOVED` or `ASK` redirect.
@@ -31,8 +35,19 @@ pub(crate) struct Redirect {
 
 impl RedisCall {
     pub(crate) fn end(self, result: Result<Reply, StoreError>) {
-        // The caller may have cancelled.
-        let _ = self.reply.send(result);
+        match self.job {
+            // The caller may have cancelled.
+            Job::Counters { reply, .. } => drop(reply.send(result)),
+            Job::Catalog(call) => call.end(result.map(|_| redis::Value::Nil)),
+        }
+    }
+
+    /// Returns the script and the request of an operation on counters.
+    pub(crate) fn operation(&self) -> Option<(&Arc<Script>, ScriptRequest)> {
+        match &self.job {
+            Job::Counters { script, request, .. } => Some((script, *request)),
+            Job::Catalog(_) => None,
+        }
     }
 
     pub(crate) fn returned(self, redirect: Option<Box<Redirect>>) -> RedisCall {

@@ -1,14 +1,17 @@
 //! The Redis backend of one limiter.
 
+use crate::catalog;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Query, Reply, Sent, Task, Transport};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
+use ratelimit_shared::catalog::Recorder;
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
 use std::future::ready;
 use std::sync::Arc;
+use std::task::Poll;
 use tokio::runtime::Handle;
 
 #[derive(Clone)]
@@ -16,6 +19,7 @@ pub(crate) struct RedisCounts {
     link: Arc<Link>,
     script: Arc<Script>,
     context: BackendContext,
+    recorder: Option<Arc<Recorder>>,
 }
 
 impl RedisCounts {
@@ -29,11 +33,15 @@ impl RedisCounts {
         Records::new(policies)?;
         let mut script = Script::binary(name, policies);
         script.prefix = format!("{}{hash_tag}", script.prefix).into();
-        let script = Arc::new(script);
-        Ok(built_in(move |context| RedisCounts { link: link.clone(), script: script.clone(), context }))
+        let (script, name, policies) = (Arc::new(script), name.to_owned(), policies.to_vec());
+        Ok(built_in(move |context| {
+            let recorder = context.recorder(&link.address.to_string(), &name, &policies);
+            RedisCounts { link: link.clone(), script: script.clone(), context, recorder }
+        }))
     }
 
     fn start(&self, query: Query<KeyRef<'_>>, times: Times) -> Answer<Reply> {
+        self.recorder.iter().for_each(|recorder| catalog::record_if_due(&self.link, recorder, times));
         let plan = self.script.plan(query, times.at_ms);
         if let Operation::Decide { cost, take, .. } = query.operation()
             && let Some(mut denial) = self.script.exceeds_limit(cost)
@@ -91,7 +99,12 @@ impl Backend for RedisCounts {
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
         Some(Arc::new(RedisCounts { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
+    }
+
+    fn poll_warning(&self) -> Poll<Option<String>> {
+        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning())
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {

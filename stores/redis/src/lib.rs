@@ -8,6 +8,8 @@ mod address;
 mod attempts;
 mod backoff;
 mod call;
+#[doc(hidden)]
+pub mod catalog;
 mod clear;
 mod connection;
 mod counts;

@@ -2,7 +2,7 @@
 
 use crate::address::{Address, Node};
 use crate::attempts::lifetime_ms;
-use crate::call::RedisCall;
+use crate::call::{Job, RedisCall};
 use crate::router::{Router, Routes};
 use arc_swap::ArcSwap;
 use futures_util::{FutureExt, TryFutureExt};
@@ -38,21 +38,20 @@ impl Link {
         times: Times,
     ) -> Answer<Reply> {
         let (reply, replied) = oneshot::channel();
-        self.send(RedisCall {
-            script: script.clone(),
-            key,
-            request,
-            deadline_ms: times.deadline_ms,
-            send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
-            retries: 0,
-            redirect: None,
-            reply,
-        });
+        self.send(key, Job::Counters { script: script.clone(), request, reply }, times);
         replied.unwrap_or_else(|_| Err(StoreError::new("the runtime was shut down"))).boxed()
     }
 
     /// Queues a call. The task starts with the first one, and again if its runtime was shut down.
-    fn send(&self, call: RedisCall) {
+    pub(crate) fn send(&self, key: Arc<[u8]>, job: Job, times: Times) {
+        let call = RedisCall {
+            key,
+            job,
+            deadline_ms: times.deadline_ms,
+            send_until_ms: times.send_until_ms.min(now_ms().saturating_add(lifetime_ms(times.deadline_ms))),
+            retries: 0,
+            redirect: None,
+        };
         let process = self.process();
         let mut inbox = process.inbox.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.take_if(|inbox| inbox.is_closed());

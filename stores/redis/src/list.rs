@@ -3,13 +3,11 @@
 use crate::Redis;
 use crate::attempts::within;
 use crate::info::Info;
-use crate::lookup::look_up;
 use crate::scan::Scan;
 use futures_util::future::try_join_all;
 use ratelimit_core::{Policy, Usage};
 use ratelimit_redis_script::{Script, ScriptRequest, key};
 use ratelimit_shared::Times;
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -30,12 +28,7 @@ pub async fn list_keys(
     mut on_progress: impl FnMut(u64, Option<u64>),
 ) -> io::Result<()> {
     let (link, script) = (&redis.link, Arc::new(Script::binary(name, policies).with_policies(view)));
-    let topology = within(timeout_ms, look_up(link.address.clone(), link.discovery_nodes(), None)).await?;
-    if topology.unassigned_slots > 0 {
-        return Err(io::Error::other(format!("{} slots of the cluster have no primary", topology.unassigned_slots)));
-    }
-    let nodes: BTreeSet<_> = topology.primaries.into_iter().map(|(_, node)| node).collect();
-    let mut scans = try_join_all(nodes.iter().map(|node| Scan::start(&link.address, node, timeout_ms))).await?;
+    let mut scans = Scan::of_primaries(link, timeout_ms).await?;
     let (mut scanned, mut total) = (0, Some(0));
     for scan in &mut scans {
         let info = within(timeout_ms, Info::query(&mut scan.connection, "keyspace")).await;

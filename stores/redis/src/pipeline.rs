@@ -4,7 +4,7 @@
 
 use crate::address::{Address, Kind, Node};
 use crate::attempts::{lifetime_ms, reconnect_after_ms};
-use crate::call::{Redirect, RedisCall, fail};
+use crate::call::{Job, Redirect, RedisCall, fail};
 use crate::connection::{Connection, error_text};
 use crate::lookup::UNKNOWN_HOST;
 use ratelimit_core::driver::Health;
@@ -201,10 +201,14 @@ impl Pipeline {
     }
 
     fn add_calls(&mut self, calls: Vec<RedisCall>) {
-        let RedisCall { script, request, redirect, retries, key, .. } = &calls[0];
+        let RedisCall { job, redirect, retries, key, .. } = &calls[0];
         if redirect.as_ref().is_some_and(|redirect| redirect.is_asking) {
             self.add(&cmd("ASKING"), Vec::new());
         }
+        let (script, request) = match job {
+            Job::Counters { script, request, .. } => (script, request),
+            Job::Catalog(call) => return self.add(&call.command(key), calls),
+        };
         // Behind a proxy the source may have gone to another server, so a call that was retried twice carries its own.
         let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *retries >= 2;
         let (named, times) = match u8::try_from(calls.len()) {
@@ -237,7 +241,7 @@ impl Pipeline {
             let response = response.map_err(|error| self.exhaustion.clone().map_or(error, io::Error::other))?;
             let error = if let Value::ServerError(error) = &response { Some(error_text(error)) } else { None };
             self.exhaustion = error.clone().filter(|error| is_exhausted(error));
-            let Some(Sent { calls, bytes, .. }) = self.sent.pop_front() else {
+            let Some(Sent { mut calls, bytes, .. }) = self.sent.pop_front() else {
                 return Err(io::Error::other(error.unwrap_or_else(|| "an answer came without a command".to_owned())));
             };
             (self.bytes, self.has_responded, self.stalled_since_ms) = (self.bytes - bytes, true, now_ms());
@@ -249,14 +253,16 @@ impl Pipeline {
             };
             if let Some(error) = error {
                 self.handle_error_reply(calls, &error, redirected);
-            } else if let Value::BulkString(response) = response
-                && let Some(replies) = first.script.binary_replies(first.request, calls.len(), &response)
+            } else if let (Some((script, request)), Value::BulkString(response)) = (first.operation(), &response)
+                && let Some(replies) = script.binary_replies(request, calls.len(), response)
             {
                 // A read-only server still serves peeks and denials, so only a grant proves that it has recovered.
-                if matches!(first.request.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
+                if matches!(request.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
+            } else if let Some(Job::Catalog(call)) = calls.pop_if(|call| call.operation().is_none()).map(|it| it.job) {
+                call.end(Ok(response));
             } else {
                 self.end_with_error(calls, UNEXPECTED_REPLY);
             }
@@ -266,7 +272,7 @@ impl Pipeline {
 
     /// Handles an error reply. Redis 6 wraps errors from a script's commands in a message of its own.
     fn handle_error_reply(&mut self, calls: Vec<RedisCall>, error: &str, redirected: &mut Vec<RedisCall>) {
-        let RedisCall { script, retries, .. } = &calls[0];
+        let (script, retries) = (calls[0].operation().map(|(script, _)| script), &calls[0].retries);
         if self.exhaustion.is_some() {
             return fail(calls, &StoreError::exhausted(error));
         } else if *retries >= MAX_RETRIES {
@@ -285,7 +291,9 @@ impl Pipeline {
             }
             let redirect = is_known.then(|| Box::new(redirect));
             return redirected.extend(calls.into_iter().map(|call| call.returned(redirect.clone())));
-        } else if is_unknown_script(error) {
+        }
+        let Some(script) = script else { return self.end_with_error(calls, error) };
+        if is_unknown_script(error) {
             self.loaded.remove(&script.hash);
         } else if is_forbidden(error, "'evalsha'") {
             self.may_use_hashes = false;
@@ -303,8 +311,11 @@ impl Pipeline {
     }
 
     fn end_with_error(&mut self, calls: Vec<RedisCall>, error: &str) {
-        let now_ms = now_ms();
-        self.is_stale |= now_ms >= *self.errors_since_ms.get_or_insert(now_ms) + ERRORS_MS;
+        // A catalog that cannot be used is no reason to reconnect.
+        if calls[0].operation().is_some() {
+            let now_ms = now_ms();
+            self.is_stale |= now_ms >= *self.errors_since_ms.get_or_insert(now_ms) + ERRORS_MS;
+        }
         fail(calls, &StoreError::new(error));
     }
 }
@@ -315,10 +326,15 @@ fn join(waiting: &mut VecDeque<RedisCall>, joins_keys: bool) -> Vec<Vec<RedisCal
     let mut commands: Vec<Vec<RedisCall>> = Vec::new();
     let mut last: HashMap<Arc<[u8]>, usize> = HashMap::with_capacity(count);
     for call in waiting.drain(..count).filter_map(|call| call.unless_expired(now_ms)) {
-        let group = if joins_keys { call.script.prefix.clone().into() } else { call.key.clone() };
+        let Some((script, request)) = call.operation() else {
+            commands.push(vec![call]);
+            continue;
+        };
+        let group = if joins_keys { script.prefix.clone().into() } else { call.key.clone() };
         let index = last.entry(group).or_insert(commands.len());
         let is_alike = |first: &RedisCall| {
-            first.request == call.request && first.redirect == call.redirect && first.script.has_limits_of(&call.script)
+            first.redirect == call.redirect
+                && first.operation().is_some_and(|(its, asked)| asked == request && its.has_limits_of(script))
         };
         match commands.get_mut(*index) {
             Some(calls) if calls.len() < MAX_COALESCED && is_alike(&calls[0]) => calls.push(call),

@@ -1,9 +1,14 @@
 //! Iterates over the keys of one server. It has its own connection, because some proxies close one that sends `SCAN`.
 
-use crate::address::{Address, Node};
+use crate::address::{Address, Kind, Node};
 use crate::attempts::within;
 use crate::connection::Connection;
-use redis::cmd;
+use crate::link::Link;
+use crate::lookup::look_up;
+use futures_util::future::try_join_all;
+use ratelimit_redis_script::key::tag_of;
+use redis::{Value, cmd, from_redis_value_ref};
+use std::collections::BTreeSet;
 use std::io;
 
 pub(crate) struct Scan {
@@ -20,6 +25,21 @@ impl Scan {
         Ok(Scan { connection, cursor: Some("0".to_owned()), timeout_ms })
     }
 
+    /// Starts a scan of each primary. It fails unless these are all servers that have keys.
+    pub(crate) async fn of_primaries(link: &Link, timeout_ms: u64) -> io::Result<Vec<Scan>> {
+        let address = &link.address;
+        let topology = within(timeout_ms, look_up(address.clone(), link.discovery_nodes(), None)).await?;
+        if topology.unassigned_slots > 0 {
+            let slots = topology.unassigned_slots;
+            return Err(io::Error::other(format!("{slots} slots of the cluster have no primary")));
+        }
+        if address.kind == Kind::Server {
+            within(timeout_ms, reject_cluster_node(address)).await?;
+        }
+        let nodes: BTreeSet<_> = topology.primaries.into_iter().map(|(_, node)| node).collect();
+        try_join_all(nodes.iter().map(|node| Scan::start(address, node, timeout_ms))).await
+    }
+
     /// Returns the names that match among about `count` more keys, or `None` at the end. A name can come twice.
     pub(crate) async fn next_page(&mut self, pattern: &str, count: u64) -> io::Result<Option<Vec<Vec<u8>>>> {
         let Some(cursor) = self.cursor.take() else { return Ok(None) };
@@ -29,4 +49,26 @@ impl Scan {
         self.cursor = Some(next).filter(|cursor| cursor != "0");
         Ok(Some(names))
     }
+}
+
+/// Fails if a server redirects any slot. Its `SCAN` would succeed, but miss the keys of the other nodes. That a server is
+/// in cluster mode proves nothing, because it may have all slots, or be a proxy.
+async fn reject_cluster_node(address: &Address) -> io::Result<()> {
+    let connect = || Connection::to_server(address, &address.nodes[0]);
+    let ranges: Vec<Value> = connect().await?.query(cmd("CLUSTER").arg("SLOTS").take()).await.unwrap_or_default();
+    let first_slot = |range: &Value| from_redis_value_ref::<u16>(range.as_sequence()?.first()?).ok();
+    // The samples are for a user who may not read the slots.
+    let slots = ranges.iter().filter_map(first_slot).chain((0..16_384).step_by(2048)).chain([16_383]);
+    // A proxy may have closed the first connection.
+    let mut connection = connect().await?;
+    for slot in slots.filter(|slot| *slot < 16_384) {
+        let read = connection.query::<Value>(cmd("HGET").arg(format!("rl1:{{{}}}", tag_of(slot))).arg("s").take());
+        if read.await.is_err_and(|error| error.to_string().starts_with("MOVED ")) {
+            let scheme = if address.tls.is_some() { "rediss" } else { "redis" };
+            let node = if let node @ Node::Tcp(..) = &address.nodes[0] { node.to_string() } else { "host:port".into() };
+            let advice = format!("write {scheme}+cluster://{node}");
+            return Err(io::Error::other(format!("the server is only one node of a Redis Cluster; {advice}")));
+        }
+    }
+    Ok(())
 }

@@ -1,6 +1,8 @@
 //! What the backends on tokio have in common: their runtime, their background tasks and their name in warnings.
 
+use crate::catalog::Recorder;
 use crate::store::Answer;
+use ratelimit_core::Policy;
 use ratelimit_core::driver::{Failure, Reply, Sent, Task};
 use std::future::poll_fn;
 use std::io;
@@ -20,11 +22,19 @@ pub(crate) type GetRuntime = Option<fn() -> io::Result<Handle>>;
 pub struct BackendContext {
     description: Arc<str>,
     runtime: GetRuntime,
+    pub(crate) writes_catalog: bool,
 }
 
 impl BackendContext {
     pub(crate) fn new(description: &str, runtime: GetRuntime) -> BackendContext {
-        BackendContext { description: description.into(), runtime }
+        BackendContext { description: description.into(), runtime, writes_catalog: false }
+    }
+
+    /// Returns the recorder for a store that has a catalog, unless this limiter must not write to it. `store` identifies
+    /// the server, which a wrapper's description may not.
+    #[must_use]
+    pub fn recorder(&self, store: &str, name: &str, policies: &[Policy]) -> Option<Arc<Recorder>> {
+        self.writes_catalog.then(|| Arc::new(Recorder::new(store, name, policies)))
     }
 
     /// Returns the description of the outermost `Store`, which can be a user's wrapper.

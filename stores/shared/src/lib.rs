@@ -8,6 +8,8 @@
 mod apply;
 #[cfg(feature = "network")]
 mod blocking;
+#[doc(hidden)]
+pub mod catalog;
 mod clock;
 #[cfg(feature = "network")]
 mod context;
@@ -32,7 +34,7 @@ mod validate;
 pub use apply::{Applied, Apply, built_in};
 #[cfg(feature = "network")]
 pub use blocking::{block_on, run_blocking};
-pub use clock::now_ms;
+pub use clock::{now_ms, wall_clock_ms};
 #[cfg(feature = "network")]
 pub use context::BackendContext;
 pub use error::OpenError;

@@ -26,7 +26,22 @@ impl Remote {
         policies: &[Policy],
         runtime: GetRuntime,
     ) -> Result<Arc<dyn Backend>, OpenError> {
-        let (counts, context) = (store.open(name, policies)?, BackendContext::new(&store.describe(), runtime));
+        Remote::open_recorded(store, name, policies, runtime, false)
+    }
+
+    /// As [`open`](Remote::open). With `writes_catalog`, a store that has a catalog records the limit there.
+    ///
+    /// # Errors
+    /// If the store does not support the policies.
+    pub fn open_recorded(
+        store: &dyn Store,
+        name: &str,
+        policies: &[Policy],
+        runtime: GetRuntime,
+        writes_catalog: bool,
+    ) -> Result<Arc<dyn Backend>, OpenError> {
+        let (counts, mut context) = (store.open(name, policies)?, BackendContext::new(&store.describe(), runtime));
+        context.writes_catalog = writes_catalog;
         if let Some(backend) = counts.backend(&context) {
             return Ok(backend);
         }

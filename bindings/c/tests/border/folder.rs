@@ -68,7 +68,8 @@ fn is_degraded(decision: &ratelimit_decision) -> bool {
 
 /// Returns the path of the only file in a folder.
 fn file(folder: &Path) -> PathBuf {
-    fs::read_dir(folder).unwrap().next().expect("the limiter has a file").unwrap().path()
+    let mut files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    files.find(|path| path.extension().is_some_and(|extension| extension == "limits")).expect("the limiter has a file")
 }
 
 /// Makes the only file in a folder claim more slots than it has, so that no call can use it.
@@ -257,4 +258,20 @@ fn a_decision_without_the_file_is_degraded_and_follows_on_store_error() {
     // SAFETY: NULL is allowed.
     assert!(!unsafe { ratelimit_is_degraded(null()) });
     limiters.into_iter().for_each(free);
+}
+
+#[test]
+fn a_changed_limit_is_reported_to_the_limiters_callback() {
+    let (folder, warnings) = (tempfile::tempdir().unwrap(), Warnings::default());
+    let warning_context = (&raw const warnings).cast_mut().cast();
+    let config =
+        ratelimit_config { warning: Some(warn), warning_context, ..config(folder.path().to_str().unwrap(), "edit") };
+    for limit in [10, 20] {
+        let policy = ratelimit_policy { limit, window_ms: 86_400_000, ..POLICY };
+        let limiter = open(&ratelimit_config { policies: &policy, ..config });
+        check(limiter, &key(b"ada"), 0);
+        free(limiter);
+    }
+    let (warning, message) = warnings.lock().unwrap().pop().unwrap();
+    assert!(warning == 2 && message.contains("was used with \"fixed 10/day\""), "{message}");
 }

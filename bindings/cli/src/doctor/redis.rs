@@ -86,7 +86,7 @@ fn check_primary(Primary { store, facts, .. }: Primary, security: Security) -> V
     };
     // A script that is stopped halfway could leave a key that never expires.
     let write = if facts.permissions.missing.is_empty() {
-        let written = test_write(Options::new().store(Arc::new(store)));
+        let written = test_write(Options::new().store(Arc::new(store)).existing_only());
         written.map_or_else(|cause| failure(&cause), |_| Finding::ok("a test key was written and deleted"))
     } else {
         Finding::not_run()

@@ -52,7 +52,7 @@ fn a_lock_fails_only_while_its_owner_is_dead_and_the_file_is_in_use() {
     let (url, policies) = (url(directory.path()), Policy::parse_stack("5/360d").unwrap());
     let options = OpenOptions::new().on_warning(move |text| _ = sender.send(text.to_owned()));
     let service = options.open(directory.path(), "api", &policies).unwrap();
-    let path = entries(directory.path()).remove(0);
+    let path = entries(directory.path()).into_iter().find(|path| path.extension().unwrap() == "limits").unwrap();
     let file = fs::File::options().write(true).open(&path).unwrap();
     Report::of(&url).expect("lock", "ok", "");
 

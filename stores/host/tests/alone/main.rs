@@ -5,6 +5,7 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests may do it too")]
 
+mod catalog;
 #[path = "../common/mod.rs"]
 mod common;
 mod files;

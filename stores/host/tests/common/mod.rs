@@ -21,9 +21,10 @@ pub(crate) fn open(folder: &Path, limit: &str, max_identities: u64) -> HostLimit
         .expect("the folder can be used")
 }
 
-/// Returns the only file of a folder.
+/// Returns the file of the only limit in a folder.
 pub(crate) fn file(folder: &Path) -> PathBuf {
-    let mut files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    let mut files = files.filter(|path| path.extension().is_some_and(|extension| extension == "limits"));
     let (Some(file), None) = (files.next(), files.next()) else { panic!("not one file in {}", folder.display()) };
     file
 }

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod calendar;
+mod catalog;
 mod certificates;
 mod client;
 mod cluster;

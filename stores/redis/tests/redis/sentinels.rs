@@ -46,7 +46,7 @@ async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
     let nodes = [free_port(), hung.port, sentinel.port].map(|port| format!("127.0.0.1:{port}")).join(",");
     let limiter = limiter(&format!("redis+sentinel://{nodes}/main"), "100/360d");
     assert!(!limiter.check("ada").await.degraded);
-    new.wait_for("DBSIZE", ":1").await;
+    new.wait_for("DBSIZE", ":2").await;
     old.signal("STOP");
     sentinel.run("SENTINEL SET main down-after-milliseconds 1500");
     until("the replica decides", async || !limiter.check("eve").await.degraded).await;

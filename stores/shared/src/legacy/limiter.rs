@@ -44,7 +44,7 @@ impl Shared {
         options: &SharedOptions,
     ) -> Result<Shared, OpenError> {
         validate(name, policies, options.settings.max_identities)?;
-        let backend = Remote::open(store, name, policies, None)?;
+        let backend = Remote::open_recorded(store, name, policies, None, true)?;
         Ok(Shared(Arc::new(Supervisor::alone(name, policies, backend, options.settings.clone())?)))
     }
 

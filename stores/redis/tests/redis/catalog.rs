@@ -1,0 +1,188 @@
+//! The catalog of a name's policy strings. `stores/shared/tests/catalog.rs` has the rules that all stores share.
+
+use crate::server::Server;
+use crate::{policies, until};
+use futures_util::future::join_all;
+use ratelimit_redis::{Redis, catalog};
+use ratelimit_shared::catalog::{Catalog, header, policy_string, updated};
+use ratelimit_shared::{Shared, SharedOptions, wall_clock_ms};
+use redis::{Client, cmd};
+use std::sync::mpsc::{Receiver, channel};
+use std::thread;
+
+const DAY_MS: u64 = 86_400_000;
+const OLD: &str = "fixed 100/minute; fixed 10000/month";
+const NEW: &str = "fixed 200/minute; fixed 10000/month";
+/// The catalog of the name `login` in version 1: its key, and the value of the field `c`.
+const KEY: &str = "rl1:.catalog:login:4cede753f6e87bdf";
+const FIXTURE: &str = include_str!("version-1-catalog.txt");
+
+/// Returns a limiter and its warnings, which must come on this thread.
+fn open(url: &str, name: &str, limit: &str) -> (Shared, Receiver<String>) {
+    let ((sender, warnings), caller) = (channel(), thread::current().id());
+    let options = SharedOptions::new().on_warning(move |text| {
+        assert_eq!(thread::current().id(), caller);
+        let _ = sender.send(text.to_owned());
+    });
+    (options.open(&policies(limit), name, &Redis::new(url).unwrap()).unwrap(), warnings)
+}
+
+/// Makes one check, as a short-lived process does, and returns its warnings.
+async fn run(url: &str, name: &str, limit: &str) -> Vec<String> {
+    let (limiter, warnings) = open(url, name, limit);
+    let decision = limiter.check("ada").await;
+    assert!(decision.is_allowed() && !decision.degraded, "{:?}", warnings.try_recv());
+    warnings.try_iter().collect()
+}
+
+async fn listed(url: &str, name: &str) -> Vec<String> {
+    let entries = catalog::read(&Redis::new(url).unwrap(), name, 20_000).await.unwrap();
+    entries.iter().map(|entry| policy_string(&entry.policies)).collect()
+}
+
+fn set(server: &Server, text: &str) {
+    let mut connection = Client::open(server.url()).unwrap().get_connection().unwrap();
+    cmd("HSET").arg(KEY).arg("c").arg(text).exec(&mut connection).unwrap();
+}
+
+fn get(server: &Server) -> String {
+    cmd("HGET").arg(KEY).arg("c").query(&mut Client::open(server.url()).unwrap().get_connection().unwrap()).unwrap()
+}
+
+fn days_to_live(server: &Server) -> u64 {
+    server.run(&format!("PTTL {KEY}"))[1..].parse::<u64>().unwrap().div_ceil(DAY_MS)
+}
+
+#[tokio::test]
+async fn the_first_call_warns_of_an_edit_under_the_documented_acl() {
+    let server = Server::start("redis-server", &[]);
+    server.add_documented_user();
+    let url = format!("redis://limits:password@127.0.0.1:{}/2", server.port);
+    assert_eq!(run(&url, "a*\n{b}", OLD).await, [""; 0]);
+    let [warning] = &run(&url, "a*\n{b}", NEW).await[..] else { panic!("not one warning") };
+    assert!(warning.ends_with(&format!("write shared(\"{OLD}\", ...).with_limits(\"{NEW}\")")), "{warning}");
+    assert_eq!(listed(&url, "a*\n{b}").await, [NEW, OLD]);
+    assert_eq!(run(&url, "a*\n{c}", "5/day").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn only_the_first_call_writes_and_clear_leaves_it() {
+    let server = Server::start("redis-server", &[]);
+    let (limiter, _) = open(&server.url(), "login", OLD);
+    assert_eq!(server.run("DBSIZE"), ":0");
+    let _ = limiter.peek("ada").await.unwrap();
+    limiter.clear().await.unwrap();
+    assert_eq!((listed(&server.url(), "login").await, days_to_live(&server)), (vec![OLD.to_owned()], 32));
+    server.run("FLUSHALL");
+    let _ = limiter.peek("ada").await.unwrap();
+    assert_eq!(server.run("DBSIZE"), ":0");
+}
+
+#[tokio::test]
+async fn version_1_is_read_and_written() {
+    let server = Server::start("redis-server", &[]);
+    let now_ms = wall_clock_ms();
+    // Only the dates are replaced, or the entries would have expired.
+    let recent = FIXTURE.replace("1767225600000", &now_ms.to_string());
+    set(&server, &recent.replace("1767139200000", &(now_ms - DAY_MS).to_string()));
+    assert_eq!(listed(&server.url(), "login").await, [NEW, "bucket 10 + 1/hour"]);
+    set(&server, FIXTURE);
+    run(&server.url(), "login", NEW).await;
+    let written = get(&server);
+    let written_ms = Catalog::parse(written.as_bytes()).unwrap().entries[0].last_used_ms;
+    assert_eq!(written, FIXTURE.replace("1767225600000", &written_ms.to_string()));
+}
+
+#[tokio::test]
+async fn the_script_writes_what_the_shared_rule_does() {
+    let (server, start) = (Server::start("redis-server", &[]), header("login"));
+    let full = String::from_iter((0..20).map(|limit| format!("5 6 fixed {limit}/day\n")));
+    let damaged = format!("{start}\n7 x y\n1 2 leaky 5/s\n 3 4 z\n{0} {0} 1/s\n8 9 cut", "9".repeat(400));
+    for (limit, old) in (1..).zip([start.clone() + &full, damaged, header("other") + &full, "?".into()]) {
+        set(&server, &old);
+        let limit = format!("{limit}/day");
+        run(&server.url(), "login", &limit).await;
+        let written_ms = Catalog::parse(get(&server).as_bytes()).unwrap().entries[0].last_used_ms;
+        assert_eq!(get(&server), updated(old.as_bytes(), "login", &policies(&limit), written_ms));
+        assert!(days_to_live(&server) >= 2);
+    }
+    server.run(&format!("SET {KEY} another-type"));
+    run(&server.url(), "login", OLD).await;
+    assert_eq!(listed(&server.url(), "login").await, [OLD]);
+}
+
+#[tokio::test]
+async fn the_key_lasts_as_long_as_its_longest_entry_and_not_as_a_wrong_date() {
+    let server = Server::start("redis-server", &[]);
+    set(&server, &updated(&[], "login", &policies(OLD), wall_clock_ms() - 2 * DAY_MS));
+    assert_eq!((run(&server.url(), "login", "5/second").await, days_to_live(&server)), (vec![], 30));
+    set(&server, &updated(&[], "login", &policies(OLD), wall_clock_ms() + 365 * DAY_MS));
+    assert_eq!(run(&server.url(), "login", "6/second").await, [""; 0]);
+    assert!((32..=33).contains(&days_to_live(&server)));
+    assert_eq!(listed(&server.url(), "login").await, ["fixed 6/second"]);
+}
+
+#[tokio::test]
+async fn concurrent_writers_lose_no_entry() {
+    let (server, limits) = (Server::start("redis-server", &[]), Vec::from_iter((1..=16).map(|n| format!("{n}/day"))));
+    let url = server.url();
+    let warnings = join_all(limits.iter().map(|limit| run(&url, "login", limit))).await;
+    assert_eq!(listed(&url, "login").await.len(), 16);
+    assert!(warnings.concat().len() <= 1, "{warnings:?}");
+}
+
+#[tokio::test]
+async fn a_catalog_that_is_denied_is_no_failure_and_is_written_later() {
+    let server = Server::start("redis-server", &[]);
+    server.run("ACL SETUSER ada on >password ~rl1:login:* +@all");
+    let (limiter, warnings) = open(&format!("redis://ada:password@127.0.0.1:{}", server.port), "login", OLD);
+    assert!(!limiter.check("ada").await.degraded);
+    assert_eq!(server.run("DBSIZE"), ":1");
+    server.run("ACL SETUSER ada ~rl1:*");
+    until("it is written", async || !limiter.peek("ada").await.unwrap().degraded && server.run("DBSIZE") == ":2").await;
+    assert_eq!(warnings.try_recv().ok(), None);
+}
+
+#[tokio::test]
+async fn a_full_server_still_shows_the_edit() {
+    let server = Server::start("redis-server", &[]);
+    run(&server.url(), "login", OLD).await;
+    server.run("CONFIG SET maxmemory 1");
+    let (limiter, warnings) = open(&server.url(), "login", NEW);
+    assert!(!limiter.peek("ada").await.unwrap().degraded);
+    assert!(warnings.try_recv().unwrap().contains(OLD));
+    assert_eq!(listed(&server.url(), "login").await, [OLD]);
+}
+
+#[tokio::test]
+async fn it_works_behind_a_proxy_and_through_a_sentinel() {
+    let servers = [(); 2].map(|()| Server::start("redis-server", &[]));
+    let (proxy, sentinel) = (Server::start_twemproxy(&servers), Server::start_sentinel("redis-server", &servers[0]));
+    let through_sentinel = format!("redis+sentinel://127.0.0.1:{}/main/1", sentinel.port);
+    for url in [proxy.url(), through_sentinel] {
+        run(&url, "login", OLD).await;
+        assert_eq!((run(&url, "login", NEW).await.len(), listed(&url, "login").await.len()), (1, 2), "{url}");
+    }
+}
+
+#[tokio::test]
+async fn in_a_cluster_no_check_waits_for_the_node_of_the_catalog() {
+    let buses = [(); 2].map(|()| crate::server::free_port().to_string());
+    let start = |bus| Server::start("redis-server", &["--cluster-enabled", "yes", "--cluster-port", bus]);
+    let (nodes, slot) = ([start(&buses[0]), start(&buses[1])], ratelimit_redis_script::key::slot(KEY.as_bytes()));
+    nodes[0].run(&format!("CLUSTER ADDSLOTSRANGE 0 {} {} 16383", slot - 1, slot + 1));
+    nodes[1].run(&format!("CLUSTER ADDSLOTS {slot}"));
+    nodes[0].run(&format!("CLUSTER MEET 127.0.0.1 {} {}", nodes[1].port, buses[1]));
+    for node in &nodes {
+        node.wait_for("CLUSTER INFO", "cluster_state:ok").await;
+    }
+    let url = format!("redis+cluster://127.0.0.1:{}", nodes[0].port);
+    run(&url, "login", OLD).await;
+    nodes[1].wait_for("DBSIZE", ":1").await;
+    nodes[1].signal("STOP");
+    let (limiter, warnings) = open(&url, "login", NEW);
+    assert!(!limiter.check("ada").await.degraded);
+    nodes[1].signal("CONT");
+    let has_warned = async || limiter.peek("ada").await.is_ok() && warnings.try_iter().any(|text| text.contains(OLD));
+    until("a later call warns", has_warned).await;
+}

@@ -1,0 +1,183 @@
+//! What a process remembers about catalogs: which limits it has open, when it writes next, and whether it has warned.
+//!
+//! It takes no locks, so the child of a fork goes on with its parent's knowledge.
+
+use super::format::Entry;
+use super::{HOUR_MS, warning};
+use crate::clock::now_ms;
+use arc_swap::{ArcSwap, ArcSwapOption};
+use ratelimit_core::Policy;
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hasher};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::{Arc, LazyLock};
+use std::task::Poll;
+
+/// The pause after a failed write. It doubles with each further failure, up to the usual hour.
+const RETRY_MS: u64 = 100;
+/// When a write counts as lost if it never ends, as when the process forks meanwhile.
+const LOST_MS: u64 = 60_000;
+/// How many views of a limit are remembered.
+const MAX_VIEWS: usize = 64;
+/// Opening a limit copies one shard.
+const SHARDS: usize = 256;
+
+type Shard = ArcSwapOption<Vec<Arc<KnownLimit>>>;
+
+/// Sharded by name. A limit stays after it is closed, so that a program that opens it per request still writes hourly.
+static LIMITS: [Shard; SHARDS] = [const { ArcSwapOption::const_empty() }; SHARDS];
+static SEVERAL_POLICIES: LazyLock<ArcSwap<BTreeSet<String>>> = LazyLock::new(ArcSwap::default);
+
+/// Declares that this process uses several policy strings under a name on purpose, as a plan function does.
+pub fn expect_several_policies(name: &str) {
+    if !expects_several_policies(name) {
+        SEVERAL_POLICIES.rcu(|names| BTreeSet::from_iter(names.iter().cloned().chain([name.to_owned()])));
+    }
+}
+
+/// Returns whether [`expect_several_policies`] was called for a name.
+#[must_use]
+pub fn expects_several_policies(name: &str) -> bool {
+    SEVERAL_POLICIES.load().contains(name)
+}
+
+#[derive(Debug, Default)]
+struct KnownLimit {
+    store: String,
+    name: String,
+    policies: Vec<Policy>,
+    recorders: AtomicUsize,
+    due_ms: AtomicU64,
+    failures: AtomicU32,
+    /// The views that were created before the review.
+    views: ArcSwap<Vec<Vec<Policy>>>,
+    /// The first read of the catalog. Later ones would tell the old processes of a deployment about the new ones.
+    found: ArcSwapOption<Found>,
+    is_reviewed: AtomicBool,
+    has_warned: AtomicBool,
+}
+
+#[derive(Debug)]
+struct Found {
+    entries: Vec<Entry>,
+    store_now_ms: u64,
+}
+
+impl KnownLimit {
+    fn is_open(&self) -> bool {
+        self.recorders.load(SeqCst) > 0
+    }
+
+    fn is_needed(&self) -> bool {
+        self.is_open() || self.has_warned.load(SeqCst) || now_ms() < self.due_ms.load(SeqCst)
+    }
+
+    fn has_name(&self, store: &str, name: &str) -> bool {
+        self.name == name && self.store == store
+    }
+}
+
+fn shard(name: &str) -> &'static Shard {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(name.as_bytes());
+    &LIMITS[usize::from(hasher.finish().to_le_bytes()[0]) % SHARDS]
+}
+
+/// The catalog's side of an open limit. The store does the I/O, and reports here.
+#[derive(Debug)]
+pub struct Recorder(Arc<KnownLimit>);
+
+impl Recorder {
+    /// Marks a limit as open in this process until the recorder is dropped. `store` is the store's description.
+    #[must_use]
+    pub fn new(store: &str, name: &str, policies: &[Policy]) -> Recorder {
+        let is_same = |limit: &&Arc<KnownLimit>| limit.has_name(store, name) && limit.policies == policies;
+        let (store_text, name_text) = (store.to_owned(), name.to_owned());
+        let new = KnownLimit { store: store_text, name: name_text, policies: policies.into(), ..KnownLimit::default() };
+        new.recorders.store(1, SeqCst);
+        let (new, mut known) = (Arc::new(new), None);
+        shard(name).rcu(|limits| {
+            let needed = limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.is_needed());
+            let mut limits = Vec::from_iter(needed.cloned());
+            known = limits.iter().find(is_same).cloned();
+            limits.extend(known.is_none().then(|| Arc::clone(&new)));
+            Some(Arc::new(limits))
+        });
+        Recorder(known.inspect(|known| _ = known.recorders.fetch_add(1, SeqCst)).unwrap_or(new))
+    }
+
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    #[must_use]
+    pub fn policies(&self) -> &[Policy] {
+        &self.0.policies
+    }
+
+    /// Returns whether a network store has to write the entry now. If so, it then calls [`end_write`](Self::end_write).
+    #[inline]
+    #[must_use]
+    pub fn begin_write(&self, now_ms: u64) -> bool {
+        let due_ms = self.0.due_ms.load(SeqCst);
+        now_ms >= due_ms && self.0.due_ms.compare_exchange(due_ms, now_ms + LOST_MS, SeqCst, SeqCst).is_ok()
+    }
+
+    /// Schedules the next write.
+    pub fn end_write(&self, is_written: bool, now_ms: u64) {
+        let pause_ms = if is_written {
+            self.0.failures.store(0, SeqCst);
+            HOUR_MS
+        } else {
+            HOUR_MS.min(RETRY_MS << self.0.failures.fetch_add(1, SeqCst).min(32))
+        };
+        self.0.due_ms.store(now_ms + pause_ms, SeqCst);
+    }
+
+    /// Reports the valid entries that the name had before this limit's write, and the store's time.
+    pub fn found(&self, entries: Vec<Entry>, store_now_ms: u64) {
+        self.0.found.compare_and_swap(&None::<Arc<Found>>, Some(Arc::new(Found { entries, store_now_ms })));
+    }
+
+    /// Reports a view. It gets no entry, but it may be the repair that the warning recommends.
+    pub fn add_view(&self, policies: &[Policy]) {
+        let has_room = |views: &[Vec<Policy>]| views.len() < MAX_VIEWS && views.iter().all(|view| view != policies);
+        if !self.0.is_reviewed.load(SeqCst) && has_room(&self.0.views.load()) {
+            self.0.views.rcu(|views| [&views[..], &[policies.to_vec()]].concat());
+        }
+    }
+
+    /// Implements `Backend::poll_warning`. A call asks for it, so a program has opened its other limits by then.
+    pub fn poll_warning(&self) -> Poll<Option<String>> {
+        let Some(found) = &*self.0.found.load() else { return Poll::Pending };
+        Poll::Ready(if self.0.is_reviewed.swap(true, SeqCst) { None } else { self.review(found) })
+    }
+
+    fn review(&self, Found { entries, store_now_ms }: &Found) -> Option<String> {
+        let KnownLimit { store, name, policies: own, views, has_warned, .. } = &*self.0;
+        let (limits, views) = (shard(name).load(), views.load());
+        let siblings = || limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.has_name(store, name));
+        // Under a new policy string, a view with the old one is only some customer's plan, and repairs nothing.
+        let is_new = entries.iter().all(|entry| entry.policies != *own);
+        let is_open = |other: &Vec<Policy>| {
+            other == own
+                || (!is_new && views.contains(other))
+                || siblings().any(|limit| limit.policies == *other && limit.is_open())
+        };
+        let others = entries.iter().filter(|entry| !is_open(&entry.policies) && warning::matters(entry, *store_now_ms));
+        let others = Vec::from_iter(others.map(|entry| &entry.policies[..]));
+        if others.is_empty() || expects_several_policies(name) || siblings().any(|it| it.has_warned.load(SeqCst)) {
+            return None;
+        }
+        has_warned.store(true, SeqCst);
+        Some(warning::text(own, &others))
+    }
+}
+
+impl Drop for Recorder {
+    fn drop(&mut self) {
+        self.0.recorders.fetch_sub(1, SeqCst);
+    }
+}
