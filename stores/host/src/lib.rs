@@ -60,6 +60,8 @@ mod store;
 #[path = "unsupported.rs"]
 mod store;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
+mod summary;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
 mod sweep;
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 mod table;
@@ -73,3 +75,5 @@ pub use open::inspect::stuck_lock;
 pub use ratelimit_shared::{OnStoreError, OpenError};
 #[cfg(all(target_os = "linux", target_endian = "little"))]
 pub use store::list::list_keys;
+#[cfg(all(target_os = "linux", target_endian = "little"))]
+pub use summary::{Summary, summary};

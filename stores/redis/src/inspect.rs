@@ -10,9 +10,9 @@ use crate::address::{Address, Kind, Node};
 use crate::counts::RedisCounts;
 use crate::lookup::look_up;
 use futures_util::future::{join, join_all};
-use ratelimit_core::Policy;
+use ratelimit_core::{Policy, Window};
 use ratelimit_redis_script::key::tag_of;
-use ratelimit_shared::{Counts, OpenError, Store};
+use ratelimit_shared::{Counts, OpenError, Store, wall_clock_ms};
 use redis::cmd;
 use session::{Session, within_timeout};
 use std::collections::BTreeMap;
@@ -77,6 +77,10 @@ pub struct Facts {
     pub memory: io::Result<Memory>,
     /// How counters survive a restart.
     pub persistence: io::Result<Persistence>,
+    /// Whether it logs every write. Unlike `persistence`, this needs no `CONFIG`.
+    pub has_append_only_file: io::Result<bool>,
+    /// How far its clock is ahead of this machine's.
+    pub clock_ahead_ms: io::Result<i64>,
 }
 
 /// A server's memory.
@@ -175,7 +179,34 @@ async fn facts(address: &Address, node: &Node, slot: u16) -> io::Result<Facts> {
         permissions: permissions::test(&mut session, &key(slot), is_cluster).await?,
         memory: memory(&mut session).await,
         persistence: persistence(&mut session).await,
+        has_append_only_file: has_append_only_file(&mut session).await,
+        clock_ahead_ms: clock_ahead_ms(&mut session, &key(slot)).await,
     })
+}
+
+/// Returns the sorted names of the limits in the catalog that have a calendar window.
+///
+/// # Errors
+/// If the catalog cannot be listed within one timeout.
+pub async fn calendar_limits(redis: &Redis) -> io::Result<Vec<String>> {
+    let is_calendar = |policy: &Policy| matches!(policy.window(), Window::Calendar { .. });
+    let mut catalogs = within_timeout(crate::catalog::list(redis, TIMEOUT.as_secs() * 1000)).await?;
+    catalogs.retain(|catalog| catalog.entries.iter().flat_map(|entry| &entry.policies).any(is_calendar));
+    catalogs.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(catalogs.into_iter().map(|catalog| catalog.name).collect())
+}
+
+/// Reads the time in a script, as decisions do. A proxy may not have `TIME`.
+async fn clock_ahead_ms(session: &mut Session<'_>, key: &str) -> io::Result<i64> {
+    session.connect().await?;
+    let (before_ms, time) = (wall_clock_ms(), cmd("EVAL").arg("return redis.call('TIME')").arg(1).arg(key).take());
+    let (seconds, micros): (u64, u64) = session.query(time).await?;
+    let server_ms = seconds.saturating_mul(1000).saturating_add(micros / 1000);
+    Ok(server_ms.wrapping_sub(before_ms.midpoint(wall_clock_ms())).cast_signed())
+}
+
+async fn has_append_only_file(session: &mut Session<'_>) -> io::Result<bool> {
+    Ok(session.info("persistence").await?.get("aof_enabled") == Some("1"))
 }
 
 async fn memory(session: &mut Session<'_>) -> io::Result<Memory> {
@@ -191,7 +222,7 @@ async fn memory(session: &mut Session<'_>) -> io::Result<Memory> {
 }
 
 async fn persistence(session: &mut Session<'_>) -> io::Result<Persistence> {
-    if session.info("persistence").await?.get("aof_enabled") == Some("1") {
+    if has_append_only_file(session).await? {
         return Ok(Persistence::AppendOnly);
     }
     let config: BTreeMap<String, String> = session.query(cmd("CONFIG").arg("GET").arg("save").take()).await?;

@@ -45,7 +45,15 @@ impl Scan {
         let Some(cursor) = self.cursor.take() else { return Ok(None) };
         let scan = cmd("SCAN").arg(cursor).arg("MATCH").arg(pattern).arg("COUNT").arg(count).take();
         let found = within(self.timeout_ms, self.connection.query(scan)).await;
-        let (next, names): (String, _) = found.map_err(|error| io::Error::other(format!("SCAN: {error}")))?;
+        let explain = |error: io::Error| {
+            let is_unsupported =
+                ["unknown command", "connection was lost"].iter().any(|it| error.to_string().contains(it));
+            io::Error::other(format!(
+                "SCAN: {error}{}",
+                if is_unsupported { "; a proxy may not have SCAN" } else { "" }
+            ))
+        };
+        let (next, names): (String, _) = found.map_err(explain)?;
         self.cursor = Some(next).filter(|cursor| cursor != "0");
         Ok(Some(names))
     }
@@ -62,7 +70,8 @@ async fn reject_cluster_node(address: &Address) -> io::Result<()> {
     // A proxy may have closed the first connection.
     let mut connection = connect().await?;
     for slot in slots.filter(|slot| *slot < 16_384) {
-        let read = connection.query::<Value>(cmd("HGET").arg(format!("rl1:{{{}}}", tag_of(slot))).arg("s").take());
+        let read =
+            connection.query::<Value>(cmd("HGET").arg(format!("rl1:.catalog:{{{}}}", tag_of(slot))).arg("s").take());
         if read.await.is_err_and(|error| error.to_string().starts_with("MOVED ")) {
             let scheme = if address.tls.is_some() { "rediss" } else { "redis" };
             let node = if let node @ Node::Tcp(..) = &address.nodes[0] { node.to_string() } else { "host:port".into() };

@@ -37,6 +37,10 @@ pub(super) fn examine(path: &Path) -> Report {
         |_| Finding::not_run(),
         |disk| free_space((disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))),
     );
+    let is_listed = is_missing || fs::read_dir(path).is_ok();
+    #[cfg(target_endian = "little")]
+    let [clock, capacity] =
+        if is_listed { super::files::examine(limit_files(path)) } else { [Finding::not_run(), Finding::not_run()] };
     let findings = vec![
         ("permissions", permissions),
         ("write", write),
@@ -44,7 +48,11 @@ pub(super) fn examine(path: &Path) -> Report {
         ("persistence", persistence),
         ("free_space", free_space),
         #[cfg(target_endian = "little")]
-        ("lock", lock(path, is_missing)),
+        ("clock", clock),
+        #[cfg(target_endian = "little")]
+        ("capacity", capacity),
+        #[cfg(target_endian = "little")]
+        ("lock", if is_listed { lock(path) } else { Finding::not_run() }),
     ];
     let store = format!("file://{}", path.display());
     Report { sections: vec![Section { target: store.clone(), findings }], store }
@@ -86,10 +94,7 @@ fn limit_files(directory: &Path) -> impl Iterator<Item = fs::DirEntry> {
 }
 
 #[cfg(target_endian = "little")]
-fn lock(directory: &Path, is_missing: bool) -> Finding {
-    if !is_missing && fs::read_dir(directory).is_err() {
-        return Finding::not_run();
-    }
+fn lock(directory: &Path) -> Finding {
     let (mut stuck, mut warning, mut otherwise) = (Vec::new(), String::new(), Finding::ok("no lock is stuck"));
     for file in limit_files(directory) {
         let name = file.file_name().to_string_lossy().into_owned();

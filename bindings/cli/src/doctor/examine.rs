@@ -3,6 +3,7 @@
 use super::DoctorArgs;
 use super::report::{Finding, Report};
 use crate::failure::Failure;
+use crate::text::span;
 use ratelimit_any::{HAS_FILE_STORE, Handle, Options, Policy, StoreUrl};
 use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use ratelimit_redis::inspect::{NAME, TIMEOUT};
@@ -10,6 +11,8 @@ use std::time::Duration;
 
 /// Above this, the store is probably in another region.
 const SLOW: Duration = Duration::from_millis(20);
+/// A store whose clock differs by more starts its windows at noticeably wrong times.
+pub(super) const CLOCK_TOLERANCE_MS: u64 = 60_000;
 
 pub(crate) fn examine(args: &DoctorArgs) -> Result<Report, Failure> {
     let url = args.url.trim();
@@ -38,6 +41,11 @@ pub(super) fn test_write(options: Options) -> Result<Handle, String> {
         Ok(()) => Ok(handle),
         Err(error) => Err(error.split_once("is not ready: ").map_or(&*error, |(_, cause)| cause).to_owned()),
     }
+}
+
+/// Describes a store's clock.
+pub(super) fn clock_offset(ahead_ms: i64) -> String {
+    format!("{} {} this machine", span(ahead_ms.unsigned_abs()), if ahead_ms < 0 { "behind" } else { "ahead of" })
 }
 
 pub(super) fn round_trip(time: Duration) -> Finding {

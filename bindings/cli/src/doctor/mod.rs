@@ -6,6 +6,8 @@
 mod directory;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod examine;
+#[cfg(all(feature = "stores", target_os = "linux", target_endian = "little"))]
+mod files;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod redis;
 mod report;
@@ -18,7 +20,8 @@ use clap::Args;
 /// Check whether a Redis deployment or a directory is fit to be a store
 ///
 /// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence, free
-/// space and stuck locks. Run it where the service runs, as its user. The exit status is 1 if a check fails.
+/// space, the store's clock, files near their cap and stuck locks. Run it where the service runs, as its user. The exit
+/// status is 1 if a check fails.
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArgs {
     /// The store, such as `redis://cache:6379`

@@ -1,17 +1,21 @@
 //! The checks of a Redis deployment: judges what its servers report.
 
-use super::examine::{round_trip, test_write};
+use super::examine::{CLOCK_TOLERANCE_MS, clock_offset, round_trip, test_write};
 use super::report::{Finding, Report, Section};
 use crate::failure::Failure;
-use crate::text::{bytes, percent};
+use crate::text::{bytes, list, percent};
 use ratelimit_any::{Options, Store, runtime};
 use ratelimit_redis::Redis;
-use ratelimit_redis::inspect::{Inspection, Memory, Permissions, Persistence, Primary, Security, inspect};
+use ratelimit_redis::inspect::{
+    Inspection, Memory, Permissions, Persistence, Primary, Security, calendar_limits, inspect,
+};
+use std::cell::LazyCell;
 use std::io;
 use std::sync::Arc;
 
 /// The checks that follow `connection`.
-const CHECKS: [&str; 6] = ["permissions", "write", "round_trip", "eviction", "persistence", "free_space"];
+const CHECKS: [&str; 8] =
+    ["permissions", "write", "round_trip", "eviction", "persistence", "free_space", "clock", "calendar"];
 
 /// What to do about an error that contains a string. The first match applies.
 const REMEDIES: &[(&str, &str)] = &[
@@ -69,9 +73,11 @@ pub(super) fn examine(url: &str) -> Result<Report, Failure> {
                 let detail = format!("{unassigned_slots} slots have no primary, so calls for their keys fail");
                 findings.push(("discovery", Finding::failed(&detail, ASSIGN_SLOTS)));
             }
+            // The scan is slow in a large database, so it runs only if a primary needs it.
+            let names = LazyCell::new(|| runtime.block_on(calendar_limits(&redis)));
             sections.extend(primaries.into_iter().map(|primary| Section {
                 target: primary.discovered.clone().unwrap_or_else(|| store.clone()),
-                findings: check_primary(primary, security),
+                findings: check_primary(primary, security, || calendar(&names)),
             }));
         }
     }
@@ -79,7 +85,11 @@ pub(super) fn examine(url: &str) -> Result<Report, Failure> {
     Ok(Report { store, sections })
 }
 
-fn check_primary(Primary { store, facts, .. }: Primary, security: Security) -> Vec<(&'static str, Finding)> {
+fn check_primary(
+    Primary { store, facts, .. }: Primary,
+    security: Security,
+    without_append_only_file: impl FnOnce() -> Finding,
+) -> Vec<(&'static str, Finding)> {
     let facts = match facts {
         Ok(facts) => facts,
         Err(error) => return not_connected(&error),
@@ -101,6 +111,12 @@ fn check_primary(Primary { store, facts, .. }: Primary, security: Security) -> V
         of_memory(eviction),
         persistence(&facts.persistence),
         of_memory(free_space),
+        clock(&facts.clock_ahead_ms),
+        match &facts.has_append_only_file {
+            Ok(true) => Finding::ok("calendar limits have the append-only file"),
+            Ok(false) => without_append_only_file(),
+            Err(error) => Finding::unknown(error, "allow INFO, or ask your provider"),
+        },
     ];
     [("connection", connected(security))].into_iter().chain(CHECKS.into_iter().zip(findings)).collect()
 }
@@ -172,6 +188,31 @@ fn persistence(persistence: &io::Result<Persistence>) -> Finding {
     }
 }
 
+fn clock(ahead_ms: &io::Result<i64>) -> Finding {
+    match *ahead_ms {
+        Ok(ms) if ms.unsigned_abs() <= CLOCK_TOLERANCE_MS => Finding::ok(clock_offset(ms)),
+        Ok(ms) => {
+            Finding::warning(clock_offset(ms), "decisions use the server's clock, so correct the one that is wrong")
+        }
+        Err(ref error) => Finding::unknown(error, "allow EVAL and TIME"),
+    }
+}
+
+/// Judges a server without an append-only file by the names of the calendar limits.
+fn calendar(names: &io::Result<Vec<String>>) -> Finding {
+    match names {
+        Ok(names) if names.is_empty() => Finding::ok("the catalog has no calendar limit"),
+        Ok(names) => {
+            let detail = format!("without an append-only file, a crash loses counts of {}", list(names));
+            Finding::warning(detail, "set appendonly to yes")
+        }
+        Err(error) => Finding::unknown(
+            format!("the catalog cannot be listed: {error}"),
+            "for calendar limits, set appendonly to yes",
+        ),
+    }
+}
+
 fn free_space(memory: &Memory) -> Finding {
     let Some(max_bytes) = memory.max_bytes else {
         let detail = format!("{} used, and nothing bounds the number of keys", bytes(memory.used_bytes));
@@ -190,7 +231,13 @@ fn free_space(memory: &Memory) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::super::report::Status;
-    use super::{Memory, free_space};
+    use super::{Memory, clock, free_space};
+
+    #[test]
+    fn a_clock_that_is_more_than_a_minute_off_is_a_warning() {
+        let statuses = [-60_001, -60_000, 60_000, 60_001].map(|ms| clock(&Ok(ms)).status);
+        assert_eq!(statuses, [Status::Warning, Status::Ok, Status::Ok, Status::Warning]);
+    }
 
     #[test]
     fn less_than_a_tenth_of_free_memory_is_a_warning() {

@@ -121,3 +121,30 @@ fn a_directory_that_others_can_write_is_a_warning() {
     set_mode(directory.path(), 0o770);
     Report::of(&url(directory.path())).expect("permissions", "warning", "mode 770").expect("write", "ok", "");
 }
+
+#[test]
+fn a_file_near_its_cap_is_a_warning_and_a_full_one_fails() {
+    let (directory, policies) = (tempfile::tempdir().unwrap(), Policy::parse_stack("sliding 5/360d").unwrap());
+    let open = |name| OpenOptions::new().max_identities(10).open(directory.path(), name, &policies).unwrap();
+    let (service, expired) = (open("api"), open("expired"));
+    (0..10).for_each(|key| assert!(expired.check_at([key], 1_000, 1).unwrap().is_allowed()));
+    (0..8).for_each(|key| assert!(service.allow([key])));
+    Report::of(&url(directory.path())).expect("capacity", "ok", "");
+    assert!(service.allow([8]));
+    Report::of(&url(directory.path())).expect("capacity", "warning", "has 9 of 10 keys");
+    assert!(service.allow([9]) && !service.allow([10]));
+    Report::of(&url(directory.path())).expect("capacity", "failed", "raise max_identities");
+}
+
+#[test]
+fn a_file_in_use_with_another_time_is_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let _service = OpenOptions::new().open(directory.path(), "api", &Policy::parse_stack("5/day").unwrap()).unwrap();
+    Report::of(&url(directory.path())).expect("clock", "ok", "");
+    let path = entries(directory.path()).into_iter().find(|path| path.extension().unwrap() == "limits").unwrap();
+    let (file, mut bytes) = (fs::File::options().read(true).write(true).open(path).unwrap(), [0; 8]);
+    let unix_at_boot_at = 272;
+    file.read_exact_at(&mut bytes, unix_at_boot_at).unwrap();
+    file.write_all_at(&(u64::from_le_bytes(bytes) - 7_230_000).to_le_bytes(), unix_at_boot_at).unwrap();
+    Report::of(&url(directory.path())).expect("clock", "warning", "is 2 h behind this machine");
+}

@@ -23,7 +23,7 @@ fn a_fit_server_passes_with_one_line_per_check() {
     let (status, out, err) = run(command().env("RATELIMIT_STORE", as_user(&server, "+info")));
     assert_eq!((status, &*err), (0, ""), "{out}");
     let lines: Vec<_> = out.lines().collect();
-    assert_eq!(lines.len(), 8, "{out}");
+    assert_eq!(lines.len(), 10, "{out}");
     assert_eq!(lines[0], server.url());
     assert_eq!(lines[1], "  ok       connection   connected without TLS");
     assert_eq!(lines[2], "  ok       permissions  all of the limiter's commands are allowed");
@@ -32,6 +32,19 @@ fn a_fit_server_passes_with_one_line_per_check() {
     assert_eq!(lines[5], "  ok       eviction     noeviction");
     assert_eq!(lines[6], "  ok       persistence  append-only file");
     assert!(lines[7].starts_with("  ok       free space ") && lines[7].contains("of 100.0 MB free"), "{out}");
+    assert!(lines[8].starts_with("  ok       clock ") && lines[8].ends_with(" this machine"), "{out}");
+    assert_eq!(lines[9], "  ok       calendar     calendar limits have the append-only file");
+}
+
+#[test]
+fn a_calendar_limit_without_an_append_only_file_is_a_warning() {
+    let server = redis(&["--save", "3600 1"]);
+    let check = |limit, name| ratelimit_any::Handle::open(limit, name, &server.url()).unwrap().check("ada").wait();
+    assert!(check("5/30d", "plain").is_allowed());
+    Report::of(&server.url()).expect("calendar", "ok", "no calendar limit");
+    assert!(check("5/second; 100/month", "quota").is_allowed());
+    Report::of(&as_user(&server, "+info")).expect("calendar", "warning", "loses counts of quota\"");
+    Report::of(&as_user(&server, "-scan")).expect("calendar", "unknown", "SCAN");
 }
 
 #[test]
@@ -47,8 +60,10 @@ fn only_its_own_keys_are_touched_and_none_is_left() {
     let commands: Vec<_> = lines.take_while(|line| !line.contains("DBSIZE")).map(|line| line.to_lowercase()).collect();
     assert!(commands.iter().any(|line| line.contains("lua] \"hset\"")), "{commands:#?}");
     for line in commands {
-        let has_no_key = ["] \"time\"", "] \"info\"", "] \"ping\""].iter().any(|command| line.contains(command));
-        assert!(has_no_key || line.contains(" \"rl1:ratelimit-doctor:"), "{line}");
+        let has_no_key =
+            ["] \"time\"", "] \"info\"", "] \"ping\"", "] \"cluster\""].iter().any(|command| line.contains(command));
+        let reads_catalog = line.contains(" \"rl1:.catalog:") && ["hget", "scan"].iter().any(|it| line.contains(it));
+        assert!(has_no_key || reads_catalog || line.contains(" \"rl1:ratelimit-doctor:"), "{line}");
     }
 }
 
@@ -141,6 +156,7 @@ fn behind_a_proxy_what_it_rejects_is_unknown() {
     let report = Report::of(&proxy.url());
     report
         .expect("write", "ok", "")
+        .expect("clock", "ok", "")
         .expect("permissions", "unknown", "accept time, scan\"")
         .expect("eviction", "unknown", "");
     assert_eq!(report.failed(), []);
