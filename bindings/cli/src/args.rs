@@ -5,7 +5,7 @@ use crate::key::KeySpec;
 use crate::limit::Limit;
 use crate::log::{Choice, Dates, List};
 use crate::order::Order;
-use crate::stored::KeyCommand;
+use crate::stored::{KeyCommand, LimitsArgs};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
@@ -23,6 +23,7 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     Replay(Box<ReplayArgs>),
     Explain(ExplainArgs),
+    Limits(LimitsArgs),
     #[command(subcommand)]
     Key(KeyCommand),
     Doctor(DoctorArgs),

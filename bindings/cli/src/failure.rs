@@ -28,6 +28,19 @@ impl Failure {
         Failure::Io("standard output".to_owned(), error)
     }
 
+    /// Creates the error for a URL or a limiter that cannot be opened.
+    #[cfg(all(feature = "stores", not(target_family = "wasm")))]
+    pub(crate) fn of_opening(error: ratelimit_any::OpenError) -> Failure {
+        use ratelimit_any::OpenError;
+        match &error {
+            OpenError::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => {
+                Failure::Usage(format!("{error}; write --store, --name and --limit as the service does"))
+            }
+            OpenError::Address(_) | OpenError::EmptyName | OpenError::Option(_) => Failure::Usage(error.to_string()),
+            _ => Failure::Store(error.to_string()),
+        }
+    }
+
     /// Creates the error for a subcommand that needs a store.
     #[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
     pub(crate) fn no_stores() -> Failure {

@@ -76,6 +76,7 @@ fn execute(command: Command) -> Result<(), Failure> {
     match command {
         Command::Replay(args) => print(&replay_report(&args)?),
         Command::Explain(args) => print(&explanation(&args)?),
+        Command::Limits(args) => print(&stored::limits(&args)?),
         Command::Key(command) => print(&stored::run(&command)?),
         Command::Doctor(args) => examine(&args),
         Command::Completions { shell } => {

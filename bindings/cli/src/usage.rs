@@ -19,9 +19,9 @@ pub(crate) fn hint(error: &clap::Error, arguments: &[OsString]) -> Option<String
         let limit: Vec<&str> = rest.iter().map(String::as_str).filter(|word| !word.starts_with("--")).collect();
         return Some(format!("put the limit in quotes: ratelimit explain \"{}\"", limit.join(" ")));
     }
-    if command == "doctor" && !unknown.starts_with('-') {
+    if (command == "doctor" || command == "limits") && !unknown.starts_with('-') {
         // Clap would quote the argument, which can contain a password.
-        return Some("doctor takes one URL; put it in quotes, and write a space in it as %20".to_owned());
+        return Some(format!("{command} takes one URL; put it in quotes, and write a space in it as %20"));
     }
     let has_suggestion = error.get(ContextKind::SuggestedArg).is_some();
     (command == "replay" && unknown.starts_with("--") && !has_suggestion)

@@ -52,7 +52,7 @@ pub fn read(directory: &Path, name: &str) -> io::Result<Vec<Entry>> {
 /// If the directory or a catalog cannot be read.
 pub fn list(directory: &Path) -> io::Result<Vec<Catalog>> {
     let mut catalogs = Vec::new();
-    for file in fs::read_dir(directory)? {
+    for file in fs::read_dir(directory).map_err(at(directory))? {
         let (path, is_file) = file.and_then(|file| Ok((file.path(), file.file_type()?.is_file())))?;
         if is_file && path.extension().is_some_and(|extension| extension == "catalog") {
             catalogs.extend(read_file(directory, &path)?);
@@ -65,8 +65,12 @@ fn read_file(directory: &Path, path: &Path) -> io::Result<Option<Catalog>> {
     match read_bytes(path) {
         Ok(bytes) => Ok(Catalog::parse(&bytes).map(|catalog| valid(directory, catalog, wall_clock_ms()))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", path.display()))),
+        Err(error) => Err(at(path)(error)),
     }
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
 fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {

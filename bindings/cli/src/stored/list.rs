@@ -2,15 +2,14 @@
 
 use super::LimiterArgs;
 use super::listed_key::{ListedKey, printable_json};
-use super::operate::{DEADLINE_MS, is_in_use, usage_json};
+use super::location::Location;
+use super::operate::{is_in_use, usage_json};
 use crate::failure::Failure;
 use crate::text::{counted, grouped, percent, printable, span};
 use indicatif::{ProgressBar, ProgressStyle};
-use ratelimit_any::{Handle, Policy, Store, StoreUrl, Usage, runtime};
-use ratelimit_redis::Redis;
+use ratelimit_any::{Policy, Usage};
 use serde_json::json;
 use std::cmp::Reverse;
-use std::io;
 
 /// The heaviest of the keys seen so far.
 struct Ranking {
@@ -54,12 +53,17 @@ fn heaviest(usage: &[Usage]) -> Usage {
     usage.iter().copied().rev().max_by_key(weight).unwrap_or_default()
 }
 
-/// `handle` has the limits that apply. Opening it has validated the arguments.
-pub(super) fn list(args: &LimiterArgs, handle: &Handle, top: usize) -> Result<String, Failure> {
+/// `policies` are those of the limiter and of its view. Opening it has validated them.
+pub(super) fn list(
+    args: &LimiterArgs,
+    location: &Location,
+    policies: [&[Policy]; 2],
+    top: usize,
+) -> Result<String, Failure> {
     let (mut ranking, bar) = (Ranking { top, keys: Vec::new(), in_use: 0, blocked: 0 }, ProgressBar::no_length());
     let on_key = |kind, bytes: &[u8], usage| ranking.add(ListedKey::new(kind, bytes), usage);
     let on_progress = |scanned, total| show_progress(&bar, scanned, total);
-    let scanned = scan(args, [&args.limit.policies, handle.policies()], on_key, on_progress);
+    let scanned = location.scan(&args.name, policies, on_key, on_progress);
     bar.finish_and_clear();
     let name = printable(args.name.as_bytes());
     scanned.map_err(|error| Failure::Store(format!("the keys of {name} cannot be listed: {error}")))?;
@@ -76,7 +80,7 @@ pub(super) fn list(args: &LimiterArgs, handle: &Handle, top: usize) -> Result<St
     }
     let rest = match &keys[..] {
         [] => "The service may use another name or limit. --limit must be the text that it opens, not a plan.\n".into(),
-        keys => table(keys, handle.policies()),
+        keys => table(keys, policies[1]),
     };
     Ok(format!("{name}: {} in use, {} blocked\n{rest}", counted(in_use, "key"), grouped(blocked)))
 }
@@ -97,24 +101,6 @@ fn show_progress(bar: &ProgressBar, scanned: u64, total: Option<u64>) {
         bar.set_length(total.max(scanned));
     }
     bar.set_position(scanned);
-}
-
-fn scan(
-    args: &LimiterArgs,
-    policies: [&[Policy]; 2],
-    on_key: impl FnMut(u8, &[u8], Vec<Usage>),
-    on_progress: impl FnMut(u64, Option<u64>),
-) -> io::Result<()> {
-    let (url, name) = (args.store.trim(), &args.name);
-    match StoreUrl::parse(url).map_err(io::Error::other)? {
-        #[cfg(all(target_os = "linux", target_endian = "little"))]
-        StoreUrl::Folder(path) => ratelimit_host::list_keys(&path, name, policies, DEADLINE_MS, on_key, on_progress),
-        _ => {
-            let redis = Redis::new(url).map_err(io::Error::other)?;
-            let listed = ratelimit_redis::list::list_keys(&redis, name, policies, DEADLINE_MS, on_key, on_progress);
-            runtime()?.block_on(listed).map_err(|error| io::Error::other(format!("{}: {error}", redis.describe())))
-        }
-    }
 }
 
 /// Returns a row for each key. The key is the last column, so that its width and content cannot disturb the others.

@@ -46,7 +46,7 @@ impl ListedKey {
 }
 
 /// Returns one shell word. Bytes that cannot be printed need the form `$'\xff'`.
-fn quoted(bytes: &[u8]) -> String {
+pub(super) fn quoted(bytes: &[u8]) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.:/@+,".contains(letter);
     match str::from_utf8(bytes) {
         Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),

@@ -1,40 +1,65 @@
 //! Runs the operation and formats the result. There is no fallback: a store failure is an error.
 
+use super::choice::{Choice, Evidence};
 use super::list::list;
-use super::{KeyArgs, KeyCommand, LimiterArgs};
+use super::location::{DEADLINE_MS, Location};
+use super::{KeyArgs, KeyCommand, LimiterArgs, WriteArgs};
 use crate::address::write_key;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
-use ratelimit_any::{AsKey, Decision, HAS_FILE_STORE, Handle, Key, KeyRef, Kind, OpenError, Options, Policy, Usage};
+use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, Options, Policy, Usage};
 use ratelimit_core::driver::{Operation, Reply};
 use serde_json::{Value, json};
-use std::fmt::Display;
 use std::io::{Write, stderr};
 use std::time::Duration;
 
-/// Generous, because an operator may have high latency to the store.
-pub(super) const DEADLINE_MS: u64 = 5_000;
-
 pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
-    let args = match command {
-        KeyCommand::List { limiter, top } => return list(limiter, &open(limiter)?, *top as usize),
-        KeyCommand::Show(args) | KeyCommand::Reset(args) | KeyCommand::Block { key: args, .. } => args,
+    let limiter = match command {
+        KeyCommand::List { limiter, .. } => limiter,
+        KeyCommand::Show(key) => &key.limiter,
+        KeyCommand::Reset(write) | KeyCommand::Block { write, .. } => &write.key.limiter,
     };
-    let (handle, parts, json) = (open(&args.limiter)?, Key::parts(&args.parts), args.limiter.json);
+    let location = Location::parse("--store", &limiter.store)?;
+    let Choice { policies, evidence } = Choice::new(limiter, &location)?;
+    let handle = open(limiter, &policies).map_err(|failure| match (failure, &evidence) {
+        (Failure::Usage(text), Evidence::Contradicts(choices)) => Failure::Usage(format!("{text}\n{choices}")),
+        (failure, _) => failure,
+    })?;
+    let output = match command {
+        KeyCommand::List { top, .. } => list(limiter, &location, [&policies, handle.policies()], *top as usize),
+        KeyCommand::Show(key) => operate(command, key, &handle, &Evidence::None),
+        KeyCommand::Reset(WriteArgs { key, force }) | KeyCommand::Block { write: WriteArgs { key, force }, .. } => {
+            operate(command, key, &handle, if *force { &Evidence::None } else { &evidence })
+        }
+    }?;
+    if let Evidence::Contradicts(text) | Evidence::Unreadable(text) = &evidence {
+        warn(text);
+    }
+    Ok(output)
+}
+
+/// Runs a command for one key. If `evidence` contradicts the limit, the key must be in use under it.
+fn operate(command: &KeyCommand, args: &KeyArgs, handle: &Handle, evidence: &Evidence) -> Result<String, Failure> {
+    let (parts, json) = (Key::parts(&args.parts), args.limiter.json);
     let key = if let [plain] = &args.parts[..] { plain.as_key() } else { parts.as_key() };
     let title = printable(format!("{} in {}", args.parts.join(", "), args.limiter.name).as_bytes());
+    let mut decision = ask(handle, Operation::Decide { key, cost: 1, take: false })?.decision();
+    let usage = handle.usage(key).wait().map_err(|error| Failure::Store(error.to_string()))?;
+    if let Evidence::Contradicts(choices) = evidence
+        && !is_in_use(&usage)
+    {
+        return Err(Failure::Usage(format!("{choices}\nNothing was changed. Choose one of these, or add --force.")));
+    }
     if let KeyCommand::Reset(_) = command {
-        return Ok(match ask(&handle, Operation::Reset(key))?.count() > 0 {
-            was_stored if json => format!("{}\n", json!({ "was_stored": was_stored })),
-            true => format!("{title}: reset\n"),
+        return Ok(match ask(handle, Operation::Reset(key))?.count() > 0 {
+            was_stored if json => format!("{}\n", json!({ "was_stored": was_stored, "usage": usage_json(&usage) })),
+            true => format!("{title}: reset\n{}", erased(handle.policies(), &usage)),
             false => format!("{title}: not stored\n{}", hint(args)),
         });
     }
-    let mut decision = ask(&handle, Operation::Decide { key, cost: 1, take: false })?.decision();
-    let usage = handle.usage(key).wait().map_err(|error| Failure::Store(error.to_string()))?;
     let is_show = matches!(command, KeyCommand::Show(_));
     if let KeyCommand::Block { for_ms, .. } = *command {
-        decision = ask(&handle, Operation::Block { key, for_ms })?.decision();
+        decision = ask(handle, Operation::Block { key, for_ms })?.decision();
         if !decision.blocked {
             return Err(Failure::Store(format!("{title} was not blocked: {}", state(&decision))));
         }
@@ -80,29 +105,21 @@ fn usage_line((policy, usage): (&Policy, &Usage)) -> String {
     format!("  {policy}: {} used, {} left{reset}\n", grouped(usage.used.into()), grouped(usage.remaining.into()))
 }
 
-fn open(args: &LimiterArgs) -> Result<Handle, Failure> {
-    let store = args.store.trim().to_ascii_lowercase();
-    if let Some(scheme) = ["memory://", "cluster://"].into_iter().find(|scheme| store.starts_with(scheme)) {
-        let or_file = if HAS_FILE_STORE { " or file://" } else { "" };
-        return Err(usage(format!("--store is {scheme}, which only the service reaches; write redis://{or_file}")));
-    }
-    let options = Options::new()
-        .name(&args.name)
-        .address(&args.store)
-        .deadline(Duration::from_millis(DEADLINE_MS))
-        .existing_only();
-    let options = options.on_warning(|text| drop(writeln!(stderr(), "warning: {text}")));
-    let handle = options.open(&args.limit.policies).map_err(|error| match &error {
-        OpenError::Io { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
-            usage(format!("{error}; write --store, --name and --limit as the service does"))
-        }
-        OpenError::Address(_) | OpenError::EmptyName | OpenError::Option(_) => usage(error),
-        _ => Failure::Store(error.to_string()),
-    })?;
-    match &args.with_limits {
-        Some(view) => handle.with_policies(&view.policies).map_err(|error| usage(format!("--with-limits: {error}"))),
-        None => Ok(handle),
-    }
+fn erased(policies: &[Policy], usage: &[Usage]) -> String {
+    let line = |(policy, usage): (&Policy, &Usage)| format!("  {policy}: erased {} used\n", grouped(usage.used.into()));
+    let block = if usage.iter().any(|usage| usage.blocked) { "  lifted a block\n" } else { "" };
+    String::from_iter(policies.iter().zip(usage).map(line)) + block
+}
+
+fn open(args: &LimiterArgs, policies: &[Policy]) -> Result<Handle, Failure> {
+    let options = Options::new().name(&args.name).address(&args.store).deadline(Duration::from_millis(DEADLINE_MS));
+    let handle = options.existing_only().on_warning(warn).open(policies).map_err(Failure::of_opening)?;
+    let Some(view) = &args.with_limits else { return Ok(handle) };
+    handle.with_policies(&view.policies).map_err(|error| Failure::Usage(format!("--with-limits: {error}")))
+}
+
+fn warn(text: &str) {
+    let _ = writeln!(stderr(), "warning: {text}");
 }
 
 fn ask(handle: &Handle, operation: Operation<KeyRef<'_>>) -> Result<Reply, Failure> {
@@ -133,8 +150,4 @@ fn state(peek: &Decision) -> String {
         Kind::Saturated => "the key is new, and the store has no room for it".to_owned(),
         Kind::ExceedsLimit => "a limit is 0; give the key's own limits with --with-limits".to_owned(),
     }
-}
-
-fn usage(text: impl Display) -> Failure {
-    Failure::Usage(text.to_string())
 }

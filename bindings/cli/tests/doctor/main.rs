@@ -1,8 +1,9 @@
-//! Runs `ratelimit doctor` and `ratelimit key` against real servers and directories.
+//! Runs `ratelimit doctor`, `ratelimit limits` and `ratelimit key` against real servers and directories.
 
 #![cfg(all(unix, feature = "stores"))]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests may do it too")]
 
+mod catalog;
 #[cfg(target_os = "linux")]
 mod directory;
 mod key;

@@ -1,0 +1,62 @@
+//! Chooses the policies for `ratelimit key` from `--limit` and the store's catalog.
+
+use super::LimiterArgs;
+use super::location::Location;
+use crate::calendar;
+use crate::failure::Failure;
+use crate::text::printable;
+use ratelimit_any::Policy;
+use ratelimit_any::catalog::{Entry, policy_string};
+
+pub(super) struct Choice {
+    pub(super) policies: Vec<Policy>,
+    pub(super) evidence: Evidence,
+}
+
+/// What the catalog says about the chosen policies.
+pub(super) enum Evidence {
+    /// It has them, or knows nothing about the name.
+    None,
+    /// It has only others for the name. The text lists them.
+    Contradicts(String),
+    /// It cannot be read. The text has the cause.
+    Unreadable(String),
+}
+
+impl Choice {
+    pub(super) fn new(args: &LimiterArgs, location: &Location) -> Result<Choice, Failure> {
+        let name = printable(args.name.as_bytes());
+        let entries = location.entries(&args.name).map_err(|error| format!("the catalog cannot be read: {error}"));
+        let Some(limit) = &args.limit else {
+            return match &entries.map_err(|cause| Failure::Store(format!("{cause}; add --limit to do without it")))?[..]
+            {
+                [entry] => Ok(Choice { policies: entry.policies.clone(), evidence: Evidence::None }),
+                [] => Err(Failure::Usage(format!(
+                    "the catalog has no limit named \"{name}\"; see ratelimit limits for the names, or add --limit"
+                ))),
+                several => Err(Failure::Usage(format!("\"{name}\" has several limits; add one:{}", lines(several)))),
+            };
+        };
+        let evidence = match entries {
+            Ok(entries) if entries.is_empty() || entries.iter().any(|it| it.policies == limit.policies) => {
+                Evidence::None
+            }
+            Ok(entries) => {
+                let choices = lines(&entries);
+                Evidence::Contradicts(format!(
+                    "--limit is \"{limit}\", but the catalog of \"{name}\" has only:{choices}"
+                ))
+            }
+            Err(cause) => Evidence::Unreadable(cause),
+        };
+        Ok(Choice { policies: limit.policies.clone(), evidence })
+    }
+}
+
+/// Returns an option that can be pasted for each entry, each on a new line.
+fn lines(entries: &[Entry]) -> String {
+    let line = |Entry { policies, last_used_ms }: &Entry| {
+        format!("\n  --limit \"{}\"  # last used {} UTC", policy_string(policies), calendar::text(*last_used_ms))
+    };
+    entries.iter().map(line).collect()
+}
