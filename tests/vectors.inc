@@ -7002,10 +7002,11 @@ static const struct vector_key vector_11_030_keys[] = {
 };
 static const struct vector_step vector_11_030_steps[] = {
   VECTOR_DECIDES(VECTOR_OP_CHECK, 0, UINT64_C(3), UINT64_C(0), VECTOR_ALLOWED, 1u, 3u, 0u, 3u, UINT64_C(1000), UINT64_C(0), UINT64_C(0)),
-  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 4u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(0), VECTOR_NO_ERROR),
-  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 6u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(0), VECTOR_NO_ERROR),
-  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 4294967295u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(0), VECTOR_NO_ERROR),
-  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 3u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(3), VECTOR_NO_ERROR),
+  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 4u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(3), VECTOR_NO_ERROR),
+  VECTOR_DECIDES(VECTOR_OP_CHECK, 0, UINT64_C(3), UINT64_C(0), VECTOR_ALLOWED, 1u, 3u, 0u, 3u, UINT64_C(1000), UINT64_C(0), UINT64_C(0)),
+  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 7u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(3), VECTOR_NO_ERROR),
+  VECTOR_DECIDES(VECTOR_OP_CHECK, 0, UINT64_C(3), UINT64_C(0), VECTOR_ALLOWED, 1u, 3u, 0u, 3u, UINT64_C(1000), UINT64_C(0), UINT64_C(0)),
+  VECTOR_REFUND(VECTOR_OP_REFUND, 0, UINT64_C(0), UINT64_C(0), -1, VECTOR_DECISION(VECTOR_ALLOWED, 0u, 9u, 1u, 4294967295u, UINT64_C(500), UINT64_C(0), UINT64_C(0)), UINT64_C(3), VECTOR_NO_ERROR),
   VECTOR_ANSWERS(VECTOR_OP_REMAINING, 0, UINT64_C(0), UINT64_C(0), UINT64_C(3))
 };
 static const struct vector_policy vector_11_031_policies[] = {
@@ -10688,7 +10689,7 @@ static const struct vector_world vector_worlds[VECTOR_WORLD_COUNT] = {
   {"11-refunds", "bucket-before-its-time", "A time before the decision's, and a decision ahead of the row, owe the whole cost.", vector_11_027_policies, 1, 0, UINT64_C(0), vector_11_027_keys, 1, vector_11_027_steps, 5},
   {"11-refunds", "other-kinds", "A decision of another kind gives back nothing, whatever it says it cost.", vector_11_028_policies, 1, 1, UINT64_C(1), vector_11_028_keys, 2, vector_11_028_steps, 13},
   {"11-refunds", "no-row", "A key without a row gets nothing back, and no row.", vector_11_029_policies, 1, 0, UINT64_C(0), vector_11_029_keys, 2, vector_11_029_steps, 6},
-  {"11-refunds", "cost-above-a-limit", "A cost above the limit of any policy cannot have been taken here.", vector_11_030_policies, 2, 0, UINT64_C(0), vector_11_030_keys, 1, vector_11_030_steps, 6},
+  {"11-refunds", "cost-above-a-limit", "A cost above the limit gives back what each policy still counts, and no more.", vector_11_030_policies, 2, 0, UINT64_C(0), vector_11_030_keys, 1, vector_11_030_steps, 7},
   {"11-refunds", "cost-of-nothing", "A decision that took nothing gives back nothing.", vector_11_031_policies, 2, 0, UINT64_C(0), vector_11_031_keys, 1, vector_11_031_steps, 3},
   {"11-refunds", "times-that-were-never-granted", "A time at which nothing was taken: a window counts by windows, a log finds no entry.", vector_11_032_policies, 2, 0, UINT64_C(0), vector_11_032_keys, 1, vector_11_032_steps, 6},
   {"11-refunds", "stack-gives-back", "A stack gives back to each policy what that one still holds, and returns the most that one got.", vector_11_033_policies, 3, 0, UINT64_C(0), vector_11_033_keys, 1, vector_11_033_steps, 5},

@@ -116,7 +116,7 @@ class TokenBucket:
 
         Units that were refilled since at_ms are not given a second time.
         """
-        unrefilled = max(0, cost * self.permit - max(0, now - at_ms) * self.refill)
+        unrefilled = max(0, min(MAX_BUCKET_UNITS, cost * self.permit) - max(0, now - at_ms) * self.refill)
         rise = min(unrefilled, self.full - self.at(level, clock, now))
         return level + rise, rise // self.permit
 

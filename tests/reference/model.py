@@ -205,7 +205,7 @@ class Limiter:
         """Returns how many permits a decision gave back: of a stack, the most that one policy got."""
         judge_number("now_ms", now_ms)
         self.first_end = self.full_sweep
-        if given["kind"] != "allowed" or self.exceeded(now_ms, given["cost"]):
+        if given["kind"] != "allowed":
             return 0
         rules = [policy.give_back for policy in self.policies]
         return self._give_back(rules, key, now_ms, given["at_ms"], given["cost"])

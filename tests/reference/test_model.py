@@ -115,14 +115,13 @@ class Refund(unittest.TestCase):
         self.assertEqual(limiter.refund(A, given, 1000), 3)
         self.assertEqual(limiter.remaining(A, 1000), 4)  # the fixed window is fresh, the log empty, the bucket full
 
-    def test_other_kinds_larger_costs_and_absent_rows_give_back_nothing(self):
+    def test_other_kinds_and_absent_rows_give_back_nothing(self):
         limiter = Limiter([fixed(2, 1000), fixed(5, 1000)])
         given = limiter.check(A, 0)
         limiter.check(A, 0)
         denied = limiter.check(A, 0)
         self.assertEqual(denied["kind"], "denied")
         self.assertEqual(limiter.refund(A, denied, 0), 0)
-        self.assertEqual(limiter.refund(A, dict(given, cost=3), 0), 0)
         self.assertEqual(limiter.refund(B, given, 0), 0)
         self.assertEqual(limiter.refund(A, given, 0), 1)
 

@@ -121,7 +121,7 @@ impl<A: Algorithm> Entry<'_, A> {
 
     /// Refunds or releases a decision's permits, and returns how many.
     pub(crate) fn return_permits(&mut self, decision: &Decision, back: Back) -> u32 {
-        if !decision.is_allowed() || (back == Back::Refund && decision.cost > self.algorithm.max_cost()) {
+        if !decision.is_allowed() {
             return 0;
         }
         self.algorithm.return_permits(self.state, self.call(decision.cost), decision.at_ms, back)

@@ -107,7 +107,7 @@ fn verify(world: &World, refund: &Refund) -> Result<(), TestCaseError> {
     prop_assert!(after <= min_limit(&world.policies), "{after} remain of {:?}", world.policies);
     prop_assert!(back <= decision.cost.into(), "more than was taken");
     prop_assert!(before <= after, "a refund took permits");
-    if decision.kind != Kind::Allowed || u64::from(decision.cost) > min_limit(&world.policies) {
+    if decision.kind != Kind::Allowed {
         prop_assert_eq!((back, after), (0, before), "this takes nothing, so nothing comes back: {:?}", decision);
     }
     match &*world.policies {

@@ -150,9 +150,7 @@ impl Script {
         let (key, verb, cost, given_ms) = match operation {
             Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),
             Operation::Remaining(key) if self.exceeds_limit(1).is_none() => (key, Verb::Remaining, 1, 0),
-            Operation::Refund { key, decision }
-                if decision.is_allowed() && self.exceeds_limit(decision.cost).is_none() =>
-            {
+            Operation::Refund { key, decision } if decision.is_allowed() => {
                 (key, Verb::Refund, decision.cost, decision.at_ms)
             }
             Operation::Release { key, decision } if decision.cost > 0 => {

@@ -336,13 +336,11 @@ def cases():
     w.len(0)
     yield w
 
-    why = "A cost above the limit of any policy cannot have been taken here."
+    why = "A cost above the limit gives back what each policy still counts, and no more."
     w = World("cost-above-a-limit", why, [fixed(6, 1000), bucket(3, 1)])
-    w.check(0, "A 0 policy 1", cost=3)
-    w.refund(given(4, 0), 0, 0)
-    w.refund(given(6, 0), 0, 0)
-    w.refund(given(2**32 - 1, 0), 0, 0)
-    w.refund(given(3, 0), 0, 3)
+    for cost in (4, 7, 2**32 - 1):
+        w.check(0, "A 0 policy 1", cost=3)
+        w.refund(given(cost, 0), 0, 3)
     w.remaining(0, 3)
     yield w
 

@@ -52,12 +52,31 @@ def views() -> Iterator[World]:
     a.check(20, 1, "D 59991 reset 59991")
     yield w
 
-    why = "refund tests the cost against the limit of the view, settle does not."
+    why = "refund and settle release a cost that is above the limit of the view, even if that is 0."
     w, a = start("give-back-in-a-lower-view", why, "10/minute")
     held = a.check(0, 8, "A 2")
-    a.view("5/minute").refund(0, held, 0)
     a.view("5/minute").settle(0, held, 1, -7)
+    for limits in ("5/minute", "0/minute"):
+        a.view(limits).refund(0, a.check(0, 8, "A 1"), 8)
     a.remaining(0, 9)
+    yield w
+
+    for name, limits, refunded in (
+        ("fixed", "10/minute", 15),
+        ("sliding", "sliding 10/minute", 15),
+        ("bucket", "bucket 10 + 1/second", 13),
+    ):
+        w, a = start(f"refund-a-charge-{name}", "A charge above the limit is refunded like any other grant.", limits)
+        a.refund(2000, a.charge(0, 15), refunded)
+        a.remaining(2000, 10)
+        yield w
+
+    why = "A bucket's debt is capped, so a refund of the largest charge starts from that cap."
+    w, a = start("refund-the-largest-debt", why, "bucket 10 + 1/day")
+    held = a.charge(0, MAX_U32)
+    a.charge(86_400_000, 1)
+    a.refund(86_400_000, held)
+    a.remaining(86_400_000, 9)
     yield w
 
 
