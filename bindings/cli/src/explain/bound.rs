@@ -83,6 +83,19 @@ impl PolicyParams {
         }
     }
 
+    /// Returns the most permits that a key can take in a period of this length that lies in one window of `other`.
+    pub(super) fn most_within(self, other: PolicyParams, span_ms: u64) -> u64 {
+        match (self, other) {
+            // The period contains no boundary of this policy.
+            (PolicyParams::Fixed { limit, window }, PolicyParams::Fixed { window: inner, .. })
+                if is_tiled_by(window, inner) =>
+            {
+                limit
+            }
+            _ => self.most_in(span_ms),
+        }
+    }
+
     /// Returns the longest time until a key that took all permits has all of them again.
     pub(super) fn empty_to_full_ms(self) -> u64 {
         match self {
@@ -194,6 +207,20 @@ mod tests {
                 _ => false,
             };
             prop_assert!(best == Some(most) || spills && best < Some(most), "{best:?} of {most}");
+        }
+
+        #[test]
+        fn no_key_uses_up_a_window_earlier_than_explained(policy in small(), limit in 1u64..20, start in 0u64..12) {
+            let policies = [Policy::sliding_window(limit, Duration::from_millis(40)), policy];
+            let mut taken = 0;
+            let reached_ms = greedy(&policies, start, 40).into_iter().position(|permits| {
+                taken += permits;
+                taken >= limit
+            });
+            let said_ms = crate::explain::used_up_after_ms(&policies.each_ref().map(PolicyParams::of), 0);
+            if let (Some(said_ms), Some(reached_ms)) = (said_ms, reached_ms) {
+                prop_assert!(said_ms <= reached_ms as u64, "{said_ms} for {reached_ms}");
+            }
         }
 
         #[test]

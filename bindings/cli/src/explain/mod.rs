@@ -43,7 +43,7 @@ struct PolicyExplanation {
     empty_to_full_ms: u64,
     /// The index of a policy that is always stricter than this one.
     idle_beside: Option<usize>,
-    /// The time after which this policy is used up, if a key takes all that the other policies allow.
+    /// The time after which this policy can be used up, unless a single burst does that or nothing can.
     used_up_after_ms: Option<u64>,
 }
 
@@ -72,7 +72,7 @@ impl Explanation {
             limit: args.limit.to_string(),
             policies: policies.collect(),
             burst: numbers.iter().map(|policy| policy.burst()).min().unwrap_or(0),
-            slowest: slowest(&numbers, None),
+            slowest: slowest(&numbers),
             sweep_interval_ms: limiter.sweep_interval_ms(),
             max_identities: limiter.max_identities(),
             bytes_per_identity_at_worst: bytes,
@@ -95,8 +95,8 @@ fn idle_beside(policies: &[PolicyParams], index: usize) -> Option<usize> {
     })
 }
 
-/// Finds the policy that allows the least in the long run. The one at `without` is not considered.
-fn slowest(policies: &[PolicyParams], without: Option<usize>) -> Option<usize> {
+/// Finds the policy that allows the least in the long run.
+fn slowest(policies: &[PolicyParams]) -> Option<usize> {
     // Rates are fractions, and are compared by their cross products.
     let slower = |&one: &usize, &other: &usize| {
         let (one, other) = (policies[one], policies[other]);
@@ -104,17 +104,22 @@ fn slowest(policies: &[PolicyParams], without: Option<usize>) -> Option<usize> {
             |permits: PolicyParams, span: PolicyParams| u128::from(permits.sustained()) * u128::from(span.cycle_ms());
         product(one, other).cmp(&product(other, one))
     };
-    (0..policies.len()).filter(|&index| Some(index) != without).min_by(slower)
+    (0..policies.len()).min_by(slower)
 }
 
-/// Returns the time after which a window is used up, if a key takes all that the other policies allow.
+/// Returns the time after which a window can be used up, if a key takes all that the other policies allow, bursts
+/// included. It is `None` if they allow the whole limit at once, or never within the window.
 fn used_up_after_ms(policies: &[PolicyParams], index: usize) -> Option<u64> {
-    let (PolicyParams::Fixed { limit, window } | PolicyParams::Sliding { limit, window }) = policies[index] else {
+    let policy = policies[index];
+    let (PolicyParams::Fixed { limit, window } | PolicyParams::Sliding { limit, window }) = policy else { return None };
+    let is_used_up = |after_ms: u64| policies.iter().all(|other| other.most_within(policy, after_ms + 1) >= limit);
+    let (mut before_ms, mut after_ms) = (0, window.length_ms() - 1);
+    if is_used_up(before_ms) || !is_used_up(after_ms) || idle_beside(policies, index).is_some() {
         return None;
-    };
-    let pace = policies[slowest(policies, Some(index))?];
-    let ms = u128::from(limit) * u128::from(pace.cycle_ms()) / u128::from(pace.sustained().max(1));
-    u64::try_from(ms)
-        .ok()
-        .filter(|&ms| ms < window.length_ms() && pace.sustained() > 0 && idle_beside(policies, index).is_none())
+    }
+    while before_ms + 1 < after_ms {
+        let middle_ms = before_ms.midpoint(after_ms);
+        *(if is_used_up(middle_ms) { &mut after_ms } else { &mut before_ms }) = middle_ms;
+    }
+    Some(after_ms)
 }

@@ -42,10 +42,28 @@ fn a_stack_is_explained_as_a_whole() {
     assert!(text.contains("A refused request takes no permits."), "{text}");
     assert!(text.contains("burst           5 permits at once, the least of all policies"), "{text}");
     assert!(text.contains("sustained       1,000 permits every day, by \"fixed 1000/day\""), "{text}");
-    assert!(text.contains("\"fixed 1000/day\" is used up after about 3 min 20 s"), "{text}");
+    assert!(text.contains("\"fixed 1000/day\" is used up after about 3 min 18 s"), "{text}");
     let json = explain("5/s; 1000/day");
-    assert_eq!([&json["slowest"], &json["policies"][1]["used_up_after_ms"]], [&json!(1), &json!(200_000)]);
+    assert_eq!([&json["slowest"], &json["policies"][1]["used_up_after_ms"]], [&json!(1), &json!(198_001)]);
     assert_eq!([&json["burst"], &json["sweep_interval_ms"]], [&json!(5), &json!(60_000)]);
+}
+
+#[test]
+fn the_time_to_use_up_a_policy_allows_for_bursts() {
+    for (limit, expected) in [
+        // One burst uses it up.
+        ("100/day; 10000/month", Value::Null),
+        ("1000/day; bucket 900 + 1/s", json!(100_000)),
+        ("1000/day; sliding 500/hour", json!(3_600_000)),
+        // On both sides of the end of an hour.
+        ("1000/day; 500/hour", json!(1)),
+        // The end of an hour is also that of a minute.
+        ("150/minute; 100/hour", Value::Null),
+        // The policy with the lowest rate has the largest burst.
+        ("1000/day; bucket 1000 + 1/minute; sliding 10/s", json!(99_000)),
+    ] {
+        assert_eq!(explain(limit)["policies"][0]["used_up_after_ms"], expected, "{limit}");
+    }
 }
 
 #[test]
