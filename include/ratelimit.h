@@ -284,8 +284,9 @@ typedef enum {
    */
   RATELIMIT_WARNING_FORKED = 1,
   /**
-   * A store is busy or has failed (at most once a second), or has recovered. Also reports problems in a cluster, and
-   * limiters that look shared but have separate counters. The message has the cause.
+   * A store is busy or has failed (at most once a second), or has recovered. Also reports a limiter that is full (at
+   * most once a minute), problems in a cluster, and limiters that look shared but have separate counters. The
+   * message has the cause.
    */
   RATELIMIT_WARNING_STORE = 2,
 } ratelimit_warning;

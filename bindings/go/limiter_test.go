@@ -263,3 +263,13 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 		t.Errorf("got %q", warnings)
 	}
 }
+
+func TestAFullLimiterWarnsOnce(t *testing.T) {
+	var warnings []string
+	limiter := MustNew("sliding 1/day", MaxIdentities(1), OnWarning(func(text string) { warnings = append(warnings, text) }))
+	for _, key := range []string{"ada", "bob", "eve"} {
+		expect(t, limiter.Check(key).Allowed(), key == "ada")
+	}
+	expect(t, len(warnings), 1)
+	expect(t, strings.Contains(warnings[0], "is full"), true)
+}

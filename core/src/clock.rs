@@ -27,8 +27,12 @@ enum Source {
     #[cfg(feature = "std")]
     System,
     Manual(ManualClock),
-    Host(Arc<dyn Fn() -> u64 + Send + Sync>),
+    /// The flag is set if the time can jump while calls wait.
+    Host(Arc<dyn Fn() -> u64 + Send + Sync>, bool),
 }
+
+/// How often a waiting call reads a clock that can jump.
+const POLL_MS: u64 = 20;
 
 /// The time of one call.
 ///
@@ -66,7 +70,13 @@ impl Clock {
     ///
     /// The function is called once per limiter call, with no lock held.
     pub fn from_fn(now_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Clock {
-        Clock(Source::Host(Arc::new(now_ms)))
+        Clock(Source::Host(Arc::new(now_ms), false))
+    }
+
+    /// Creates a clock from a function whose time a test moves. It cannot wake waiting calls, so they poll it.
+    #[doc(hidden)]
+    pub fn polled(now_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Clock {
+        Clock(Source::Host(Arc::new(now_ms), true))
     }
 
     /// Returns the current time in milliseconds.
@@ -88,6 +98,12 @@ impl Clock {
         cfg!(feature = "std") && matches!(self.0, Source::Manual(_))
     }
 
+    /// Returns the real time to sleep in order to wait for `wait_ms` on this clock, or `None` if it wakes the sleeper.
+    pub(crate) fn timer_ms(&self, wait_ms: u64) -> Option<u64> {
+        let is_polled = matches!(self.0, Source::Host(_, true));
+        (!self.wakes_sleepers()).then_some(if is_polled { wait_ms.min(POLL_MS) } else { wait_ms })
+    }
+
     /// Returns the time of a call that begins now.
     #[inline(always)]
     pub(crate) fn time(&self) -> Time {
@@ -106,7 +122,7 @@ impl Source {
             #[cfg(feature = "std")]
             Source::System => system::precise_ms(),
             Source::Manual(manual) => manual.now_ms(),
-            Source::Host(now_ms) => now_ms().min(MAX_NOW_MS),
+            Source::Host(now_ms, _) => now_ms().min(MAX_NOW_MS),
         }
     }
 }
@@ -148,7 +164,7 @@ impl fmt::Debug for Clock {
             #[cfg(feature = "std")]
             Source::System => f.write_str("Clock::System"),
             Source::Manual(manual) => write!(f, "Clock::Manual({})", manual.now_ms()),
-            Source::Host(_) => f.write_str("Clock::Host"),
+            Source::Host(..) => f.write_str("Clock::Host"),
         }
     }
 }
@@ -241,6 +257,10 @@ impl ManualClock {
     #[cfg(feature = "std")]
     fn add_sleepers(&self, sleepers: Weak<dyn Sleepers>) {
         let mut all = self.0.sleepers.lock();
+        // The handles of a limit share one queue, and a program can open one for each request.
+        if all.iter().any(|known| known.ptr_eq(&sleepers)) {
+            return;
+        }
         if all.len() == all.capacity() {
             all.retain(|sleepers| sleepers.strong_count() > 0);
             let count = all.len().max(4);

@@ -3,8 +3,10 @@
 mod apply;
 mod quotas;
 mod tables;
+mod warning;
 
 pub use apply::apply_in_memory;
+pub use warning::warn_when_full;
 
 use crate::algorithm::Back;
 use crate::clock::{Clock, Time};

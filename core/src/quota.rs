@@ -4,8 +4,7 @@ use crate::algorithm::validate;
 use crate::decimal::Decimal;
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::error::{Error, Field, MAX_WINDOW_MS};
-use crate::policy::Policy;
-use alloc::string::String;
+use crate::policy::{Policy, stack_text};
 
 const LOCKOUT_RULE: &str = "an integer from 1 to 31622400000 (366 days) as lockout_ms; leave it out for no lockout";
 
@@ -33,12 +32,7 @@ pub(crate) fn validate_view(view: &[Policy], original: &[Policy]) -> Result<(), 
     } else {
         return Ok(());
     };
-    let mut text = String::new();
-    for policy in view {
-        text.push_str(if text.is_empty() { "" } else { "; " });
-        let _ = policy.write_to(&mut text);
-    }
-    Err(Error::malformed_text(Field::Policies, &text, rule))
+    Err(Error::malformed_text(Field::Policies, &stack_text(view), rule))
 }
 
 /// Validates the length of a block.

@@ -31,6 +31,6 @@ export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number
     if (hot.slots[OUTCOME] === FAILED) engine.raise();
     for (let index = 0; index < batch.length; index++) decisions[from++] = readDecision(index);
   } while (from < runs.length);
-  if (counts.traits.store !== undefined) drainEvents();
+  drainEvents();
   return decisions;
 }

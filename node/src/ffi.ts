@@ -30,6 +30,8 @@ export const LENGTH = 9;
 export const LIST = 10;
 /** Outcome: the call failed, and the engine holds the error. */
 export const FAILED = -1;
+/** Outcome: a saturated decision, which may have caused a warning. */
+export const SATURATED = 2;
 /** Outcome: the result is in `NUMBER`. */
 export const COUNTED = 4;
 /** Outcome: the result is the list. */

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { checkMany } from "./batch.js";
-import { FAILED, OUTCOME } from "./ffi.js";
+import { FAILED, OUTCOME, SATURATED } from "./ffi.js";
 import { poll, drainEvents, result } from "./calls.js";
 import { Counts } from "./counts.js";
 import { type Decision, read } from "./decision.js";
@@ -58,9 +58,10 @@ export class Limiter {
     return limiterOf(openShared(handle, options));
   }
 
-  /** Returns the decision in the slots. An in-memory check causes no events, so they are not drained. */
+  /** Returns the decision in the slots. In memory only a saturated one causes an event, so others drain none. */
   #decision(): Decision {
-    return this.#hasStore || hot.slots[OUTCOME] === FAILED ? result() : read(0);
+    const kind = hot.slots[OUTCOME];
+    return this.#hasStore || kind === FAILED || kind === SATURATED ? result() : read(0);
   }
 
   /**
@@ -128,7 +129,7 @@ export class Limiter {
     if ((this as unknown) === undefined) detached("allow");
     hot.check(this.#counts.begin(key, this.#counts.now(), cost));
     const kind = hot.slots[OUTCOME];
-    if (this.#hasStore || kind === FAILED) result();
+    if (this.#hasStore || kind === FAILED || kind === SATURATED) result();
     return kind === 0;
   }
 

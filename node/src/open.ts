@@ -98,7 +98,8 @@ function withCommonOptions(policies: Policies, { maxIdentities, maxWaiters, lock
   });
 }
 
-function checkClock(clock: unknown): void {
+/** Throws if the option `clock` has the wrong type. */
+export function checkClock(clock: unknown): void {
   const fits = clock === undefined || clock instanceof ManualClock || typeof clock === "function";
   if (!fits) wrongType("clock", clock, "a ManualClock or a function");
 }

@@ -22,11 +22,11 @@ const WITHOUT_ROOTS = /^(memory|file|cluster):|^(redis|valkey|unix)(\+\w+)?:[^?]
 /** Wraps the engine's `atUrl`, so that it passes the CAs before it opens the first URL that may need them. */
 export function trustingRoots(addon: Addon, atUrl: (...values: unknown[]) => unknown): typeof atUrl {
   let isTrusted = false;
-  return (policies, options, url) => {
+  return (policies, options, url, hasClock) => {
     if (!isTrusted && !WITHOUT_ROOTS.test(url as string)) {
       trustRootsOfNode(addon);
       isTrusted = true;
     }
-    return atUrl(policies, options, url);
+    return atUrl(policies, options, url, hasClock);
   };
 }

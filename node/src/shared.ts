@@ -1,11 +1,12 @@
+import type { Clock } from "./clock.js";
 import { type DurableNamespace, isNamespace, storeOf } from "./cloudflare-store.js";
 import { type Cluster, memberships, network } from "./cluster.js";
 import type { Counts } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { platform } from "./engine.js";
-import { checkOptions, wrongType } from "./error.js";
+import { checkOptions, misuse, wrongType } from "./error.js";
 import type { KeyLike } from "./key.js";
-import { type OpenStore, adopt, openStore } from "./open.js";
+import { type OpenStore, adopt, checkClock, openStore } from "./open.js";
 import type { BlockOptions, ConsumeOptions, OnStoreError, Stats } from "./options.js";
 import { withStores } from "./parts.js";
 import type { Policy } from "./policy.js";
@@ -49,6 +50,8 @@ export interface SharedOptions {
    * extend it. By default there is no lockout.
    */
   readonly lockoutMs?: number | undefined;
+  /** The time source in tests, such as a `ManualClock`. It needs the store `"memory://"`. Defaults to the store's clock. */
+  readonly clock?: Clock | undefined;
 }
 
 /**
@@ -214,9 +217,14 @@ export interface SharedLimiter {
  */
 export function shared(policies: string | Policy | readonly Policy[], options: SharedOptions): SharedLimiter {
   const names = ["name", "store", "deadlineMs", "onStoreError", "refusalMemoryMs", "maxIdentities", "maxWaiters"];
-  checkOptions(options, ...names, "lockoutMs");
-  const [open, traits] = readStore(options.store);
-  const counts = adopt(openStore(policies, options, open), { store: "other", source: options.store, ...traits });
+  checkOptions(options, ...names, "lockoutMs", "clock");
+  const { store, clock } = options;
+  checkClock(clock);
+  const [open, traits] = readStore(store, clock !== undefined);
+  if (clock !== undefined && traits?.store !== "memory") {
+    misuse("clock", 'clock cannot be given with store, because a store has its own time; in a test, use the store "memory://"');
+  }
+  const counts = adopt(openStore(policies, options, open), { store: "other", source: store, clock, ...traits });
   return new StoredLimiter(options.name, counts);
 }
 
@@ -226,7 +234,7 @@ export function isStore(store: unknown): boolean {
   return store instanceof ClientStore || isNamespace(store) || memberships.has(store);
 }
 
-function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
+function readStore(store: unknown, hasClock = false): [OpenStore, Counts["traits"]?] {
   if (isNamespace(store)) return readStore(storeOf(store));
   if (typeof store === "function") {
     const [open, traits] = readStore(counterStore(store as Increment));
@@ -239,7 +247,7 @@ function readStore(store: unknown): [OpenStore, Counts["traits"]?] {
     const isMemory = /^\s*memory:/i.test(store);
     // With the addon, other threads can use memory:// too, so their events are needed.
     if (platform.native !== undefined || !isMemory) network();
-    return [(...common) => withStores().atUrl(...common, store), isMemory ? { store: "memory" } : {}];
+    return [(...common) => withStores().atUrl(...common, store, hasClock), isMemory ? { store: "memory" } : {}];
   }
   const wanted = 'an address such as "redis://127.0.0.1:6379", redisThrough(…), Durable Objects, a Cluster or a function';
   const membership = memberships.get(store) ?? wrongType("store", store, wanted);

@@ -16,7 +16,7 @@ const ALLOWED = 0;
 
 /** A check in memory is never pending. If it is allowed it causes no event, which saves a second call into the engine. */
 async function checkInMemory(counts: Counts, key: KeyLike, cost: number): Promise<Decision> {
-  hot.check(counts.begin(key, NaN, cost));
+  hot.check(counts.begin(key, counts.now(), cost));
   return hot.slots[OUTCOME] === ALLOWED ? read(0) : result();
 }
 
@@ -55,31 +55,31 @@ export class StoredLimiter implements SharedLimiter {
   }
 
   peek(key: KeyLike, cost = 1): Promise<Decision> {
-    return callAsync(this.#counts, () => hot.peek(this.#counts.begin(key, NaN, cost)));
+    return callAsync(this.#counts, () => hot.peek(this.#counts.begin(key, this.#counts.now(), cost)));
   }
 
   remaining(key: KeyLike): Promise<number> {
-    return callAsync(this.#counts, () => hot.remaining(this.#counts.begin(key, NaN, 1)));
+    return callAsync(this.#counts, () => hot.remaining(this.#counts.begin(key, this.#counts.now(), 1)));
   }
 
   async usage(key: KeyLike): Promise<Usage[]> {
-    return readUsage(await callAsync(this.#counts, () => this.#counts.usage(key, NaN)));
+    return readUsage(await callAsync(this.#counts, () => this.#counts.usage(key, this.#counts.now())));
   }
 
   refund(key: KeyLike, decision: Decision): Promise<number> {
-    return callAsync(this.#counts, () => this.#counts.refund(key, decision, NaN));
+    return callAsync(this.#counts, () => this.#counts.refund(key, decision, this.#counts.now()));
   }
 
   charge(key: KeyLike, cost: number): Promise<Decision> {
-    return callAsync(this.#counts, () => this.#counts.charge(key, NaN, cost));
+    return callAsync(this.#counts, () => this.#counts.charge(key, this.#counts.now(), cost));
   }
 
   settle(key: KeyLike, decision: Decision, cost: number): Promise<number> {
-    return callAsync(this.#counts, () => this.#counts.settle(key, decision, NaN, cost));
+    return callAsync(this.#counts, () => this.#counts.settle(key, decision, this.#counts.now(), cost));
   }
 
   block(key: KeyLike, options: BlockOptions): Promise<Decision> {
-    return callAsync(this.#counts, () => this.#counts.block(key, NaN, options));
+    return callAsync(this.#counts, () => this.#counts.block(key, this.#counts.now(), options));
   }
 
   async reset(key: KeyLike): Promise<boolean> {
@@ -92,6 +92,8 @@ export class StoredLimiter implements SharedLimiter {
 
   async ready(timeoutMs: number): Promise<void> {
     checkWait(timeoutMs, undefined);
+    // Memory is always ready, and a test write at the system's time would expire the keys of another clock.
+    if (this.#counts.traits.clock !== undefined) return;
     await callAsync(this.#counts, () => poll(engine.ready(this.#counts.number, timeoutMs)));
   }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { assertParts } from "./instances.mjs";
 import { builds } from "./builds.mjs";
@@ -536,3 +537,57 @@ each("a limiter is saved and restored at the time of its own clock", ({ Limiter,
 });
 
 test("wasm has needed only its first part for this", () => assertParts(1));
+
+each("a full limiter warns once", async ({ Limiter, checkAll, onWarning, shared }) => {
+  const calls = [
+    (limiter, key) => limiter.check(key),
+    (limiter, key) => limiter.allow?.(key) ?? limiter.peek(key).then(() => limiter.charge(key, 1)),
+    (limiter, key) => limiter.checkMany?.([key]) ?? limiter.consume(key, { timeoutMs: 0 }),
+    (limiter, key) => checkAll([[limiter, key]]),
+  ];
+  for (const [index, call] of calls.entries()) {
+    const options = { name: `full-${index}`, store: "memory://", maxIdentities: 1 };
+    for (const limiter of [new Limiter("sliding 1/day", { maxIdentities: 1 }), shared("sliding 1/day", options)]) {
+      await turn();
+      const warnings = [];
+      onWarning((warning) => warnings.push(warning));
+      for (const [key, count] of [["ada", 0], ["ada", 0], ["bob", 1], ["eve", 1]]) {
+        await call(limiter, key);
+        await turn();
+        assert.equal(warnings.length, count);
+      }
+      assert.equal(warnings[0].code, "store");
+      assert.match(warnings[0].message, /is full, so new keys are denied as saturated; raise max_identities, which is 1$/);
+    }
+  }
+});
+
+each("a shared limiter on memory:// follows its clock in every call", async ({ ManualClock, consumeAll, shared }) => {
+  const clock = new ManualClock(1000);
+  const limiter = shared("sliding 2/hour", { name: "clock", store: "memory://", clock });
+  await limiter.ready(1000);
+  const [checked, charged] = [await limiter.check("ada"), await limiter.charge("ada", 1)];
+  assert.deepEqual([checked.atMs, charged.atMs, (await limiter.peek("ada")).retryAfterMs], [1000, 1000, 3_600_000]);
+  assert.deepEqual([await limiter.remaining("ada"), (await limiter.usage("ada"))[0].used], [0, 2]);
+  assert.deepEqual([await limiter.refund("ada", checked), await limiter.settle("ada", charged, 0)], [1, -1]);
+  assert.equal((await limiter.block("ada", { ms: 5000 })).atMs, 6000);
+  const granted = [];
+  const forEver = { timeoutMs: Infinity };
+  limiter.withLimits("sliding 9/hour").consume("ada", forEver).then(({ atMs }) => granted.push(atMs));
+  consumeAll([[limiter, "ada"]], forEver).then(({ decisions }) => granted.push(decisions[0].atMs));
+  for (const [ms, expected] of [[4999, []], [1, [6000, 6000]]]) {
+    clock.advance(ms);
+    await turn();
+    assert.deepEqual(granted, expected);
+  }
+  const byFunction = shared("1/day", { name: "function", store: "memory://", clock: () => 7 });
+  assert.equal((await byFunction.consume("ada", forEver)).atMs, 7);
+});
+
+each("other stores reject a clock", ({ ManualClock, shared }) => {
+  for (const store of [() => 1, "file:///none"].slice(0, shared === native.shared ? 2 : 1)) {
+    const message = /^clock cannot be given with store, .* use the store "memory:\/\/"$/;
+    assert.throws(() => shared("1/day", { name: "api", store, clock: new ManualClock() }), { name: "TypeError", message });
+  }
+  assert.throws(() => shared("1/day", { name: "api", store: "memory://", clock: 5 }), /must be a ManualClock or a function/);
+});

@@ -6,6 +6,9 @@ import { assertParts } from "./instances.mjs";
 import { builds, quotaCases } from "./builds.mjs";
 import { replayQuotas } from "./replay.mjs";
 
+// Many cases fill a limiter on purpose.
+for (const [, { onWarning }] of builds) onWarning(() => {});
+
 for (const [name, api] of builds) {
   const { Limiter, ManualClock, checkAll, consumeAll, internal, shared, slidingWindow } = api;
 

@@ -17,6 +17,7 @@ for (const [name, ...flags] of [
   ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
   ["usage", "--types", ""],
   ["held", "--types", ""],
+  ["clocks", "--types", ""],
   ["metrics", "--types", "node", "--skipLibCheck"],
   ["web-settle", "--types", "node", "--skipLibCheck"],
   ["pacing", "--types", ""],

@@ -4,6 +4,9 @@ import { assertParts } from "./instances.mjs";
 import { LEAST_STEPS, builds, vectors } from "./builds.mjs";
 import { replay } from "./replay.mjs";
 
+// Many cases fill a limiter on purpose.
+for (const [, { onWarning }] of builds) onWarning(() => {});
+
 for (const [name, api] of builds) {
   test(`${name}: every result equals the vectors in every field`, (context) => {
     const { failures, ...ran } = replay(api, vectors);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { redisThrough, shared } from "ratelimit-rs";
+import { ManualClock, redisThrough, shared } from "ratelimit-rs";
 import { decisions, rateLimit } from "ratelimit-rs/fetch";
 import { expectWarnings, warnings } from "./web-warnings.mjs";
 
@@ -90,4 +90,15 @@ test("plans whose store is built for each request share a local fallback, which 
   const responses = [];
   for (const status of [200, 200, 401, 200]) responses.push(await handler(new Request("http://site/"), status));
   assert.deepEqual([responses.map(({ status }) => status), await responses[1].text()], [[200, 200, 401, 429], "local"]);
+});
+
+test("a middleware on memory:// follows its clock, with a plan too", async () => {
+  for (const [name, limit] of [["clock", "1/month"], ["plan-clock", () => "1/month"]]) {
+    const clock = new ManualClock(0);
+    const handler = rateLimit(limit, { name, store: "memory://", key: () => "ada", clock })(() => new Response());
+    for (const [ms, status] of [[0, 200], [31 * 86_400_000 - 1, 429], [1, 200]]) {
+      clock.advance(ms);
+      assert.equal((await handler(new Request("http://site/"))).status, status);
+    }
+  }
 });

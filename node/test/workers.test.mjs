@@ -36,6 +36,7 @@ for (const [name, mostBytes, program, conditions] of [
 // A function in the wrong file traps, but only in a program that does not load that file for another reason.
 for (const [names, files, work] of [
   ["Limiter", "ratelimit", `const limiter = new Limiter("sliding 1/50ms", { lockoutMs: 1 });
+    new Limiter("1/day", { maxIdentities: 1 }).checkMany(["ada", "bob"]);
     limiter.settle("ada", limiter.check("ada"), 2), limiter.usage("ada"), limiter.restore(limiter.save());
     await Promise.all([limiter.consume("ada", { timeoutMs: 9000 }), limiter.consume("ada", { timeoutMs: 1 })]);
     limiter[Symbol.dispose]();`],

@@ -20,6 +20,9 @@ logger = logging.getLogger("ratelimit")
 P = ParamSpec("P")
 R = TypeVar("R")
 
+Clock: TypeAlias = ManualClock | Callable[[], int]
+"""A time source for tests. A function returns milliseconds."""
+
 Kind: TypeAlias = Literal["allowed", "denied", "saturated", "exceeds_limit"]
 """The possible outcomes of a check, as in `Decision.kind`."""
 
@@ -63,7 +66,7 @@ class Limiter(_ratelimit.Limiter, Handle):
         max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
             100,000.
         max_waiters: The maximum number of calls that wait for permits at once in this process. Defaults to 10,000.
-        clock: A `ManualClock` for tests. Defaults to the system clock.
+        clock: For tests, a `ManualClock` or a function that returns milliseconds. Defaults to the system clock.
         name: With `path`, the name of the limit in the file store.
         path: The directory of a file store, which processes on one Linux machine share. It requires `name`. Prefer
             `shared` with a `file://` URL.
@@ -246,7 +249,7 @@ def limit(
     cost: int | Callable[..., int] = 1,
     timeout: Timeout = ...,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
-    clock: ManualClock | None = None,
+    clock: Clock | None = None,
     lockout_ms: int | None = None,
 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Returns a decorator for a sync or async function: each call takes permits first, or raises `RateLimited`.
@@ -262,7 +265,7 @@ def limit(
         timeout: How long a call waits for its permits before it raises, in seconds, or None to wait indefinitely. By
             default a call does not wait.
         max_identities: The maximum number of keys of the new limiter. Defaults to 100,000.
-        clock: A `ManualClock` for the new limiter. Defaults to the system clock.
+        clock: A `ManualClock` or a clock function for the new limiter. Defaults to the system clock.
         lockout_ms: How long a denied call blocks its key in the new limiter, in milliseconds. Defaults to no lockout.
 
     Examples:
@@ -293,7 +296,7 @@ def fixed_window(
     per_seconds: int | None = None,
     window_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
-    clock: ManualClock | None = None,
+    clock: Clock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
     """Creates a `Limiter` that allows `limit` permits per fixed window.
@@ -306,7 +309,7 @@ def fixed_window(
         window_ms: The window length in milliseconds, up to 366 days.
         max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
             100,000.
-        clock: A `ManualClock` for tests. Defaults to the system clock.
+        clock: For tests, a `ManualClock` or a function that returns milliseconds. Defaults to the system clock.
         lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
 
     Examples:
@@ -323,7 +326,7 @@ def sliding_window(
     per_seconds: int | None = None,
     window_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
-    clock: ManualClock | None = None,
+    clock: Clock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
     """Creates a `Limiter` that allows `limit` permits in any span as long as the window.
@@ -337,7 +340,7 @@ def sliding_window(
         window_ms: The window length in milliseconds, up to 366 days.
         max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
             100,000.
-        clock: A `ManualClock` for tests. Defaults to the system clock.
+        clock: For tests, a `ManualClock` or a function that returns milliseconds. Defaults to the system clock.
         lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
 
     Examples:
@@ -355,7 +358,7 @@ def token_bucket(
     refill: int | None = None,
     refill_period_ms: int | None = None,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
-    clock: ManualClock | None = None,
+    clock: Clock | None = None,
     lockout_ms: int | None = None,
 ) -> Limiter:
     """Creates a `Limiter` that allows a burst of `capacity` permits and refills at a steady rate.
@@ -367,7 +370,7 @@ def token_bucket(
         refill_period_ms: The refill period in milliseconds, up to 366 days.
         max_identities: The maximum number of keys. At capacity, new keys are denied as `"saturated"`. Defaults to
             100,000.
-        clock: A `ManualClock` for tests. Defaults to the system clock.
+        clock: For tests, a `ManualClock` or a function that returns milliseconds. Defaults to the system clock.
         lockout_ms: How long a denied check blocks its key, in milliseconds. Defaults to no lockout.
 
     Examples:

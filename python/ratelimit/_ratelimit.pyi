@@ -81,7 +81,7 @@ class Limiter(_Handle):
         *,
         max_identities: int = 100000,
         max_waiters: int = 10000,
-        clock: ManualClock | None = None,
+        clock: ManualClock | Callable[[], int] | None = None,
         name: str | None = None,
         path: str | PathLike[str] | None = None,
         deadline_ms: int = 1000,

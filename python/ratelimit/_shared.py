@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from ._cluster import Cluster
 from ._handle import Handle, Key
+from ._limiter import Clock
 from ._ratelimit import (
     DEFAULT_DEADLINE_MS,
     DEFAULT_MAX_IDENTITIES,
@@ -202,12 +203,23 @@ def user_store(args: tuple[Any, ...], options: dict[str, Any]) -> UserStore:
     return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
 
 
+def require_memory(store: object) -> None:
+    """Raises unless the store accepts `clock`."""
+    if not (isinstance(store, str) and store.strip().lower() == "memory://"):
+        advice = 'in a test, use the store "memory://"'
+        raise TypeError(f"clock cannot be given with store, because a store has its own time; {advice}")
+
+
 def open_store(store: UserStore, /, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> _Handle:
     options = by_name(values, options)
     if "store" not in options:
         raise TypeError('store is missing, must be a URL such as "redis://localhost", a Cluster or a function')
     if options.get("lockout_ms", 0) is None:
         del options["lockout_ms"]
+    if options.get("clock") is None:
+        options.pop("clock", None)
+    else:
+        require_memory(options["store"])
     if store is not None:
         options["store"] = store._outbox if isinstance(store, RedisThrough) else store.outbox
     return _Handle(policies, options)
@@ -225,6 +237,7 @@ def shared(
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     max_waiters: int = DEFAULT_MAX_WAITERS,
     lockout_ms: int | None = None,
+    clock: Clock | None = None,
 ) -> SharedLimiter:
     """Creates a distributed rate limiter, whose counters live in a store such as Redis.
 
@@ -252,6 +265,8 @@ def shared(
             100,000.
         max_waiters: The maximum number of calls that wait for permits at once in this process. Defaults to 10,000.
         lockout_ms: How long a denied check blocks its key in all processes, in milliseconds. Defaults to no lockout.
+        clock: For tests, with the store `"memory://"`: a `ManualClock`, or a function that returns milliseconds as an
+            int. Defaults to the store's clock.
 
     Raises:
         ValueError: A policy, the URL or an option is invalid.
@@ -267,6 +282,5 @@ def shared(
         >>> limiter.allow("ada"), limiter.allow("ada")
         (True, False)
     """
-    return SharedLimiter(
-        policies, name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters, lockout_ms
-    )
+    values = (name, store, deadline_ms, on_store_error, refusal_memory_ms, max_identities, max_waiters, lockout_ms)
+    return SharedLimiter(policies, *values, clock=clock)

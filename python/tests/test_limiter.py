@@ -7,6 +7,7 @@ import threading
 import uuid
 import weakref
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -440,3 +441,20 @@ def test_a_subclass_can_inherit_a_method_that_a_limiter_lacks() -> None:
 
     assert type("Own", (Limiter, Hits), {})("1/day").hit("ada")
     assert not hasattr(Limiter, "hit")
+
+
+@pytest.mark.parametrize("store", [None, "memory", "file"])
+@pytest.mark.parametrize("method", ["check", "allow", "check_many"])
+def test_a_full_limiter_warns_once(
+    store: str | None, method: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    url = "memory://" if store == "memory" else tmp_path.as_uri()
+    limiter = (
+        ratelimit.shared("sliding 1/day", name=f"full-{method}", store=url, max_identities=1)
+        if store
+        else Limiter("sliding 1/day", max_identities=1)
+    )
+    for key, count in (("ada", 0), ("ada", 0), ("bob", 1), ("eve", 1)):
+        getattr(limiter, method)([key] if method == "check_many" else key)
+        assert [record.__dict__["ratelimit_warning"] for record in caplog.records] == ["store"] * count
+    assert caplog.messages[0].endswith("is full, so new keys are denied as saturated; raise max_identities, which is 1")

@@ -149,17 +149,19 @@ impl All<'_> {
             let requests = Items::new(requests, count, ["requests", "count"])?;
             (requests, OutPtr::several(decisions, count, ["decisions", "count"])?, OutPtr::new(index, "index")?)
         };
-        let (mut parts, mut of_stores, mut is_remote) = (Vec::new(), None, false);
+        let (mut parts, mut of_first, mut of_stores, mut is_remote) = (Vec::new(), None, None, false);
         for request in requests.iter() {
             // SAFETY: the caller promises a limiter and a key in each request.
             let (store, key) = unsafe { (live(request.limiter)?, borrow(request.key)?) };
             parts.push((&store.handle, key, request.cost));
+            of_first.get_or_insert(store.callbacks);
             if store.handle.memory().is_none() {
                 of_stores.get_or_insert(store.callbacks).increment = store.callbacks.increment;
                 is_remote |= store.is_remote;
             }
         }
-        Ok(All { requests, parts, callbacks: of_stores.unwrap_or(HostCallbacks::NONE), is_remote, decisions, index })
+        let callbacks = of_stores.or(of_first).unwrap_or(HostCallbacks::NONE);
+        Ok(All { requests, parts, callbacks, is_remote, decisions, index })
     }
 
     fn put(&self, decided: &Decisions) {

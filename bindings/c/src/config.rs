@@ -135,7 +135,12 @@ pub(crate) unsafe fn open(pointer: *const ratelimit_config) -> Result<Store, Fai
 /// Creates a limiter whose warnings go to the caller's callback.
 pub(crate) fn open_with(options: Options, policies: &[Policy], callbacks: HostCallbacks) -> Result<Store, Failure> {
     receive_log();
-    let handle = reported(callbacks.on_warning, || options.on_warning(defer_warning).open(policies))?;
+    let callback = callbacks.on_warning;
+    let options = match options.has_store() {
+        true => options.on_warning(defer_warning),
+        false => options.on_warning(move |text| callback.report_or_defer(text)),
+    };
+    let handle = reported(callback, || options.open(policies))?;
     Ok(Store::new(handle, callbacks))
 }
 

@@ -14,6 +14,7 @@ use core::mem::MaybeUninit;
 use core::ptr;
 use core::sync::atomic::{AtomicU64, Ordering};
 use ratelimit_any::{Options, PerProcess};
+use ratelimit_core::driver::warn_when_full;
 use ratelimit_core::{Config, Limiter};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -210,7 +211,9 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
         // SAFETY: the header requires `length` bytes and memory for a pointer.
         let (out, stack) = unsafe { (OutPtr::new(limiter, "limiter")?, stack(text, length)?) };
         // Avoid `Options`, so that a statically linked program does not pull in the stores through this function.
-        out.put(make(Limiter::from_config(Config::stack(stack))?.into()));
+        let limiter = Limiter::from_config(Config::stack(stack))?;
+        warn_when_full(&limiter, |text| WarningCallback::NONE.report_or_defer(text));
+        out.put(make(limiter.into()));
         Ok(())
     })
 }

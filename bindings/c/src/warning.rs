@@ -18,8 +18,9 @@ pub enum ratelimit_warning {
     /// The process has forked since the limiter was created. Parent and child have separate counters, so a key can use
     /// its whole limit in each. Each child gets the warning once, on its first call with the limiter.
     RATELIMIT_WARNING_FORKED = 1,
-    /// A store is busy or has failed (at most once a second), or has recovered. Also reports problems in a cluster, and
-    /// limiters that look shared but have separate counters. The message has the cause.
+    /// A store is busy or has failed (at most once a second), or has recovered. Also reports a limiter that is full (at
+    /// most once a minute), problems in a cluster, and limiters that look shared but have separate counters. The
+    /// message has the cause.
     RATELIMIT_WARNING_STORE = 2,
 }
 
@@ -80,6 +81,14 @@ impl WarningCallback {
         match callback {
             Some(callback) => callback.warn(ratelimit_warning::RATELIMIT_WARNING_STORE, &message),
             None => uncancellable(|| stderr::write_or_drop(format!("ratelimit: {text}\n").as_bytes())),
+        }
+    }
+
+    /// Delivers the warning of a limiter without a store. Outside a collecting step, that is a call on the caller's
+    /// thread, which holds no lock.
+    pub(crate) fn report_or_defer(self, text: &str) {
+        if !try_defer(text) {
+            self.report(text);
         }
     }
 
@@ -144,13 +153,18 @@ fn replace_deferred(new: Option<Vec<String>>) -> Option<Vec<String>> {
 
 /// Queues a store warning. It must not run the caller's code, because this thread may hold a lock or be an I/O thread.
 pub(crate) fn defer_warning(text: &str) {
-    let text = text.to_owned();
-    if let Some(mut deferred) = replace_deferred(None) {
-        deferred.push(text);
-        replace_deferred(Some(deferred));
-    } else {
+    if !try_defer(text) {
+        let text = text.to_owned();
         WARNINGS.send(move || WarningCallback::NONE.report(&text));
     }
+}
+
+/// Adds a warning to those of the current step. Returns false if this thread is in none.
+fn try_defer(text: &str) -> bool {
+    let Some(mut deferred) = replace_deferred(None) else { return false };
+    deferred.push(text.to_owned());
+    replace_deferred(Some(deferred));
+    true
 }
 
 /// Runs a step of a call, and returns its warnings too.

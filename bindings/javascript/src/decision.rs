@@ -3,7 +3,7 @@
 
 use crate::failure::{Failure, Result};
 use crate::number::{checked, decimal, index, to_f64, whole};
-use crate::slots::{DECISION_LENGTH, LIST, Slots};
+use crate::slots::{DECISION_LENGTH, LIST, SATURATED, Slots};
 use ratelimit_core::{DecidedBy, Decision, Error, Field, Kind};
 
 /// The kinds, indexed by their number.
@@ -37,7 +37,7 @@ pub(crate) fn write_inline(decision: &Decision, place: usize, slots: &mut Slots)
     let kind = match decision.kind {
         Kind::Allowed => 0,
         Kind::Denied => 1,
-        Kind::Saturated => 2,
+        Kind::Saturated => SATURATED,
         Kind::ExceedsLimit => 3,
     };
     let [limit, remaining, cost] = [apart(decision.limit), apart(decision.remaining), apart(decision.cost)];

@@ -18,6 +18,7 @@ use core::task::Waker;
 #[cfg(not(target_os = "unknown"))]
 use napi_derive::napi;
 use ratelimit_any::Handle;
+use ratelimit_core::driver::{stack_text, warn_when_full};
 use ratelimit_core::http::{ByIp, Terms};
 use ratelimit_core::{Config, Field, Limiter, Policy};
 #[cfg(target_os = "unknown")]
@@ -104,7 +105,15 @@ impl Engine {
         }
         config.max_waiters = max_waiters.unwrap_or(config.max_waiters);
         config.lockout_ms = lockout_ms.map(number::unsigned);
-        Ok(self.add(Arc::new(Limiter::from_config(config)?).into()))
+        let (limiter, mailbox) = (Limiter::from_config(config)?, self.mailbox());
+        warn_when_full(&limiter, move |text| mailbox.warn(text));
+        Ok(self.add(Arc::new(limiter).into()))
+    }
+
+    /// Returns the warnings since the last call.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn warnings(&self) -> Vec<String> {
+        self.mailbox().take_warnings()
     }
 
     /// Creates a view of a limiter and returns its ID.
@@ -128,7 +137,7 @@ impl Engine {
     /// Returns the policy string of a limiter.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn policies_text(&self, limiter: u32) -> Result<String> {
-        Ok(policy::text(self.handle(limiter)?.policies()))
+        Ok(stack_text(self.handle(limiter)?.policies()))
     }
 
     /// Returns whether a limiter uses a store, including the file store.

@@ -87,7 +87,7 @@ pub fn consume(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64
         let (at_ms, cost, timeout) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?, timeout(slots[TIMEOUT]));
         let work = match handle.memory() {
             Some(_) => Work::Wait(handle.clone(), Waiting::new(key, cost, timeout)?),
-            None => Work::Decision(store_only(|| handle.wait(key, cost, timeout))),
+            None => Work::Decision(store_only(|| clock::at(at_ms, || handle.wait(key, cost, timeout)))),
         };
         state.run(work, at_ms, slots)
     })

@@ -2,7 +2,6 @@
 
 use crate::failure::{Failure, Result};
 use crate::number::{index, saturated, to_f64, whole};
-use alloc::string::String;
 use alloc::vec::Vec;
 use ratelimit_core::{Error, Field, Policy};
 
@@ -53,14 +52,4 @@ pub(crate) fn numbers(policies: &[Policy]) -> Vec<f64> {
         numbers.extend_from_slice(&[f64::from(data.number - 1), to_f64(data.limit), to_f64(second), to_f64(third)]);
     }
     numbers
-}
-
-pub(crate) fn text(policies: &[Policy]) -> String {
-    let mut text = String::new();
-    for policy in policies {
-        text.push_str(if text.is_empty() { "" } else { "; " });
-        // Writing to a String cannot fail.
-        let _ = policy.write_to(&mut text);
-    }
-    text
 }

@@ -48,6 +48,8 @@ constants! {
 
     /// Outcome: the call failed, and the engine holds the error.
     pub(crate) const FAILED: f64 = -1.0;
+    /// Outcome: a saturated decision, which may have caused a warning.
+    pub(crate) const SATURATED: u32 = 2;
     /// Outcome: the result is in `NUMBER`.
     pub(crate) const COUNTED: f64 = 4.0;
     /// Outcome: the result is the list.

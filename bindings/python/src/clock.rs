@@ -1,9 +1,49 @@
-//! The clock for tests.
+//! The clocks for tests: a `ManualClock`, or a function.
 
-use crate::failure::OrRaise;
-use crate::number;
+use crate::failure::{OrRaise, wrong_type};
+use crate::{exit, number};
+use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
-use ratelimit_core::Field;
+use ratelimit_core::{Clock, Field};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Reads the option `clock`. A function is called once, so that a wrong one is an error here.
+pub(crate) fn read(given: &Bound<'_, PyAny>) -> PyResult<Clock> {
+    if let Ok(manual) = given.cast::<ManualClock>() {
+        return Ok(manual.get().0.clone().into());
+    }
+    if !given.is_callable() {
+        return Err(wrong_type("clock", given, "a ManualClock or a function"));
+    }
+    let (last_ms, function) = (AtomicU64::new(call(given)?), given.clone().unbind());
+    Ok(Clock::polled(move || {
+        // Core's clock cannot fail, so an exception is reported and the time stands still.
+        Python::try_attach(|py| {
+            exit::protect_thread();
+            // A call that is dropped while an exception propagates reads the clock to roll back.
+            let (function, propagating) = (function.bind(py), PyErr::take(py));
+            match call(function) {
+                Ok(now_ms) => last_ms.store(now_ms, Ordering::Relaxed),
+                Err(error) => error.write_unraisable(py, Some(function)),
+            }
+            propagating.map(|error| error.restore(py))
+        });
+        last_ms.load(Ordering::Relaxed)
+    }))
+}
+
+fn call(function: &Bound<'_, PyAny>) -> PyResult<u64> {
+    let (py, result) = (function.py(), function.call0()?);
+    match number::integer(&result, Field::NowMs) {
+        Ok(now_ms) => Field::NowMs.judge(now_ms).or_raise(py),
+        Err(error) if error.is_instance_of::<PyTypeError>(py) => Err(PyTypeError::new_err(format!(
+            "clock returned {}, must return milliseconds as an int; \
+             write lambda: round(datetime.now().timestamp() * 1000)",
+            result.repr()?
+        ))),
+        Err(error) => Err(error),
+    }
+}
 
 /// A clock for tests that moves only when told to. Pass it to one or more limiters as `clock`.
 ///

@@ -1,6 +1,6 @@
 //! The options of limiters.
 
-use crate::clock::ManualClock;
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::exit;
 use crate::failure::{raise, wrong_type};
@@ -30,10 +30,7 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
     for (name, value) in given.copy()? {
         let name = name.to_string();
         options = match name.as_str() {
-            "clock" => {
-                let clock = value.cast::<ManualClock>().map_err(|_| wrong_type("clock", &value, "a ManualClock"))?;
-                options.clock(clock.get().0.clone())
-            }
+            "clock" => options.clock(clock::read(&value)?),
             "path" => {
                 let path: PathBuf = value.extract().map_err(|_| wrong_type("path", &value, "str or os.PathLike"))?;
                 given.set_item("path", absolute(&path).as_ref().unwrap_or(&path).as_os_str())?;

@@ -1,7 +1,7 @@
 //! A limiter and how responses report it.
 
-use crate::warning::Warned;
-use ratelimit_core::driver::Member;
+use crate::warning::warn;
+use ratelimit_core::driver::{Member, warn_when_full};
 use ratelimit_core::http::{AttachedLimit, Terms, TermsOptions, respond};
 use ratelimit_core::{Error, Limiter, Policy};
 use std::fmt;
@@ -36,6 +36,7 @@ impl Limited {
     /// ```
     pub fn new(limiter: impl Into<Arc<Limiter>>, options: &TermsOptions) -> Result<Limited, Error> {
         let limiter = limiter.into();
+        warn_when_full(&limiter, warn);
         let terms = terms_of(limiter.policies(), options)?;
         Ok(Limited(Arc::new(Inner { limiter, terms, options: Arc::new(options.clone()) })))
     }
@@ -93,7 +94,7 @@ impl Limited {
 pub(crate) fn terms_of(policies: &[Policy], options: &TermsOptions) -> Result<Terms, Error> {
     let terms = Terms::new(policies, options)?;
     if let Some(warning) = respond(&[AttachedLimit::not_asked(&terms)], &[]).warning {
-        Warned::default().warn(&warning);
+        warn(&warning);
     }
     Ok(terms)
 }

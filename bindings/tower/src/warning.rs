@@ -1,4 +1,4 @@
-//! Warnings about the configuration.
+//! Warnings, and where they go.
 
 use log::LevelFilter;
 use std::io::{self, Write};
@@ -19,17 +19,21 @@ impl Warned {
         !self.0.load(Ordering::Relaxed)
     }
 
-    /// Logs a warning the first time only. Without a logger, it goes to standard error.
+    /// Logs a warning the first time only.
     #[cold]
     pub(crate) fn warn(&self, text: &str) {
-        if !self.is_due() || self.0.swap(true, Ordering::Relaxed) {
-            return;
+        if self.is_due() && !self.0.swap(true, Ordering::Relaxed) {
+            warn(text);
         }
-        log::warn!(target: "ratelimit_tower", "{text}");
-        // Loggers raise this level when they are set up.
-        if log::max_level() == LevelFilter::Off {
-            // If standard error is closed, there is no place for the warning.
-            let _ = writeln!(io::stderr(), "ratelimit: {text}");
-        }
+    }
+}
+
+/// Logs a warning. Without a logger, it goes to standard error.
+pub(crate) fn warn(text: &str) {
+    log::warn!(target: "ratelimit_tower", "{text}");
+    // Loggers raise this level when they are set up.
+    if log::max_level() == LevelFilter::Off {
+        // If standard error is closed, there is no place for the warning.
+        let _ = writeln!(io::stderr(), "ratelimit: {text}");
     }
 }

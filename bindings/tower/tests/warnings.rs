@@ -4,8 +4,8 @@ use bytes::Bytes;
 use http::{HeaderName, Request, Response};
 use http_body_util::{Empty, Full};
 use log::{Level, LevelFilter, Log, Metadata, Record};
-use ratelimit_core::Limiter;
 use ratelimit_core::http::{ClientOptions, OnMissingKey, TermsOptions, TrustedProxies};
+use ratelimit_core::{Config, Limiter};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -91,6 +91,14 @@ async fn each_warning_is_written_once_and_each_request_of_a_dry_run_without_its_
     }
     let [(Level::Warn, peer), (Level::Warn, field)] = &written()[..] else { panic!("not two warnings") };
     assert!(peer.starts_with("unknown_peer: ") && field.starts_with("untrusted_forwarding_field: "), "{peer} {field}");
+
+    let full = Limiter::from_config("sliding 1/hour".parse::<Config>().expect("it is valid").max_identities(1));
+    let full = Limited::new(full.expect("it is valid"), &TermsOptions::default()).expect("the terms are right");
+    let mut service = RateLimitLayer::new(full, by_ip(1)).layer(Hello);
+    for (client, status) in [("6.6.6.6", 200), ("7.7.7.7", 429), ("8.8.8.8", 429)] {
+        assert_eq!(ask(&mut service, "x-forwarded-for", client).await, status);
+    }
+    assert!(matches!(&written()[..], [(Level::Warn, text)] if text.contains("is full")));
 
     let by_header = || KeyFrom::header(HeaderName::from_static("x-api-key"));
     for key in [by_header(), KeyFrom::all([KeyFrom::request(|_| Some("key")), by_header()])] {

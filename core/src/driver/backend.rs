@@ -128,6 +128,11 @@ pub trait Backend: Shared {
         None
     }
 
+    /// Returns `max_identities` after a saturated decision, unless that had another cause.
+    fn reached_cap(&self) -> Option<u64> {
+        self.capabilities().max_identities()
+    }
+
     /// Returns the store itself, if it is a limiter in this process.
     #[cfg(feature = "std")]
     fn as_limiter(&self) -> Option<&Limiter> {

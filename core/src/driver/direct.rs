@@ -10,6 +10,7 @@ use super::mode::Mode;
 use super::query::Query;
 use super::request::Outcome;
 use super::supervisor::Supervisor;
+use crate::decision::{Decision, Kind};
 use crate::key::KeyRef;
 use crate::operation::{Operation, Reply};
 use alloc::sync::Arc;
@@ -86,6 +87,9 @@ impl Supervisor {
     ) -> Outcome {
         match result {
             Ok(reply) => {
+                if matches!(reply, Reply::Decision(Decision { kind: Kind::Saturated, .. })) {
+                    self.warn_of_full_store();
+                }
                 // A file is never read-only, so any reply shows that it can be written.
                 self.catch_up(at_ms, mode, Some(&self.limit.health));
                 reply.into()

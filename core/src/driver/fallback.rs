@@ -156,8 +156,12 @@ impl Supervisor {
 
     /// Runs an operation that has a decision on the fallback, which is created at its first use.
     fn run_locally(&self, operation: Operation<KeyRef<'_>>, now_ms: u64) -> Option<Decision> {
-        let reply = self.apply_locally(self.limit.local(self.settings.max_identities)?, operation, now_ms)?;
-        Some(Decision { decided_by: DecidedBy::Local, ..reply.decision() })
+        let local = self.limit.local(self.settings.max_identities)?;
+        let decision = self.apply_locally(local, operation, now_ms)?.decision();
+        if decision.kind == Kind::Saturated {
+            self.queue_full_fallback_warning(local.max_identities());
+        }
+        Some(Decision { decided_by: DecidedBy::Local, ..decision })
     }
 
     /// Runs an operation on the fallback, under the limits of this handle.

@@ -1,7 +1,7 @@
 //! A check in this process's memory. It cannot fail or wait, so it is the limiter's own check and nothing else.
 
 use super::supervisor::Supervisor;
-use crate::decision::Decision;
+use crate::decision::{Decision, Kind};
 use crate::error::Error;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
@@ -36,6 +36,9 @@ impl InMemory<'_> {
     fn count(self, decision: &Decision) {
         if let Some(supervisor) = self.supervisor {
             supervisor.count(decision, None);
+            if decision.kind == Kind::Saturated {
+                supervisor.warn_of_full_store();
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use super::call::Call;
 use super::error::CallError;
 use super::mode::Mode;
 use super::supervisor::Supervisor;
+use crate::clock::Clock;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::KeyRef;
 use crate::limiter::{Limiter, apply_in_memory};
@@ -43,6 +44,14 @@ impl<L: Deref<Target = Limiter>> Member<L> {
         match self {
             Member::Memory(limiter) => limiter.clock().now_ms(),
             Member::Stored(supervisor) => supervisor.time_ms(),
+        }
+    }
+
+    /// Returns the clock of decisions, unless that is the store's.
+    pub(super) fn clock(&self) -> Option<&Clock> {
+        match self {
+            Member::Memory(limiter) => Some(limiter.clock()),
+            Member::Stored(supervisor) => supervisor.settings.clock.as_ref(),
         }
     }
 

@@ -41,8 +41,9 @@ mod warnings;
 #[cfg(feature = "std")]
 pub use crate::hash::process_randomness;
 pub use crate::key::OwnedKey;
-pub use crate::limiter::apply_in_memory;
+pub use crate::limiter::{apply_in_memory, warn_when_full};
 pub use crate::operation::{Operation, Reply};
+pub use crate::policy::stack_text;
 pub use crate::quota::{parse_lockout, validate_lockout};
 pub use crate::store_only::{mark_store_only, store_only};
 #[cfg(feature = "std")]
@@ -63,3 +64,5 @@ pub use query::Query;
 pub use settings::{DEFAULT_DEADLINE_MS, OnFailure, Settings};
 pub use stored_key::StoredKey;
 pub use supervisor::Supervisor;
+#[cfg(feature = "std")]
+pub use warnings::ignored_cap_warning;

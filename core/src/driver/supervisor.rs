@@ -45,6 +45,14 @@ impl Supervisor {
     pub fn new(limit: Arc<Limit>, backend: Arc<dyn Backend>, mut settings: Settings) -> Supervisor {
         settings.deadline_ms = settings.deadline_ms.min(LONGEST_MS);
         let (capabilities, transport) = (backend.capabilities(), backend.transport());
+        #[cfg(feature = "std")]
+        if let Some(clock) = &settings.clock {
+            clock.add_sleepers(&limit.queue);
+        }
+        if settings.clock.is_some() && transport == Transport::Memory {
+            // A limit without references is swept at the system's time, which would erase this clock's counters.
+            core::mem::forget(Arc::clone(&limit));
+        }
         Supervisor {
             limit,
             backend,

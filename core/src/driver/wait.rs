@@ -72,12 +72,12 @@ impl Wait {
             self.is_trying = match self.caller.next(&line, decided, now_ms, waker) {
                 Next::Try => true,
                 Next::Peek => false,
-                Next::Sleep(wait_ms) => match member {
+                Next::Sleep(wait_ms) => match (member, member.clock()) {
                     // The waker may have come too late for `close`, or for a clock that has moved.
-                    Member::Stored(supervisor) if supervisor.is_closed() => continue,
-                    Member::Memory(limiter) if limiter.wakes_sleepers() && member.time_ms() != now_ms => continue,
-                    Member::Memory(limiter) if limiter.wakes_sleepers() => return Err(Step::Sleep(None)),
-                    _ => return Err(Step::Sleep(wait_ms)),
+                    (Member::Stored(supervisor), _) if supervisor.is_closed() => continue,
+                    (_, Some(clock)) if clock.wakes_sleepers() && clock.now_ms() != now_ms => continue,
+                    (_, Some(clock)) => return Err(Step::Sleep(wait_ms.and_then(|wait_ms| clock.timer_ms(wait_ms)))),
+                    (_, None) => return Err(Step::Sleep(wait_ms)),
                 },
                 Next::Done(answer) => {
                     self.leave(member);

@@ -10,6 +10,7 @@ use super::supervisor::Supervisor;
 use crate::error::write_quoted;
 use crate::operation::Operation;
 use crate::sync::{AtomicU64, Lock, Ordering};
+use crate::table::Saturation;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -28,6 +29,7 @@ pub(super) enum Topic {
     Reset,
     Clear,
     TooManyBlocks,
+    Full,
 }
 
 impl Topic {
@@ -55,24 +57,44 @@ pub(super) struct Warnings {
     /// 1 while something is queued, or a recovery or the store's own warning is still to be reported. It is read without
     /// the lock.
     is_pending: AtomicU64,
+    saturation: Saturation,
+    /// The `max_identities` that the first handle asked for: 0 before it, and `u64::MAX` after a warning.
+    #[cfg(feature = "std")]
+    first_cap: AtomicU64,
 }
 
 impl Default for Warnings {
     fn default() -> Warnings {
-        Warnings { state: Lock::default(), is_pending: AtomicU64::new(cfg!(feature = "std").into()) }
+        Warnings {
+            state: Lock::default(),
+            is_pending: AtomicU64::new(cfg!(feature = "std").into()),
+            saturation: Saturation::default(),
+            #[cfg(feature = "std")]
+            first_cap: AtomicU64::new(0),
+        }
     }
 }
 
 #[derive(Default)]
 struct State {
     /// By topic, when its next warning is due.
-    due_ms: [u64; 7],
+    due_ms: [u64; 8],
     /// At most one for each topic.
     queue: Vec<(Topic, String)>,
     /// The server whose failure was reported last, until its recovery is reported.
     failed: Option<Arc<Health>>,
     /// Whether a write has failed. If so, only a successful write on that server counts as a recovery.
     needs_write: bool,
+}
+
+/// Returns the warning that a file keeps its `max_identities` because it is open already.
+#[cfg(feature = "std")]
+#[must_use]
+pub fn ignored_cap_warning(name: &str, asked: u64, kept: u64) -> String {
+    alloc::format!(
+        "max_identities of {name:?} stays {kept}, because its file is in use, so {asked} is ignored; \
+         to change it, stop all processes that use the limit, then start them with the same value"
+    )
 }
 
 impl Supervisor {
@@ -102,6 +124,38 @@ impl Supervisor {
         let effect = " blocks, so further blocks hold only in this process";
         let text = || ["has not confirmed ", &decimal(MAX_BLOCKS as u64), effect].concat();
         self.queue_text(Topic::TooManyBlocks, None, &text);
+    }
+
+    /// Warns after a saturated decision of a store on this machine.
+    #[cold]
+    pub(super) fn warn_of_full_store(&self) {
+        if self.limit.warnings.saturation.should_warn(self.limit.clock.now_ms())
+            && let Some(max_identities) = self.backend.reached_cap()
+        {
+            (self.settings.warn)(&self.message(&Saturation::warning("is", max_identities)));
+        }
+    }
+
+    /// Queues the warning after a saturated decision of the local fallback.
+    pub(super) fn queue_full_fallback_warning(&self, max_identities: u64) {
+        if self.limit.warnings.saturation.should_warn(self.limit.clock.now_ms()) {
+            let text = || Saturation::warning("has a local fallback that is", max_identities);
+            self.queue_text(Topic::Full, None, &text);
+        }
+    }
+
+    /// Warns once if this handle shares the open file of an earlier one, and asks for another `max_identities`.
+    #[cfg(feature = "std")]
+    pub fn warn_of_ignored_cap(&self) {
+        let (first_cap, asked) = (&self.limit.warnings.first_cap, self.settings.max_identities);
+        let is_file = self.transport.can_fail_directly() && self.settings.creates;
+        if let Some(kept) = self.capabilities().max_identities().filter(|_| is_file)
+            && let Err(first) = first_cap.compare_exchange(0, asked, Ordering::Relaxed, Ordering::Relaxed)
+            && ![first, kept].contains(&asked)
+            && first_cap.swap(u64::MAX, Ordering::Relaxed) != u64::MAX
+        {
+            (self.settings.warn)(&ignored_cap_warning(&self.limit.name, asked, kept));
+        }
     }
 
     /// Passes the queued warnings to the user's function.

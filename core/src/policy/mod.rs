@@ -12,6 +12,7 @@ pub use window::{Window, WindowStep};
 
 use crate::decimal::Decimal;
 use crate::error::{Error, Field};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
@@ -227,6 +228,18 @@ impl Policy {
         let window = self.window();
         if window.is_coded() { text::write_window(f, window) } else { text::write_period(f, *period) }
     }
+}
+
+/// Returns the canonical policy string of a stack.
+#[must_use]
+pub fn stack_text(policies: &[Policy]) -> String {
+    let mut text = String::new();
+    for policy in policies {
+        text.push_str(if text.is_empty() { "" } else { "; " });
+        // Writing to a String cannot fail.
+        let _ = policy.write_to(&mut text);
+    }
+    text
 }
 
 /// Writes a policy string that parses back to the same policy. The algorithm is always named.

@@ -74,7 +74,7 @@ impl State {
             return None;
         }
         let waiter = self.waiters.get_mut(&at)?;
-        self.passing += usize::from(!waiter.remote.is_passing);
+        self.passing += u32::from(!waiter.remote.is_passing);
         waiter.remote = Remote::default();
         (waiter.remote.is_passing, waiter.is_parked, waiter.was_denied) = (true, true, false);
         (waiter.try_at_ms, waiter.deadline_ms) = (NEVER, NEVER);

@@ -51,8 +51,8 @@ pub(super) struct State {
     /// Allocated on first use, to keep an idle limiter small.
     pub(super) provisional: Option<Box<Provisional>>,
     /// How many waiters of a remote limiter do not count for `max_waiters`, and how many have a grant.
-    pub(super) passing: usize,
-    pub(super) grants: usize,
+    pub(super) passing: u32,
+    pub(super) grants: u32,
     pub(super) is_closed: bool,
     /// The latest time at which a waiter outlived its deadline, until the one in front was denied.
     late_ms: Option<u64>,
@@ -90,7 +90,7 @@ impl State {
     }
 
     pub(super) fn require_room(&self, max_waiters: u32) -> Result<(), WaitError> {
-        let is_full = (self.waiters.len() - self.passing) as u64 >= max_waiters.into();
+        let is_full = self.waiters.len() as u64 - u64::from(self.passing) >= max_waiters.into();
         if is_full { Err(WaitError::TooManyWaiters { max_waiters }) } else { Ok(()) }
     }
 
@@ -137,7 +137,7 @@ impl State {
     pub(super) fn remove(&mut self, at: At) -> (Option<Waiter>, Wakers) {
         let was_first = self.first(at.0) == Some(at);
         let waiter = self.waiters.remove(&at);
-        self.passing -= usize::from(waiter.as_ref().is_some_and(|waiter| waiter.remote.is_passing));
+        self.passing -= u32::from(waiter.as_ref().is_some_and(|waiter| waiter.remote.is_passing));
         let next =
             self.first(at.0).filter(|_| was_first).and_then(|next| self.waiters.get_mut(&next)).and_then(|next| {
                 (next.try_at_ms, next.was_denied) = (0, false);

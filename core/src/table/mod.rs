@@ -3,8 +3,11 @@
 mod maintenance;
 mod row_count;
 mod rows;
+mod saturation;
 mod stripe_index;
 mod sweeper;
+
+pub(crate) use saturation::{Saturation, SaturationWarner};
 
 use crate::algorithm::{Action, Algorithm, Entry, KeyClock, allowed, exceeds_limit};
 use crate::clock::Time;
@@ -13,7 +16,8 @@ use crate::hash::Seed;
 use crate::key::{KeyRef, LONG, RowKey, StoredKey};
 #[cfg(feature = "std")]
 use crate::key::{MIDDLE, SHORT};
-use crate::sync::{AtomicU64, Ordering, Sleepers};
+use crate::sync::{AtomicU64, Once, Ordering, Sleepers};
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::ops::Deref;
 use row_count::RowCount;
@@ -84,6 +88,8 @@ pub(crate) struct Contents<A: Algorithm> {
     waited: [AtomicU64; 2],
     /// The callers to wake when a full table has room again.
     sleepers: Arc<dyn Sleepers>,
+    /// Boxed, to keep a limiter without a log small.
+    pub(crate) warner: Once<Box<SaturationWarner>>,
 }
 
 impl Seed {
@@ -166,6 +172,7 @@ impl<A: Algorithm> Table<A> {
             saturated: AtomicU64::new(0),
             waited: [AtomicU64::new(0), AtomicU64::new(0)],
             sleepers,
+            warner: Once::new(),
         });
         let (max_cost, needs_precise_time) = (algorithm.max_cost(), algorithm.needs_precise_time());
         Table { algorithm, max_cost, needs_precise_time, lockout_ms, contents }
@@ -313,8 +320,12 @@ impl<A: Algorithm> Table<A> {
         exceeds_limit(&self.algorithm, request.action(), time.precise_ms())
     }
 
+    #[cold]
     fn saturated(&self, now_ms: u64, request: Request) -> Decision {
         self.saturated.fetch_add(request.count(), Ordering::Relaxed);
+        if let Some(warner) = self.warner.get().filter(|warner| warner.saturation.should_warn(now_ms)) {
+            (warner.warn)();
+        }
         let wait_ms = self.sweeper.full_until().saturating_sub(now_ms).max(1);
         Decision {
             kind: Kind::Saturated,

@@ -26,8 +26,7 @@ export function makeLimiter(policies: Policies, options: Options): RequestLimite
   const { store, name, lockoutMs, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs } = options;
   if (store === undefined || options.enabled === false) return new Limiter(policies, { lockoutMs, maxIdentities, clock });
   if (name === undefined) misuse("name", 'name is missing: it separates limits in a store. Write name: "api"');
-  if (clock !== undefined) misuse("clock", "clock cannot be given with store: processes that share a limit use one clock");
-  return shared(policies, { name, store, lockoutMs, maxIdentities, deadlineMs, onStoreError, refusalMemoryMs });
+  return shared(policies, { name, store, lockoutMs, maxIdentities, clock, deadlineMs, onStoreError, refusalMemoryMs });
 }
 
 /** Validates a user-supplied limiter, and warns about options that apply only when creating one. */

@@ -154,8 +154,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
   /** The maximum number of keys to store. Defaults to 100,000. Ignored if you pass an existing limiter. */
   readonly maxIdentities?: number | undefined;
   /**
-   * The time source, such as a `ManualClock` in tests. Defaults to the system clock. Cannot be combined with `store`,
-   * and is ignored if you pass an existing limiter.
+   * The time source, such as a `ManualClock` in tests. Defaults to the system clock. The only `store` that accepts it
+   * is `"memory://"`. It is ignored if you pass an existing limiter.
    */
   readonly clock?: Clock | undefined;
 }

@@ -7,7 +7,7 @@ from weakref import WeakSet
 
 from .._limiter import Limiter
 from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
-from .._shared import SharedLimiter, shared
+from .._shared import SharedLimiter, require_memory, shared
 from .options import Options
 
 Policies: TypeAlias = str | Policy | Iterable[Policy]
@@ -38,7 +38,7 @@ class Limiters:
         elif not self._name:
             raise TypeError('store is given without a name, which tells limits in a store apart. Add name="api"')
         elif "clock" in self.options:
-            raise TypeError("clock cannot be given with store, because a store has its own time")
+            require_memory(self.options["store"])
 
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
         """Creates a limiter. In a store, it is named after the limit plus `suffix`."""

@@ -4,7 +4,8 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Literal, TypeAlias, TypedDict
 
 from .._cluster import Cluster
-from .._ratelimit import Decision, ManualClock, _Statuses
+from .._limiter import Clock
+from .._ratelimit import Decision, _Statuses
 from .._through import RedisThrough
 from ._report import report_once
 from .keys import AnyKey
@@ -49,8 +50,8 @@ class Options(TypedDict, total=False):
     """The status for new clients while the limiter is at `max_identities`: 429 (the default) or 503."""
     max_identities: int
     """The maximum number of keys in memory or in a file store. Defaults to 100,000."""
-    clock: ManualClock | None
-    """A `ManualClock` for tests. It cannot be combined with `store`. Defaults to the system clock."""
+    clock: Clock | None
+    """For tests, a `ManualClock` or a function that returns milliseconds. Of the stores, only `memory://` takes it."""
     enabled: bool
     """Whether the limit is active. Defaults to True."""
     per_route: bool

@@ -116,7 +116,7 @@ def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
     blocks = FENCE.findall((ROOT / "docs/guides/tests.md").read_text("utf-8"))
     (tmp_path / "test_page.py").write_text("\n".join(blocks))
     run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (run.returncode, "3 passed" in run.stdout) == (0, True), run.stdout
+    assert (run.returncode, "5 passed" in run.stdout) == (0, True), run.stdout
 
 
 def test_defaults_count_as_in_other_limiters(load: Load) -> None:
@@ -196,6 +196,17 @@ def test_a_changed_plan_keeps_the_counts(load: Load) -> None:
     assert [passed(app) for app in apps] == [3, 0, 2]
     request = Request({"type": "http", "state": {"user": "ada", "limits": "60/minute; 9/month"}})
     assert asyncio.run(page["usage"](request)).items() >= {"used": 5, "limit": 9}.items()
+
+
+def test_a_suspension_leaves_the_quota_alone(load: Load) -> None:
+    page = load(PLANS)
+    quota, suspended = page["quota"], page["suspended"]
+    app = logged_in(page["not_suspended"], user="initech")
+    quota.charge("initech", 7)
+    suspended.block("initech", seconds=40 * 86_400)
+    assert (call(app).status, quota.usage("initech")[1].used) == (429, 7)
+    suspended.reset("initech")
+    assert (call(app).status, quota.usage("initech")[1].used) == (200, 7)
 
 
 def test_custom_responses(load: Load) -> None:

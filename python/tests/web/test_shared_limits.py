@@ -119,3 +119,13 @@ def test_a_patched_acheck_is_awaited_even_in_memory(on_class: bool) -> None:
 def test_a_single_limit_warns_of_its_own_duplicate_names(caplog: Any) -> None:
     with warns(caplog, "duplicate_policy_name"):
         assert INTERFACES["asgi"]([RateLimit("2/day; 9/366d", names=["Own", "own"])], Request()).status == 200
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_a_limit_in_the_memory_store_follows_its_clock(interface: str, manual_clock: ratelimit.ManualClock) -> None:
+    ask = INTERFACES[interface]
+    for kind, limit in (("text", "1/month"), ("plan", lambda _: "1/month")):
+        monthly = RateLimit(limit, name=f"clock-{kind}-{interface}", store="memory://", clock=manual_clock)
+        assert [ask([monthly], Request()).status for _ in range(2)] == [200, 429]
+        manual_clock.advance(31 * 86_400_000)
+        assert ask([monthly], Request()).status == 200

@@ -132,6 +132,13 @@ impl Options {
         self.source(Source::Backend(Arc::new(open), String::from(" ") + identity))
     }
 
+    /// Returns whether a store is selected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_store(&self) -> bool {
+        self.source.is_some()
+    }
+
     /// Makes a denied check [block](Handle::block) its key, for 1 ms to 366 days. Checks during the block do not extend
     /// it.
     pub fn lockout_ms(mut self, lockout_ms: u64) -> Options {
@@ -181,6 +188,9 @@ impl Options {
     }
 
     /// Overrides the clock for decisions, for tests. Other processes still use the store's clock.
+    ///
+    /// Moving a [`ManualClock`](ratelimit_core::ManualClock) wakes the waiting calls that are due. On `memory://`, a
+    /// limit that was opened with a clock stays in memory until the process exits.
     pub fn clock(mut self, clock: impl Into<Clock>) -> Options {
         self.settings.clock = Some(clock.into());
         self
@@ -241,6 +251,8 @@ impl Options {
         if locks_out && !supervisor.backend().has_quotas() {
             return Err(OpenError::Unsupported("lockout_ms needs one of the built-in stores".into()));
         }
+        #[cfg(not(target_os = "unknown"))]
+        supervisor.warn_of_ignored_cap();
         Ok(Stored::new(Arc::new(supervisor), Some(source.clone())).into())
     }
 

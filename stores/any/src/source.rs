@@ -4,7 +4,7 @@ use crate::system::{Host, OpenError, open_url};
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
-use ratelimit_core::driver::{Backend, Limit, Settings, Shared, Supervisor};
+use ratelimit_core::driver::{Backend, Limit, Settings, Shared, Supervisor, warn_when_full};
 use ratelimit_core::{Config, Limiter, Policy};
 #[cfg(not(target_os = "unknown"))]
 use {
@@ -74,7 +74,9 @@ impl OpenRequest<'_> {
         let mut config = self.config();
         (config.clock, config.lockout_ms) =
             (self.settings.clock.clone().unwrap_or(config.clock), self.settings.lockout_ms);
-        Ok(Arc::new(Limiter::from_config(config)?))
+        let (limiter, warn) = (Limiter::from_config(config)?, Arc::clone(&self.settings.warn));
+        warn_when_full(&limiter, move |text| warn(text));
+        Ok(Arc::new(limiter))
     }
 
     /// Creates the state that the handles of this limit share.

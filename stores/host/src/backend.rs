@@ -1,7 +1,7 @@
 //! The file store as a `Backend` for core's driver.
 
 use crate::current::CurrentFile;
-use ratelimit_core::driver::{Backend, Capabilities, Query, Sent, Settings, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Operation, Query, Reply, Sent, Settings, Times};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
 use ratelimit_shared::catalog::Recorder;
@@ -69,6 +69,13 @@ impl Backend for FileBackend {
 
     fn poll_warning(&self) -> Poll<Option<String>> {
         self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning())
+    }
+
+    /// A file that cannot grow denies calls too, and has its own warning.
+    fn reached_cap(&self) -> Option<u64> {
+        let store = self.file.store();
+        let keys = store.apply(self.records(), Operation::Len, None, Duration::ZERO).map_or(u64::MAX, Reply::count);
+        Some(store.max_identities().into()).filter(|cap| keys >= *cap)
     }
 
     fn time_ms(&self) -> Option<u64> {

@@ -7,15 +7,17 @@ pub(crate) mod inspect;
 mod tests;
 
 use crate::boot::{BootId, has_boot_time};
-use crate::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
+use crate::layout::{SLOTS_AT, START_BYTES, Start, State, VERSION};
 use crate::map::{LOCK_KIND, Map};
 use crate::names::{stem, warn_of_other_policies};
 use crate::prepare::prepare;
 use ratelimit_core::Records;
+use ratelimit_core::driver::ignored_cap_warning;
 use ratelimit_shared::{OpenError, Warner, above_standard_streams, identity};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
+use std::mem::offset_of;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -118,7 +120,9 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
             let is_live = |start: &Start| start.boot_id.is_same(this.boot_id).unwrap_or_else(|| has_boot_time(&file));
             match shareable(read_start(path, &file, &this)?, &this) {
                 Ok(start) if stays_in_use || is_live(&start) => {
-                    return Map::new(file, path, start.version).map_err(io_error("map", path));
+                    let map = Map::new(file, path, start.version).map_err(io_error("map", path))?;
+                    warn_of_ignored_cap(&map, request).map_err(io_error("read", path))?;
+                    return Ok(map);
                 }
                 Err(by) if stays_in_use => return Err(in_use(path, by)),
                 // The file is closed before the pause, or it would be in use by this process.
@@ -127,6 +131,15 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
         }
         std::thread::sleep(PAUSE);
     }
+}
+
+/// Warns if the file that this process joins has another `max_identities`. An operator's command asks for none.
+fn warn_of_ignored_cap(map: &Map, request: &OpenRequest<'_>) -> io::Result<()> {
+    let kept = u32::from_le_bytes(map.constant(offset_of!(State, max_identities))?);
+    if request.creates && kept != request.max_identities {
+        request.warner.warn(&ignored_cap_warning(request.name, request.max_identities.into(), kept.into()));
+    }
+    Ok(())
 }
 
 /// Gives the owner of a new file or directory the permissions that the umask has removed. Other processes need them.

@@ -275,3 +275,27 @@ fn a_changed_limit_is_reported_to_the_limiters_callback() {
     let (warning, message) = warnings.lock().unwrap().pop().unwrap();
     assert!(warning == 2 && message.contains("was used with \"fixed 10/day\""), "{message}");
 }
+
+#[test]
+fn a_full_limiter_warns_its_own_callback_before_the_call_returns() {
+    let folder = tempfile::tempdir().unwrap();
+    let warnings = Warnings::default();
+    let warning_context = (&raw const warnings).cast_mut().cast();
+    let config = config(folder.path().to_str().unwrap(), "full");
+    let in_file = ratelimit_config { max_identities: 1, warning: Some(warn), warning_context, ..config };
+    let in_memory = ratelimit_config { path: null(), path_length: 0, name: null(), name_length: 0, ..in_file };
+    for (config, is_part) in [(in_file, false), (in_memory, false), (in_memory, true)] {
+        let (limiter, bob, mut decision) = (open(&config), key(b"bob"), UNTOUCHED);
+        check(limiter, &key(b"ada"), 0);
+        if is_part {
+            let request = ratelimit_request { limiter, key: bob, cost: 1 };
+            // SAFETY: each pointer is to what it says.
+            assert_eq!(unsafe { ratelimit_check_all(&request, 1, 0, &mut decision, &mut 0) }, RATELIMIT_OK);
+        } else {
+            check(limiter, &bob, 0);
+        }
+        let warned = std::mem::take(&mut *warnings.lock().unwrap());
+        assert!(matches!(&warned[..], [(2, text)] if text.contains("is full")), "{warned:?}");
+        free(limiter);
+    }
+}

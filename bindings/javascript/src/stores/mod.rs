@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::failure::Result;
 use crate::number::{decimal, saturated};
 use crate::pack::{text, unpack};
-use crate::policy;
+use crate::{clock, policy};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -57,10 +57,11 @@ type OpenBehind = dyn Fn(Channel, &str, &[Policy]) -> Opened + Send + Sync;
 #[cfg_attr(target_os = "unknown", wasm_bindgen)]
 #[cfg_attr(not(target_os = "unknown"), napi)]
 impl Engine {
-    /// Opens a limiter in the store at a URL.
+    /// Opens a limiter in the store at a URL. With `has_clock`, each call supplies the time.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn at_url(&self, policies: &[f64], options: &[u8], url: String) -> Result<u32> {
-        self.open(policies, &self.options(options)?.address(&url))
+    pub fn at_url(&self, policies: &[f64], options: &[u8], url: String, has_clock: bool) -> Result<u32> {
+        let options = self.options(options)?.address(&url);
+        self.open(policies, &if has_clock { options.clock(clock::given()) } else { options })
     }
 
     /// Opens a limiter whose callback increments a counter.
@@ -118,12 +119,6 @@ impl Engine {
     pub fn reply(&self, request: f64, text: String, is_error: bool) {
         self.stores().exchange.reply(saturated(request), if is_error { Err(text) } else { Ok(text) });
     }
-
-    /// Returns the warnings since the last call.
-    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn warnings(&self) -> Vec<String> {
-        self.mailbox().take_warnings()
-    }
 }
 
 impl Engine {
@@ -161,7 +156,7 @@ impl Engine {
         let new = || {
             let defaults = Options::new().on_warning(move |text| mailbox.warn(text));
             #[cfg(target_os = "unknown")]
-            let defaults = defaults.host(crate::clock::system());
+            let defaults = defaults.host(clock::system());
             Rc::new(Stores { number: ENGINES.fetch_add(1, Relaxed), defaults, exchange: Arc::default() })
         };
         self.state().stores.get_or_insert_with(new).clone()

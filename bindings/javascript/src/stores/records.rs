@@ -8,12 +8,13 @@ use super::channel::Channel;
 use crate::decision::KINDS;
 use crate::failure::{Failure, Result};
 use crate::number::{checked, decimal};
-use crate::policy;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use ratelimit_core::driver::{self, Backend, Capabilities, Operation, Query, Reply, Sent, Task, Times, Transport};
+use ratelimit_core::driver::{
+    self, Backend, Capabilities, Operation, Query, Reply, Sent, Task, Times, Transport, stack_text,
+};
 use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
 use ratelimit_redis_script::Client;
 
@@ -34,7 +35,7 @@ struct RemoteRecords {
 }
 
 pub(super) fn open(channel: Channel, description: &str, name: &str, policies: &[Policy]) -> Arc<dyn Backend> {
-    let policies = policy::text(policies);
+    let policies = stack_text(policies);
     let limit = String::from(name) + ":" + &*policies;
     Arc::new(RemoteRecords { channel, description: description.into(), limit, view: policies.clone(), policies })
 }
@@ -107,7 +108,7 @@ impl Backend for RemoteRecords {
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(RemoteRecords { view: policy::text(policies), ..self.clone() }))
+        Some(Arc::new(RemoteRecords { view: stack_text(policies), ..self.clone() }))
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

@@ -63,3 +63,17 @@ fn a_wrong_option_is_named_with_its_value() {
     }
     assert!(Options::new().set("deadline_ms", "60001").is_ok());
 }
+
+#[test]
+fn counters_under_a_test_clock_outlast_the_cleanup_of_unused_limits() {
+    let store = Store::start(Kind::Memory);
+    let options = store.options().clock(ratelimit_core::ManualClock::default());
+    assert!(open(&options, "1/minute").check("ada").wait().is_allowed());
+    let unused = open(&store.options(), "1/minute");
+    let queue = std::sync::Arc::downgrade(unused.member().queue());
+    drop(unused);
+    // A new limit starts the cleanup.
+    open(&store.options(), "1/minute");
+    crate::until(|| queue.strong_count() == 0);
+    assert!(!open(&options, "1/minute").check("ada").wait().is_allowed());
+}

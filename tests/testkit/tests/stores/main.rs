@@ -17,6 +17,7 @@ mod subject;
 mod taking;
 mod usage;
 mod waiting;
+mod warnings;
 
 /// Runs a function of a [`store::Kind`] as one test for each store that is named.
 macro_rules! for_stores {

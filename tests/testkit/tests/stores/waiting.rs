@@ -1,9 +1,9 @@
 //! Calls wait as the model says, in each store.
 
 use crate::decisions::{Tested, decided, wrong};
-use crate::for_stores;
-use crate::store::{Kind, MINUTE, Store, open};
+use crate::store::{Kind, MINUTE, Store, open, open_ready};
 use crate::subject::{BorrowedKey, policy};
+use crate::{for_stores, until};
 use ratelimit_any::{CallError, Cluster, ClusterConfig, OpenError, WaitError};
 use ratelimit_core::driver::{Call, Health, Operation, Reply, Step, Times};
 use ratelimit_core::{AsKey, DEFAULT_MAX_WAITERS, Decision, KeyRef, ManualClock, Policy};
@@ -12,7 +12,8 @@ use ratelimit_testkit::waiting::{Order, Progress, WaitingSubject, WaitingWorld, 
 use ratelimit_testkit::{Failure, Key, Vectors};
 use std::future::ready;
 use std::sync::Arc;
-use std::task::Waker;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Wake, Waker};
 use std::time::Duration;
 
 /// A real store whose answers are waited for when they are asked for, because the vectors have no time for a round trip.
@@ -113,3 +114,25 @@ fn a_free_key_passes_while_the_queue_is_full(kind: Kind) {
     assert_eq!(handle.consume("b", 1, None).wait(), Err(CallError::Wait(WaitError::TooManyWaiters { max_waiters: 1 })));
 }
 for_stores!(a_free_key_passes_while_the_queue_is_full);
+
+fn a_manual_clock_wakes_a_waiting_call_when_it_is_due(kind: Kind) {
+    struct Woken(AtomicBool);
+    impl Wake for Woken {
+        fn wake(self: Arc<Woken>) {
+            self.0.store(true, Ordering::SeqCst);
+        }
+    }
+    let (store, clock) = (Store::start(kind), ManualClock::default());
+    let handle = open_ready(&store.options().clock(clock.clone()), "sliding 2/hour");
+    let view = handle.with_limits("sliding 1/hour").unwrap();
+    assert!(view.check("ada").wait().is_allowed());
+    let (mut call, woken) = (view.wait("ada".as_key(), 1, None), Arc::new(Woken(false.into())));
+    until(|| matches!(call.poll(&Arc::clone(&woken).into()), Step::Sleep(None)));
+    woken.0.store(false, Ordering::SeqCst);
+    clock.advance(3_599_999).unwrap();
+    assert!(!woken.0.load(Ordering::SeqCst));
+    clock.advance(1).unwrap();
+    assert!(woken.0.load(Ordering::SeqCst));
+    assert_eq!(call.wait().map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 3_600_000)));
+}
+for_stores!(a_manual_clock_wakes_a_waiting_call_when_it_is_due);

@@ -9,6 +9,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -21,6 +22,17 @@ class StoreTest {
 
     private static LimiterBuilder daily() {
         return Limiter.builder("sliding 1/day");
+    }
+
+    @Test
+    void aFullLimiterWarnsOnce() {
+        List<String> warnings = new ArrayList<>();
+        Limiter limiter = daily().maxIdentities(1).onWarning(warnings::add).build();
+        for (String key : List.of("ada", "bob", "eve")) {
+            assertEquals(key.equals("ada"), limiter.check(key).allowed());
+        }
+        assertEquals(1, warnings.size());
+        assertTrue(warnings.get(0).contains("is full"));
     }
 
     @Test
