@@ -243,7 +243,7 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 	expect(t, limiter.Check("ada").Degraded(), false)
 
 	// The file says that it has more slots than it has, so no call can use it.
-	files, err := filepath.Glob(folder + "/*")
+	files, err := filepath.Glob(folder + "/*.limits")
 	if err != nil || len(files) != 1 {
 		t.Fatal(files, err)
 	}
