@@ -1,9 +1,11 @@
 //! Decisions over per-key state that the caller stores as bytes, such as in a file, a database or a Durable Object.
 
 mod unpacked;
+mod wrong_clock;
 
 pub use crate::algorithm::{Action, Back, Grant, GrantList, Log, grant_to_merge};
-pub use unpacked::{Unpacked, clamp_grant, latest_time};
+pub use unpacked::Unpacked;
+pub use wrong_clock::{MAX_AHEAD_MS, WrongClock};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, exceeds_limit, validate};
 use crate::decision::Decision;
@@ -163,7 +165,7 @@ impl Records {
     #[doc(hidden)]
     pub fn usage_reply(&self, record: &[u8], policy: u8, now_ms: u64, sweep_ms: u64) -> Result<Decision, RecordError> {
         self.policies.get(usize::from(policy)).ok_or(RecordError::Damaged)?;
-        Ok(self.read(record, u64::MAX)?.usage(policy, Field::NowMs.judge(now_ms)?, sweep_ms))
+        Ok(self.read(record)?.usage(policy, Field::NowMs.judge(now_ms)?, sweep_ms))
     }
 
     /// Applies a validated operation as if this record were the only key in a store.
@@ -219,7 +221,7 @@ impl Records {
     /// # Errors
     /// If the record is damaged.
     pub fn ends_at(&self, record: &[u8]) -> Result<u64, RecordError> {
-        Ok(self.read(record, u64::MAX)?.ends_at())
+        Ok(self.read(record)?.ends_at())
     }
 
     /// Clamps the record's timestamps to `now_ms`, as [`Limiter::restore`](crate::Limiter::restore) does. Use it after
@@ -230,8 +232,9 @@ impl Records {
     pub fn limit_times(&self, record: &mut Vec<u8>, now_ms: u64) -> Result<(), RecordError> {
         let now_ms = Field::NowMs.judge(now_ms)?;
         if !record.is_empty() {
-            let until_ms = latest_time(record, now_ms).ok_or(RecordError::Damaged)?;
-            write(&self.read(record, until_ms)?, record);
+            let mut state = self.read(record)?;
+            state.clamp(now_ms);
+            write(&state, record);
         }
         Ok(())
     }
@@ -255,7 +258,7 @@ impl Records {
     }
 
     fn act(&self, record: &mut Vec<u8>, action: Action, now_ms: u64, sweep_ms: u64) -> Result<Decision, RecordError> {
-        let mut state = self.read(record, u64::MAX)?;
+        let mut state = self.read(record)?;
         let decision = state.act(action, now_ms, sweep_ms);
         if action.has_changed(&decision) {
             write(&state, record);
@@ -270,7 +273,7 @@ impl Records {
         now_ms: u64,
         back: Back,
     ) -> Result<Reply, RecordError> {
-        let mut state = self.read(record, u64::MAX)?;
+        let mut state = self.read(record)?;
         let permits = state.give_back(decision, now_ms, back);
         if !record.is_empty() {
             write(&state, record);
@@ -278,12 +281,12 @@ impl Records {
         Ok(Reply::Count(permits.into()))
     }
 
-    /// Decodes a record, which is empty for a new key, and clamps its timestamps to `until_ms`.
-    fn read(&self, record: &[u8], until_ms: u64) -> Result<Unpacked<'_, Grants>, RecordError> {
+    /// Decodes a record, which is empty for a new key.
+    fn read(&self, record: &[u8]) -> Result<Unpacked<'_, Grants>, RecordError> {
         let mut state = Unpacked::default();
         state.begin(self);
         if !record.is_empty() {
-            state.read(record, until_ms).ok_or(RecordError::Damaged)?;
+            state.read(record).ok_or(RecordError::Damaged)?;
         }
         Ok(state)
     }

@@ -28,6 +28,15 @@ function inRecords({ applyToRecord, recordStore }, before = turn) {
 
 for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, shared }] of builds) {
   const stores = { "memory://": "memory://", redisThrough: redisThrough(redisCli), records: inRecords(internal) };
+  test(`${build}: a key that a wrong clock has left in next year is clamped through a client`, async () => {
+    const warnings = [];
+    onWarning(({ message }) => warnings.push(message));
+    const api = shared("sliding 1/hour", { name: `${build} clamped`, store: stores.redisThrough, deadlineMs: 30_000 });
+    await api.checkAt("ada", Date.now() + 365 * 86_400_000);
+    assert.equal((await api.check("ada")).retryAfterMs, 3_600_000);
+    assert.match(warnings.join(), /a clock was wrong/);
+  });
+
   for (const [kind, store] of Object.entries({ ...stores, ...(build === "native" && { "redis://": redis.url }) })) {
     test(`${build}, ${kind}: two limiters share views, costs, blocks and waits`, async () => {
       const open = (more) => shared("sliding 10/day", { name: `${build} ${kind}`, store, ...more });

@@ -22,6 +22,21 @@ pub(crate) fn system() -> Clock {
     Clock::from_fn(|| crate::number::saturated(system_ms()))
 }
 
+#[cfg(not(target_os = "unknown"))]
+pub(crate) use ratelimit_any::wall_clock_ms;
+
+#[cfg(target_os = "unknown")]
+pub(crate) fn wall_clock_ms() -> u64 {
+    use wasm_bindgen::prelude::wasm_bindgen;
+
+    #[wasm_bindgen]
+    extern "C" {
+        #[wasm_bindgen(js_namespace = Date)]
+        fn now() -> f64;
+    }
+    crate::number::saturated(now())
+}
+
 /// Returns a clock that reads the time set by [`at`], or the system clock on a thread that has set none.
 pub(crate) fn given() -> Clock {
     let system = system();

@@ -46,6 +46,10 @@ impl ratelimit_redis_script::Client for Client {
         })
     }
 
+    fn wall_clock_ms(&self) -> u64 {
+        ratelimit_any::wall_clock_ms()
+    }
+
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let (timeout, outbox) = (Duration::from_millis(at_most_ms), self.outbox.clone());
         let background = BackgroundTask { task, started: Instant::now(), timeout, outbox, has_ended: false };

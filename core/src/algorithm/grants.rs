@@ -34,7 +34,7 @@ pub trait GrantList: Default {
     /// Changes each grant that is newer than the one at `index`, oldest first.
     fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant));
 
-    /// Removes a grant that has no permits left.
+    /// Removes a grant, and changes no other.
     fn remove(&mut self, index: usize);
 
     /// Moves the permits of the grant at `index` to the next one, which must exist, and removes it.

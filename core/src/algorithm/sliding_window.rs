@@ -73,6 +73,15 @@ impl<G: GrantList> Log<G> {
         }
         self.total = self.total.wrapping_add(permits);
     }
+
+    /// Replaces the grants from `time` on with one at that time.
+    pub(crate) fn clamp(&mut self, time: u64) {
+        let first = self.grants.partition_point(|grant| grant.time < time);
+        if let Some(grant) = self.grants.get(first) {
+            (first..self.grants.partition_point(|_| true)).rev().for_each(|index| self.grants.remove(index));
+            self.grants.push(Grant { time, ..grant });
+        }
+    }
 }
 
 impl SlidingWindow {

@@ -8,6 +8,7 @@ use crate::limiter::{Limiter, apply_in_memory};
 use crate::operation::Reply;
 use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
+use crate::records::WrongClock;
 use crate::sync::Shared;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -131,6 +132,11 @@ pub trait Backend: Shared {
     /// Returns `max_identities` after a saturated decision, unless that had another cause.
     fn reached_cap(&self) -> Option<u64> {
         self.capabilities().max_identities()
+    }
+
+    /// Returns what replies have shown about a wrong clock since the last call, for a store that cannot warn by itself.
+    fn take_wrong_clock(&self) -> Option<WrongClock> {
+        None
     }
 
     /// Returns the store itself, if it is a limiter in this process.

@@ -294,6 +294,7 @@ impl InFlight {
         let outcome = match result {
             Ok(reply) => {
                 let has_written = self.ticket.to_send(operation).has_written(&reply);
+                supervisor.queue_clock_warning();
                 supervisor.catch_up(self.at_ms, self.mode, has_written.then_some(&self.breaker.health));
                 self.ticket.to_return(reply, now_ms)
             }

@@ -9,6 +9,7 @@ use super::names::decimal;
 use super::supervisor::Supervisor;
 use crate::error::write_quoted;
 use crate::operation::Operation;
+use crate::records::WrongClock;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use crate::table::Saturation;
 use alloc::string::String;
@@ -18,6 +19,8 @@ use core::mem;
 
 /// How often a warning about one topic is repeated.
 const REPEAT_MS: u64 = 1_000;
+/// The same for a condition that lasts.
+const SELDOM_MS: u64 = 60_000;
 
 /// Each topic is throttled separately, so that failing checks cannot suppress the warning about a lost write.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,9 +33,15 @@ pub(super) enum Topic {
     Clear,
     TooManyBlocks,
     Full,
+    Clamped,
+    StoreBehind,
 }
 
 impl Topic {
+    fn repeat_ms(self) -> u64 {
+        if let Topic::Clamped | Topic::StoreBehind = self { SELDOM_MS } else { REPEAT_MS }
+    }
+
     pub(super) fn of_read(failure: &Failure) -> Topic {
         if failure.is_busy() { Topic::Busy } else { Topic::Failed }
     }
@@ -78,7 +87,7 @@ impl Default for Warnings {
 #[derive(Default)]
 struct State {
     /// By topic, when its next warning is due.
-    due_ms: [u64; 8],
+    due_ms: [u64; 10],
     /// At most one for each topic.
     queue: Vec<(Topic, String)>,
     /// The server whose failure was reported last, until its recovery is reported.
@@ -158,6 +167,13 @@ impl Supervisor {
         }
     }
 
+    pub(super) fn queue_clock_warning(&self) {
+        if let Some(found) = self.backend.take_wrong_clock() {
+            let topic = if found == WrongClock::Clamped { Topic::Clamped } else { Topic::StoreBehind };
+            self.queue_text(topic, None, &|| found.warning().into());
+        }
+    }
+
     /// Passes the queued warnings to the user's function.
     pub(super) fn emit_warnings(&self) {
         let queue = mem::take(&mut self.limit.warnings.state.lock().queue);
@@ -219,7 +235,7 @@ impl Supervisor {
         // `reset` and `clear` do not report a failure to their caller, so their warnings are not throttled.
         let is_due = now_ms >= state.due_ms[topic as usize] || matches!(topic, Topic::Reset | Topic::Clear);
         if is_due && state.queue.iter().all(|(queued, _)| *queued != topic) {
-            state.due_ms[topic as usize] = now_ms + REPEAT_MS;
+            state.due_ms[topic as usize] = now_ms + topic.repeat_ms();
             state.queue.push((topic, text()));
             state.failed = failed.cloned().or(state.failed.take());
             warnings.is_pending.store(1, Ordering::Relaxed);

@@ -1,25 +1,12 @@
 //! A decoded record.
 
 use super::Records;
+use super::wrong_clock::is_ahead;
 use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Stack, Upto4, exceeds_limit};
 use crate::decision::Decision;
 use crate::policy::Policy;
 use crate::record::{Reader, Version, write_grants, write_number};
 use core::fmt;
-
-/// Returns the record's time, clamped to the latest that is plausible at `now_ms`; `None` if the record is corrupt.
-#[must_use]
-pub fn latest_time(record: &[u8], now_ms: u64) -> Option<u64> {
-    let mut from = Reader(record);
-    Some(Version::of(from.byte()?)?.read_clock(&mut from)?.restored_at(now_ms).ms)
-}
-
-/// Returns the time of a grant of a sliding window, clamped to the step of `until_ms`.
-#[inline]
-#[must_use]
-pub fn clamp_grant(policy: &Policy, time_ms: u64, until_ms: u64) -> u64 {
-    if time_ms > until_ms { policy.window().round_down_ms(until_ms) } else { time_ms }
-}
 
 /// The decoded state of one key. The store chooses the list type for its logs, and only those lists allocate.
 ///
@@ -48,18 +35,31 @@ impl<'a, G: GrantList> Unpacked<'a, G> {
         records.algorithm.copy_to(&mut self.algorithm, &mut self.states);
     }
 
-    /// Decodes a record, or returns `None` if it is corrupt. Its grants are appended to the existing logs, and
-    /// timestamps are clamped to `until_ms`.
-    pub fn read(&mut self, record: &[u8], until_ms: u64) -> Option<()> {
+    /// Decodes a record, or returns `None` if it is corrupt. Its grants are appended to the existing logs.
+    pub fn read(&mut self, record: &[u8]) -> Option<()> {
         let mut from = Reader(record);
         let version = Version::of(from.byte()?)?;
         let clock = version.read_clock(&mut from)?;
         for (policy, ((number,), log)) in self.policies.iter().zip(self.states.iter_mut().flatten()) {
-            let add = |time, permits| log.add(clamp_grant(policy, time, until_ms), permits);
-            *number = version.read_state(&mut from, policy, clock.ms, add)?;
+            *number = version.read_state(&mut from, policy, clock.ms, |time, permits| log.add(time, permits))?;
         }
-        self.clock = KeyClock { ms: clock.ms.min(until_ms), ..clock };
+        self.clock = clock;
         from.0.is_empty().then_some(())
+    }
+
+    /// Returns whether the key is so far ahead of `now_ms` that a clock must have been wrong.
+    #[inline]
+    pub fn is_ahead(&self, now_ms: u64) -> bool {
+        is_ahead(self.clock, now_ms)
+    }
+
+    /// Moves later times back to `now_ms`, and keeps the counts. A block keeps its end, up to 366 days from then.
+    #[cold]
+    pub fn clamp(&mut self, now_ms: u64) {
+        self.clock = self.clock.restored_at(now_ms);
+        for (policy, (_, log)) in self.policies.iter().zip(self.states.iter_mut().flatten()) {
+            log.clamp(policy.window().round_down_ms(self.clock.ms));
+        }
     }
 
     /// Encodes the record, passing each byte to `to`.

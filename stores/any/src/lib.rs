@@ -75,7 +75,7 @@ pub use ratelimit_redis::set_runtime_roots;
 #[doc(hidden)]
 pub use ratelimit_shared::{
     PerProcess, RuntimeThread, above_standard_streams, catalog, process_id, run_blocking, runtime, spawn_thread,
-    uncancellable, uncancellable_if,
+    uncancellable, uncancellable_if, wall_clock_ms,
 };
 pub use system::{OnStoreError, OpenError};
 #[cfg(not(target_os = "unknown"))]

@@ -1,7 +1,8 @@
 //! Tells whether a file's header was written since this machine booted. If not, its lock and its clock are stale.
 
-use crate::clock::{boot_ms, unix_ms};
+use crate::clock::boot_ms;
 use crate::layout::{STATE_AT, State};
+use ratelimit_shared::wall_clock_ms;
 use std::fs::{self, File};
 use std::mem::offset_of;
 use std::os::unix::fs::FileExt;
@@ -34,5 +35,5 @@ impl BootId {
 pub(crate) fn has_boot_time(file: &File) -> bool {
     let (mut bytes, at) = ([0; 8], STATE_AT + offset_of!(State, unix_at_boot_ms));
     file.read_exact_at(&mut bytes, at as u64).is_ok()
-        && u64::from_le_bytes(bytes).abs_diff(unix_ms().saturating_sub(boot_ms())) <= TOLERANCE_MS
+        && u64::from_le_bytes(bytes).abs_diff(wall_clock_ms().saturating_sub(boot_ms())) <= TOLERANCE_MS
 }

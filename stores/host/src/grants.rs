@@ -89,17 +89,6 @@ impl<'a> Grants<'a> {
         self.in_tree(index, |place, position| self.tree.set(&mut place.table.borrow_mut(), place.at, position, grant));
     }
 
-    /// Changes the grant at `first` and all later ones, oldest first.
-    pub(crate) fn each_from(&mut self, first: usize, mut change: impl FnMut(&mut Grant)) {
-        let older = self.older();
-        for index in first..older {
-            let Some(mut grant) = self.get_older(index) else { return };
-            change(&mut grant);
-            self.set_older(index, grant);
-        }
-        self.newer_mut().iter_mut().skip(first.saturating_sub(older)).for_each(change);
-    }
-
     /// Chooses the grants that go to the tree because the record has too many; returns whether there are any.
     pub(crate) fn plan_move(&mut self) -> bool {
         if self.len() > SHORT {
@@ -169,8 +158,14 @@ impl GrantList for Grants<'_> {
         self.newer_mut().push(grant);
     }
 
-    fn each_after(&mut self, index: usize, change: impl FnMut(&mut Grant)) {
-        self.each_from(index + 1, change);
+    fn each_after(&mut self, index: usize, mut change: impl FnMut(&mut Grant)) {
+        let (first, older) = (index + 1, self.older());
+        for index in first..older {
+            let Some(mut grant) = self.get_older(index) else { return };
+            change(&mut grant);
+            self.set_older(index, grant);
+        }
+        self.newer_mut().iter_mut().skip(first.saturating_sub(older)).for_each(change);
     }
 
     fn remove(&mut self, index: usize) {

@@ -2,7 +2,7 @@
 //! be inconsistent or has version 1, it also validates and converts every key.
 
 use crate::boot::BootId;
-use crate::clock::{boot_ms, unix_ms};
+use crate::clock::boot_ms;
 use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
 use crate::lock_wait::LockWait;
 use crate::map::{Locked, Map};
@@ -11,7 +11,7 @@ use crate::room::{self, FIRST_SLOTS};
 use crate::row::{RowSource, expiry_if_intact, with_row};
 use crate::table::{RESERVE, Table, narrow};
 use ratelimit_core::Records;
-use ratelimit_shared::OpenError;
+use ratelimit_shared::{OpenError, wall_clock_ms};
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -53,7 +53,7 @@ fn prepare_content(
     map.create_lock()?;
     let mut locked =
         map.lock(&mut LockWait::new(Duration::ZERO)).map_err(|failure| io::Error::other(failure.cause()))?;
-    let (mut table, now_ms) = (locked.table()?, unix_ms());
+    let (mut table, now_ms) = (locked.table()?, wall_clock_ms());
     table.state.unix_at_boot_ms = now_ms.saturating_sub(boot_ms());
     let sweep_time = table.state.sweep_time.min(now_ms);
     table.reset_sweep_times();
@@ -70,7 +70,7 @@ fn prepare_content(
     let keeps_cap = !request.creates && found.is_some() && table.state.max_identities > 0;
     let max_identities = if keeps_cap { table.state.max_identities } else { request.max_identities };
     let request = &OpenRequest { max_identities, ..*request };
-    if is_current && is_consistent(&table, now_ms) && table.state.keys <= request.max_identities {
+    if is_current && is_consistent(&table) && table.state.keys <= request.max_identities {
         table.state.max_identities = request.max_identities;
     } else {
         // If this process dies from here on, the next one starts over, and none mistakes the file for version 1.
@@ -82,13 +82,10 @@ fn prepare_content(
     Ok(map)
 }
 
-/// Returns whether no change is unfinished, the state is intact, the file was not truncated and the clock was not set
-/// back.
-fn is_consistent(table: &Table<'_>, now_ms: u64) -> bool {
+/// Returns whether no change is unfinished, the state is intact and the file was not truncated.
+fn is_consistent(table: &Table<'_>) -> bool {
     let state = &*table.state;
-    let is_intact = state.checksum == state.sum() && state.used <= state.slots && state.chains < state.slots;
-    // The file's clock is a sum of rounded times, so it can be a millisecond ahead.
-    !table.needs_repair() && is_intact && state.latest_ms <= now_ms + 1
+    !table.needs_repair() && state.checksum == state.sum() && state.used <= state.slots && state.chains < state.slots
 }
 
 /// Keeps and upgrades the intact keys, and frees the space after the last one.
@@ -103,12 +100,11 @@ fn check_keys(locked: &mut Locked<'_>, request: &OpenRequest<'_>, now_ms: u64) -
     table.repair(|table, at| expiry_if_intact(table, request.records, at).filter(|end| has_room || *end > now_ms));
     for at in 1..table.state.used as usize {
         // A key for which there is no space keeps its old form, which is still readable.
-        while let Some(Err(slots)) = upgrade_key(&mut locked.table()?, request.records, at, now_ms)
+        while let Some(Err(slots)) = upgrade_key(&mut locked.table()?, request.records, at)
             && locked.grow(slots).is_ok()
         {}
     }
     let state = locked.table()?.state;
-    state.latest_ms = state.latest_ms.min(now_ms);
     let slots = state.used.max(state.chains).saturating_add(RESERVE);
     locked.shrink(slots.max(FIRST_SLOTS))
 }
@@ -126,15 +122,14 @@ fn choose_max_identities(request: &OpenRequest<'_>, stored: u32, keys: u32) -> u
     kept
 }
 
-/// Moves a key's long logs into trees, and clamps future timestamps, which occur if the machine's clock was set back.
-/// Returns `None` if the slot has no key. The error is the number of slots that the file needs first.
-fn upgrade_key(table: &mut Table<'_>, records: &Records, at: usize, now_ms: u64) -> Option<Result<(), u64>> {
+/// Moves a key's long logs into trees. Returns `None` if the slot has no key. The error is the number of slots that the
+/// file needs first.
+fn upgrade_key(table: &mut Table<'_>, records: &Records, at: usize) -> Option<Result<(), u64>> {
     table.slots.get(at).filter(|slot| slot.content == KEY)?;
-    if !with_row(table, records, RowSource::At(at), |row| Some(row.plan_moves() || row.state.past_ms() > now_ms))? {
-        return Some(Ok(()));
-    }
-    with_row(table, records, RowSource::AtUntil(at, now_ms), |row| {
-        row.plan_moves();
+    with_row(table, records, RowSource::At(at), |row| {
+        if !row.plan_moves() {
+            return Some(Ok(()));
+        }
         row.pack();
         match row.has_room() {
             Ok(()) => row.store().map(Ok),

@@ -3,8 +3,8 @@
 use crate::grants::{GrantBuffer, Grants, LogContext};
 use crate::table::{Record, Table, parts_for};
 use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
-use ratelimit_core::records::{GrantList, Unpacked, clamp_grant, latest_time};
-use ratelimit_core::{Policy, Records};
+use ratelimit_core::Records;
+use ratelimit_core::records::{GrantList, Unpacked};
 use ratelimit_shared::StoredKey;
 use std::cell::{Cell, RefCell};
 
@@ -25,8 +25,6 @@ pub(crate) enum RowSource<'a> {
     New(&'a StoredKey),
     /// The key in this slot.
     At(usize),
-    /// The key in this slot, with later timestamps clamped to this one. A block is kept.
-    AtUntil(usize, u64),
 }
 
 /// Reads a row and passes it to `action`. Returns `None` if it is corrupt.
@@ -36,10 +34,9 @@ pub(crate) fn with_row<T>(
     source: RowSource<'_>,
     action: impl FnOnce(&mut Row<'_, '_>) -> Option<T>,
 ) -> Option<T> {
-    let (new_key, at, until_ms) = match source {
-        RowSource::New(key) => (Some(key), 0, None),
-        RowSource::At(at) => (None, at, None),
-        RowSource::AtUntil(at, until_ms) => (None, at, Some(until_ms)),
+    let (new_key, at) = match source {
+        RowSource::New(key) => (Some(key), 0),
+        RowSource::At(at) => (None, at),
     };
     let table = RefCell::new(Table { state: table.state, slots: table.slots, version: table.version });
     let place = LogContext { table, at, clock: Cell::new(u64::MAX), is_damaged: Cell::new(false) };
@@ -49,7 +46,7 @@ pub(crate) fn with_row<T>(
     row.state.begin(records);
     row.state.logs().zip(&mut buffers).for_each(|(log, buffer)| log.grants.lend(buffer));
     if new_key.is_none() {
-        row.read(records, until_ms)?;
+        row.read()?;
     }
     action(&mut row).filter(|_| !place.is_damaged.get())
 }
@@ -67,25 +64,30 @@ pub(crate) fn expiry_if_intact(table: &mut Table<'_>, records: &Records, at: usi
 }
 
 impl Row<'_, '_> {
-    fn read(&mut self, records: &Records, until_ms: Option<u64>) -> Option<()> {
+    fn read(&mut self) -> Option<()> {
         let place = self.place;
         place.table.borrow().read(place.at, self.record)?;
         let (trees, record) = tree::split(self.record)?;
-        let until_ms = until_ms.and_then(|now_ms| latest_time(record, now_ms));
         for (index, tree) in trees.iter().enumerate() {
             let (log, tree) = (self.state.logs().nth(index)?, Tree::read(tree, &place.table.borrow())?);
             log.total = tree.total;
             log.grants.begin_with(place, tree);
-            if let Some(until_ms) = until_ms {
-                let mut sliding = records.policies().iter().filter(|it| matches!(it, Policy::SlidingWindow { .. }));
-                let policy = sliding.nth(index)?;
-                log.grants.each_from(0, |grant| grant.time = clamp_grant(policy, grant.time, until_ms));
-            }
         }
-        self.state.read(record, until_ms.unwrap_or(u64::MAX))?;
+        self.state.read(record)?;
         place.clock.set(self.state.clock());
         place.table.borrow_mut().note_time(self.state.past_ms());
         Some(())
+    }
+
+    /// Applies the rule for wrong clocks to a call that supplies no time `at_ms`. Returns whether it has clamped the state.
+    #[inline]
+    pub(crate) fn clamp_if_ahead(&mut self, now_ms: u64, at_ms: Option<u64>) -> bool {
+        let is_ahead = self.state.is_ahead(now_ms) && at_ms.is_none();
+        if is_ahead {
+            self.state.clamp(now_ms);
+            self.place.table.borrow_mut().invalidate_first_end();
+        }
+        is_ahead
     }
 
     /// Chooses the grants of long logs that go from the record to their trees; returns whether there are any.

@@ -3,6 +3,7 @@
 pub(crate) mod list;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use crate::clock::boot_ms;
 use crate::descriptor::LOST;
@@ -17,14 +18,11 @@ use ratelimit_core::driver::{Failure, Operation, Reply, Settings};
 use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{Decision, KeyRef, Kind, Records};
 use ratelimit_shared::{OpenError, StoredKey, Warner};
-use std::io;
 use std::mem::offset_of;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use warnings::Warnings;
 
-/// The minimum interval between two out-of-space warnings.
-const WARNING_MS: u64 = 60_000;
 /// The most that a refund can grow a record: by the levels of four buckets.
 const REFUND_BYTES: usize = 4 * 7;
 
@@ -35,10 +33,7 @@ pub(crate) struct Store {
     max_identities: u32,
     /// How long a key can be in use after its last allowed call.
     period_ms: u64,
-    /// The name and the directory, for warnings.
-    title: String,
-    warner: Warner,
-    warn_at_ms: AtomicU64,
+    warnings: Warnings,
 }
 
 /// What an operation does next with the table.
@@ -66,21 +61,31 @@ impl Store {
         let map =
             open::open(&OpenRequest { folder, name, records: &records, max_identities, creates, warner: &warner })?;
         let unreadable = open::io_error("read", folder);
-        Ok(Store {
+        let store = Store {
             period_ms: records.period_ms(),
             unix_at_boot_ms: u64::from_le_bytes(map.constant(offset_of!(State, unix_at_boot_ms)).map_err(&unreadable)?),
             max_identities: u32::from_le_bytes(map.constant(offset_of!(State, max_identities)).map_err(&unreadable)?),
-            title: format!("{name:?} in {}", folder.display()),
-            warn_at_ms: AtomicU64::new(0),
-            warner,
+            warnings: Warnings::new(format!("{name:?} in {}", folder.display()), warner),
             records,
             map,
-        })
+        };
+        store.warnings.compare_clocks(store.now_ms(), store.unix_at_boot_ms);
+        Ok(store)
     }
 
     /// Returns Unix time, the same for all processes that use the file.
     pub(crate) fn now_ms(&self) -> u64 {
         self.unix_at_boot_ms + boot_ms()
+    }
+
+    /// Returns the time of a call.
+    #[inline]
+    fn time_ms(&self, table: &mut Table<'_>, at_ms: Option<u64>) -> u64 {
+        at_ms.unwrap_or_else(|| {
+            let now_ms = self.now_ms();
+            table.forget_future_sweep(now_ms);
+            now_ms
+        })
     }
 
     pub(crate) fn max_identities(&self) -> u32 {
@@ -138,9 +143,10 @@ impl Store {
     ) -> Result<Reply, Failure> {
         let key = StoredKey::new(key);
         self.run(wait, |table| {
-            let (now_ms, sweep_time) = (at_ms.unwrap_or_else(|| self.now_ms()), table.state.sweep_time);
+            let (now_ms, sweep_time) = (self.time_ms(table, at_ms), table.state.sweep_time);
             let at = table.find(&key)?;
             with_row(table, records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, |row| {
+                row.clamp_if_ahead(now_ms, at_ms);
                 Some(Next::Return(Reply::Decision(row.state.usage(policy, now_ms, sweep_time))))
             })
         })
@@ -174,7 +180,7 @@ impl Store {
                     let has_swept = locked.table().map_err(error)?.sweep_for_room(now_ms);
                     if has_swept == Some(false) {
                         drop(locked);
-                        self.warn_of_no_space(&cause);
+                        self.warnings.no_space(&cause);
                         return Ok(without_space);
                     }
                     has_swept.is_some()
@@ -190,24 +196,12 @@ impl Store {
         }
     }
 
-    fn warn_of_no_space(&self, cause: &io::Error) {
-        let now_ms = boot_ms();
-        let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + WARNING_MS);
-        if self.warn_at_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
-            self.warner.warn(&format!(
-                "the file of {} cannot grow ({cause}), so new keys and longer logs are refused as saturated; \
-                 free room there, or use a larger folder",
-                self.title
-            ));
-        }
-    }
-
     /// Applies an action whose cost is within every limit. The supervisor handles the others.
     fn act(
         &self,
         records: &Records,
         key: KeyRef<'_>,
-        now_ms: Option<u64>,
+        at_ms: Option<u64>,
         action: Action,
         wait: Duration,
     ) -> Result<Decision, Failure> {
@@ -215,9 +209,9 @@ impl Store {
         // A peek takes from the row too, to see whether there would be space. It stores nothing.
         let (action, stores) =
             if let Action::Peek(cost) = action { (Action::Take(cost), false) } else { (action, true) };
-        let (mut time, mut is_first) = (now_ms, true);
-        self.run(wait, |table| {
-            let now_ms = *time.get_or_insert_with(|| self.now_ms());
+        let (mut time, mut is_first, mut is_clamped) = (at_ms, true, false);
+        let decision = self.run(wait, |table| {
+            let now_ms = *time.get_or_insert_with(|| self.time_ms(table, None));
             if std::mem::take(&mut is_first) {
                 table.begin_sweep_if_due(now_ms, self.period_ms);
             }
@@ -231,8 +225,9 @@ impl Store {
             }
             let sweep_time = table.state.sweep_time;
             with_row(table, records, if at == 0 { RowSource::New(&key) } else { RowSource::At(at) }, |row| {
+                is_clamped = row.clamp_if_ahead(now_ms, at_ms);
                 let decision = row.state.act(action, now_ms, sweep_time);
-                if !action.has_changed(&decision) {
+                if !(action.has_changed(&decision) || (is_clamped && stores)) {
                     // Only a corrupt, unsorted log denies without a wait.
                     return (decision.retry_after_ms != Some(0)).then_some(Next::Return(decision));
                 }
@@ -247,7 +242,14 @@ impl Store {
                 }
                 Some(Next::Return(decision))
             })
-        })
+        });
+        if is_clamped {
+            self.warnings.clamped();
+        }
+        if let (None, Some(now_ms)) = (at_ms, time) {
+            self.warnings.compare_clocks(now_ms, self.unix_at_boot_ms);
+        }
+        decision
     }
 
     fn give_back(
@@ -265,7 +267,7 @@ impl Store {
             let Some(at) = table.find_current(&key)?.filter(|_| decision.is_allowed()) else {
                 return Some(Next::Return(0));
             };
-            let now_ms = now_ms.unwrap_or_else(|| self.now_ms()).max(table.state.sweep_time);
+            let now_ms = self.time_ms(table, now_ms).max(table.state.sweep_time);
             let parts = parts_for(key.length(), (table.slots[at].length as usize).saturating_add(REFUND_BYTES));
             let room = table.has_room(0, parts, parts);
             with_row(table, records, RowSource::At(at), |row| {
@@ -301,7 +303,8 @@ impl Store {
             } else if has_begun {
                 return Some(Next::Return(table.state.removed.into()));
             } else {
-                table.begin_sweep(now_ms.unwrap_or_else(|| self.now_ms()));
+                let now_ms = self.time_ms(table, now_ms);
+                table.begin_sweep(now_ms);
                 has_begun = true;
             }
             Some(Next::Continue)

@@ -5,6 +5,7 @@
 
 use crate::layout::KEY;
 use crate::table::Table;
+use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_shared::StoredKey;
 
 pub(crate) const MIN_INTERVAL_MS: u64 = 1_000;
@@ -107,6 +108,14 @@ impl Table<'_> {
     /// Notes that a key may expire earlier than the last sweep saw.
     pub(crate) fn invalidate_first_end(&mut self) {
         (self.state.full_until, self.state.first_end) = (0, 0);
+    }
+
+    /// Keeps a sweep at a wrong time from holding back all keys.
+    #[inline]
+    pub(crate) fn forget_future_sweep(&mut self, now_ms: u64) {
+        if self.state.sweep_time > now_ms + MAX_AHEAD_MS {
+            self.reset_sweep_times();
+        }
     }
 
     /// Resets the sweep schedule.

@@ -5,7 +5,9 @@ use crate::source::{BINARY, Form, PLAIN, Source, parts_of};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use ratelimit_core::driver::{Operation, Query, Reply, decimal};
+use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
 /// Bytes of a number in binary form.
@@ -14,6 +16,10 @@ const NUMBER_BYTES: usize = 7;
 pub const DECISION_BYTES: usize = 6 * NUMBER_BYTES;
 /// Larger numbers are clamped to this. Only a decision that no limiter made can contain one.
 const LARGEST: u64 = (1 << 53) - 1;
+
+/// The flags of a reply for the two kinds of [`WrongClock`].
+const CLAMPED: u8 = 4;
+const STORE_BEHIND: u8 = 8;
 
 /// How an operation is carried out.
 #[derive(Debug)]
@@ -103,6 +109,8 @@ pub struct Script {
     /// The optional parts that the code has.
     pub(crate) parts: usize,
     policies: Vec<ScriptPolicy>,
+    /// The flag of the last reply that has shown a wrong clock, until it is taken. Views share it.
+    clock_flag: Arc<AtomicU8>,
 }
 
 impl Script {
@@ -120,7 +128,7 @@ impl Script {
         let prefix = key::prefix(name, policies).into();
         let (parts, policies) = (parts_of(policies), policies.iter().map(ScriptPolicy::new).collect());
         let Source { hash, text, .. } = form.source(parts);
-        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), parts, policies }
+        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), parts, policies, clock_flag: Arc::default() }
     }
 
     /// Returns the script of a view: the same keys and source, with other limits.
@@ -171,25 +179,27 @@ impl Script {
         Plan::Run(key, ScriptRequest { verb, cost, given_ms, now_ms })
     }
 
-    /// Encodes the argument that applies `request` to each key `times` times.
-    pub fn binary_argument(&self, request: ScriptRequest, times: u8) -> Vec<u8> {
+    /// Encodes the argument that applies `request` to each key `times` times. `caller_ms` is this process's wall clock.
+    pub fn binary_argument(&self, request: ScriptRequest, times: u8, caller_ms: u64) -> Vec<u8> {
         let mut argument = Vec::with_capacity(64);
         argument.push(request.verb as u8);
-        self.numbers(request, times).for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
+        self.numbers(request, times, caller_ms)
+            .for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
         argument
     }
 
-    pub(crate) fn plain_argument(&self, request: ScriptRequest) -> String {
+    pub(crate) fn plain_argument(&self, request: ScriptRequest, caller_ms: u64) -> String {
         let verb = String::from(char::from(request.verb as u8));
-        self.numbers(request, 1).fold(verb, |argument, number| argument + " " + &*decimal(number))
+        self.numbers(request, 1, caller_ms).fold(verb, |argument, number| argument + " " + &*decimal(number))
     }
 
     fn numbers(
         &self,
         ScriptRequest { cost, given_ms, now_ms, .. }: ScriptRequest,
         times: u8,
+        caller_ms: u64,
     ) -> impl Iterator<Item = u64> {
-        let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(0), cost.into(), given_ms];
+        let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(caller_ms), cost.into(), given_ms];
         let policy = |policy: &ScriptPolicy| [policy.algorithm, policy.limit, policy.window_ms, policy.detail];
         call.into_iter().chain(self.policies.iter().flat_map(policy)).map(|number| number.min(LARGEST))
     }
@@ -207,11 +217,22 @@ impl Script {
         self.reply(request, || words.next()?.parse().ok()).filter(|_| words.next().is_none())
     }
 
+    /// Returns what replies have shown about a wrong clock since the last call.
+    pub fn take_wrong_clock(&self) -> Option<WrongClock> {
+        match self.clock_flag.fetch_update(Relaxed, Relaxed, |flag| (flag != 0).then_some(0)).ok()? {
+            CLAMPED => Some(WrongClock::Clamped),
+            _ => Some(WrongClock::StoreBehind),
+        }
+    }
+
     fn reply(&self, request: ScriptRequest, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
         if let Verb::Refund | Verb::Release | Verb::Reset = request.verb {
             return next().map(Reply::Count);
         }
-        let flags = next()?;
+        let flags = u8::try_from(next()?).ok()?;
+        if flags >= CLAMPED {
+            self.clock_flag.store(flags & (CLAMPED | STORE_BEHIND), Relaxed);
+        }
         let kind = if flags & 1 == 1 { Kind::Allowed } else { Kind::Denied };
         let mut decision = self.decision(kind, next()?.try_into().ok()?, request.cost)?;
         (decision.blocked, decision.remaining) = (flags & 2 == 2, next()?.try_into().ok()?);

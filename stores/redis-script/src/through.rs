@@ -13,6 +13,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use ratelimit_core::driver::{Backend, Capabilities, Failure, Query, Reply, Sent, Shared, Task, Times, Transport};
+use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
 /// A user's Redis client. It owns the connections, and routes each command to the right node of a Redis Cluster.
@@ -25,6 +26,9 @@ pub trait Client: Shared {
 
     /// Runs a task in the background for at most `at_most_ms`.
     fn spawn(&self, task: Task<()>, at_most_ms: u64);
+
+    /// Returns this process's wall clock as Unix time. It tells whether the server's clock is the wrong one.
+    fn wall_clock_ms(&self) -> u64;
 
     /// Returns whether a reply is lost once its caller has left. See [`Backend::loses_late_replies`].
     fn loses_late_replies(&self) -> bool {
@@ -73,7 +77,7 @@ impl Through {
 
     fn run(&self, source: &Source, with_text: bool, key: &str, request: ScriptRequest) -> Task<Result<String, String>> {
         let (name, script) = if with_text { ("EVAL", &source.text) } else { ("EVALSHA", &source.hash) };
-        self.client.send(command(name, script, key, &self.script.plain_argument(request)))
+        self.client.send(command(name, script, key, &self.script.plain_argument(request, self.client.wall_clock_ms())))
     }
 
     /// Returns whether an error shows that the script did not run. After any other one the call may have been counted.
@@ -108,6 +112,10 @@ impl Backend for Through {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(Through { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
+    }
+
+    fn take_wrong_clock(&self) -> Option<WrongClock> {
+        self.script.take_wrong_clock()
     }
 
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {

@@ -5,6 +5,7 @@ use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Query, Reply, Sent, Task, Transport};
+use ratelimit_core::records::WrongClock;
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
 use ratelimit_shared::catalog::Recorder;
@@ -109,6 +110,10 @@ impl Backend for RedisCounts {
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key))))
+    }
+
+    fn take_wrong_clock(&self) -> Option<WrongClock> {
+        self.script.take_wrong_clock()
     }
 
     fn sleep(&self, ms: u64) -> Task<()> {

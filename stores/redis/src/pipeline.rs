@@ -10,7 +10,7 @@ use crate::lookup::UNKNOWN_HOST;
 use ratelimit_core::driver::Health;
 use ratelimit_redis_script::errors::{UNEXPECTED_REPLY, is_exhausted, is_forbidden, is_unknown_script};
 use ratelimit_redis_script::{DECISION_BYTES, Verb};
-use ratelimit_shared::{StoreError, now_ms};
+use ratelimit_shared::{StoreError, now_ms, wall_clock_ms};
 use redis::{Cmd, Value, cmd};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::io;
@@ -220,7 +220,7 @@ impl Pipeline {
         for call in named {
             command.arg(&*call.key);
         }
-        command.arg(script.binary_argument(*request, times));
+        command.arg(script.binary_argument(*request, times, wall_clock_ms()));
         self.add(&command, calls);
     }
 

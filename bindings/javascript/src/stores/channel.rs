@@ -98,6 +98,10 @@ impl Client for Channel {
         exchange.woken.lock().push_back(number);
     }
 
+    fn wall_clock_ms(&self) -> u64 {
+        clock::wall_clock_ms()
+    }
+
     fn loses_late_replies(&self) -> bool {
         self.exchange.upgrade().is_some_and(|exchange| exchange.loses_late_replies.load(Relaxed))
     }

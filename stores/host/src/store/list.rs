@@ -38,12 +38,14 @@ pub fn list_keys(
     for first in (1..).step_by(BATCH) {
         let began = Instant::now();
         let batch = store.run(Duration::from_millis(timeout_ms), |table| {
-            let (now_ms, sweep_ms, used) = (store.now_ms(), table.state.sweep_time, table.state.used as usize);
+            let (now_ms, sweep_ms, used) =
+                (store.time_ms(table, None), table.state.sweep_time, table.state.used as usize);
             let mut keys = Vec::new();
             for at in first..used.min(first + BATCH) {
                 let slot = *table.slots.get(at)?;
                 if slot.content == KEY {
                     let usage = with_row(table, &view, RowSource::At(at), |row| {
+                        row.clamp_if_ahead(now_ms, None);
                         let of = |(policy, _)| Usage::from_reply(&row.state.usage(policy, now_ms, sweep_ms));
                         Some((0..).zip(policies).map(of).collect())
                     })?;

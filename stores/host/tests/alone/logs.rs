@@ -65,15 +65,13 @@ fn a_moving_window_takes_no_more_room() {
 }
 
 #[test]
-fn times_in_the_future_are_cut_by_a_process_that_is_alone() {
+fn times_in_the_future_are_clamped_by_the_next_check() {
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), "sliding 100/hour", 10);
     let tomorrow_ms = limiter.now_ms() + 86_400_000;
     assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step, 1).unwrap().is_allowed()));
     let block = Operation::Block { key: "bob".as_key(), for_ms: 1_000 };
     limiter.supervisor.start_valid(block, Some(tomorrow_ms)).wait();
-    drop(limiter);
-    let limiter = open(folder.path(), "sliding 100/hour", 10);
     let bob = limiter.check("bob");
     assert_eq!((bob.blocked, bob.at_ms), (true, tomorrow_ms + 1_000), "a block stays");
     assert_eq!(limiter.check("ada").retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
@@ -81,7 +79,7 @@ fn times_in_the_future_are_cut_by_a_process_that_is_alone() {
 }
 
 #[test]
-fn times_in_the_future_are_cut_to_a_step() {
+fn times_in_the_future_are_clamped_to_a_step() {
     const LIMIT: &str = "sliding 100/2d by minute";
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), LIMIT, 10);
@@ -89,8 +87,6 @@ fn times_in_the_future_are_cut_to_a_step() {
     // Ada's log is in a tree, and Bob's in his record.
     assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step * 60_000, 1).unwrap().is_allowed()));
     assert!(limiter.check_at("bob", tomorrow_ms, 100).unwrap().is_allowed());
-    drop(limiter);
-    let limiter = open(folder.path(), LIMIT, 10);
     for key in ["ada", "bob"] {
         let denial = limiter.check(key);
         let retry_at_ms = denial.at_ms + denial.retry_after_ms.unwrap();

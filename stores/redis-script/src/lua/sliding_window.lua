@@ -59,13 +59,32 @@ if not gives_back then
     end
   end
 
-  function sliding_window(limit, window, step, state, clock, now, cost, may_deny, key, policy)
+  function sliding_window(limit, window, step, state, clock, now, cost, may_deny, key, policy, unclamped, stores)
     if step > 0 then
       clock, now = clock - clock % step, now - now % step
     end
     local field = policy == 0 and '0' or string.char(48 + policy)
     local log, stored_sum, first, last, skip = read_log(key, field, state)
-    local chunk, index, sum, oldest = pass(key, field, log, last, first, skip, stored_sum, now - window, 2 ^ 32)
+    local chunk, index, sum, oldest = pass(key, field, log, last, first, skip, stored_sum, (unclamped or now) - window, 2 ^ 32)
+    if unclamped then
+      -- The grants from now on become one, and their first chunk becomes the last.
+      local new_last, before, later = pass(key, field, log, last, chunk, index, sum, now - 1, 2 ^ 32)
+      local grants = new_last < last and string.sub(call('HGET', key, string.format('%s:%d', field, new_last)), 6)
+      grants = string.sub(grants or string.sub(log, 15), 1, 11 * before)
+      if new_last == chunk then
+        grants, index = string.sub(grants, 11 * index + 1), 0
+      end
+      log = pack('>I5I4I4I1', sum, chunk, new_last, index) .. grants .. (later > 0 and pack('>I7I4', now, later) or '')
+      if stores then
+        call('HSET', key, field, log)
+        for number = first, last - 1 do
+          if number < chunk or number >= new_last then
+            call('HDEL', key, string.format('%s:%d', field, number))
+          end
+        end
+      end
+      last, oldest = new_last, math.min(oldest or now, now)
+    end
     if may_deny and sum + cost > limit then
       if sum + cost > limit + 1 then
         oldest = select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost))

@@ -1,7 +1,7 @@
 local count = (#argument - policies_at + 1) / 28
 
 -- A test that supplies the time can run slower than its timestamps, so its keys get a longer TTL.
-local margin_ms = 60000
+local margin_ms, caller_ms, clock_flag = 60000, now_ms, 0
 if has_time == 0 then
   local time = call('TIME')
   local micros = time[2] + 0
@@ -32,10 +32,34 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
   if not clock or clock >= 2 ^ 52 then
     row, clock = nil, 0
   end
+  -- The field `b` has the end of the key's last block.
+  local is_blocked, unclamped = blocks, nil
+  if now_ms < clock then
+    local ends_block = call('HGET', key, 'b') == string.sub(row, 1, 7)
+    is_blocked = blocks or ends_block
+    -- The rule for wrong clocks, as in core's wrong_clock.rs. A block lasts up to 366 days.
+    if has_time == 0 and not gives_back and clock > now_ms + (ends_block and 31622400000 or 60000) then
+      clock_flag = 8
+      if 2 * caller_ms < now_ms + clock then
+        clock_flag, unclamped, clock = 4, clock, ends_block and now_ms + 31622400000 or now_ms
+        if takes then
+          local ends_at = clock
+          for index = 0, count - 1 do
+            local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, policies_at + 28 * index)
+            local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
+            local state = unpack_numbers('>i7', row, 8 + 7 * index)
+            local _, _, _, ends = algorithm(limit, window, refill, state, clock, clock, 0, false, key, index, unclamped, true)
+            ends_at = math.max(ends_at, ends)
+          end
+          row, unclamped = pack('>I7', clock) .. string.sub(row, 8), nil
+          call('HSET', key, 's', row, 'b', ends_block and string.sub(row, 1, 7) or '')
+          call('PEXPIRE', key, string.format('%.0f', ends_at - now_ms + 4096 + margin_ms))
+        end
+      end
+    end
+  end
   local now = blocks and math.min(now_ms + given_ms, 2 ^ 52 - 1) or now_ms
   now = clock > now and clock or now
-  -- The field `b` has the end of the key's last block.
-  local is_blocked = blocks or now_ms < clock and call('HGET', key, 'b') == string.sub(row, 1, 7)
 
   if operation == 'd' then
     answer = write_answer(COUNT, call('DEL', key))
@@ -56,7 +80,8 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
     local number, limit, window, refill = unpack_numbers('>I7I7I7I7', argument, policies_at + 28 * asked)
     local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
     local state = row and unpack_numbers('>i7', row, 8 + 7 * asked)
-    local left, more_at, new_state, ends_at = algorithm(limit, window, refill, state, clock, now, 0, false, key, asked)
+    local left, more_at, new_state, ends_at =
+      algorithm(limit, window, refill, state, clock, now, 0, false, key, asked, unclamped)
     local used = limit - left
     if number == 1 then
       used, more_at = new_state, ends_at
@@ -64,10 +89,10 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
       used = math.min(math.ceil((limit * window - new_state) / window), 2 ^ 32 - 1)
     elseif left == 0 then
       -- No log reaches this limit, so what is left of it shows the whole sum.
-      used = 2 ^ 32 - algorithm(2 ^ 32, window, refill, state, clock, now, 0, false, key, asked)
+      used = 2 ^ 32 - algorithm(2 ^ 32, window, refill, state, clock, now, 0, false, key, asked, unclamped)
     end
     local reset_after = (number == 1 or limit > 0) and math.max(more_at - now_ms, 0) or 0
-    answer = write_answer(DECISION, is_blocked and 3 or 1, asked, left, reset_after, used, now)
+    answer = write_answer(DECISION, (is_blocked and 3 or 1) + clock_flag, asked, left, reset_after, used, now)
   else
     -- The policy that denies the call for the longest time, or else the first.
     local denier, retry_at = is_blocked and not charges and 0, now
@@ -83,7 +108,7 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
         local algorithm = number == 1 and fixed_window or number == 2 and token_bucket or sliding_window
         local state = row and (index == 0 and first_state or unpack_numbers('>i7', row, 8 + 7 * index))
         local left, at, new_state, ends, old_ends, own_field, own_value, write =
-          algorithm(limit, window, refill, state, clock, now, cost, may_deny, key, index)
+          algorithm(limit, window, refill, state, clock, now, cost, may_deny, key, index, unclamped)
         if left then
           if not tightest or left < permits or left == permits and at > more_at then
             tightest, permits, more_at = index, left, at
@@ -137,7 +162,7 @@ for turn = operation == 'b' and -#keys or 0, calls - 1 do
     if is_blocked and permits > 0 then
       permits, more_at = 0, now
     end
-    local flags = (denier and 0 or 1) + (is_blocked and 2 or 0)
+    local flags = (denier and 0 or 1) + (is_blocked and 2 or 0) + clock_flag
     local reset_after, retry_after = more_at > now_ms and more_at - now_ms or 0, denier and retry_at - now_ms or 0
     answer = write_answer(DECISION, flags, denier or tightest, permits, reset_after, retry_after, now)
     if denier and answers and #keys == 1 then

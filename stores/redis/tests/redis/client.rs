@@ -65,6 +65,10 @@ impl Client for TextClient {
         Box::pin(ready(answer.map_err(message)))
     }
 
+    fn wall_clock_ms(&self) -> u64 {
+        ratelimit_shared::wall_clock_ms()
+    }
+
     fn spawn(&self, task: Task<()>, _: u64) {
         tokio::spawn(task);
     }
