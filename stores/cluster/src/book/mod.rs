@@ -4,6 +4,7 @@
 //! its own book. The leader keeps every book, so a new leader can rebuild the totals from the processes that remain.
 
 mod backup;
+mod clamp;
 mod row;
 mod rule;
 mod share;
@@ -19,9 +20,11 @@ use crate::node::{Book, NodeId, Outcome};
 pub(crate) use backup::Backup;
 #[cfg(test)]
 pub(crate) use backup::Buckets;
+pub(crate) use clamp::Clamp;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
 use ratelimit_core::Error;
+use ratelimit_core::records::WrongClock;
 use row::Request;
 pub(crate) use share::{Change, Share};
 #[cfg(test)]
@@ -48,11 +51,14 @@ pub(crate) struct Done {
     pub(crate) taken: Option<Change>,
     /// Whether [`Books::renew_backup`] has to follow.
     pub(crate) renews_backup: bool,
+    pub(crate) wrong_clock: Option<WrongClock>,
+    /// What processes have to apply to their shares, before `taken`.
+    pub(crate) clamps: Vec<(NodeId, Clamp)>,
 }
 
 impl From<Outcome> for Done {
     fn from(answer: Outcome) -> Done {
-        Done { answer, taken: None, renews_backup: false }
+        Done { answer, taken: None, renews_backup: false, wrong_clock: None, clamps: Vec::new() }
     }
 }
 
@@ -83,14 +89,23 @@ impl Books {
         Ok(table)
     }
 
-    /// Applies a call on behalf of the process `owner`.
+    /// Applies a call on behalf of the process `owner`, whose wall clock shows `caller_ms`.
     ///
     /// # Errors
     /// If the policies are not valid or a number is out of range.
-    pub(crate) fn answer(&mut self, owner: NodeId, call: &ClusterCall, now_ms: u64) -> Result<Done, Error> {
+    pub(crate) fn answer(
+        &mut self,
+        owner: NodeId,
+        call: &ClusterCall,
+        now_ms: u64,
+        caller_ms: Option<u64>,
+    ) -> Result<Done, Error> {
         let table = self.table(&call.limit)?;
         table.has_own_time |= call.now_ms.is_some();
-        let now_ms = call.now_ms.unwrap_or(now_ms);
+        if call.now_ms.is_none() {
+            table.forget_future_sweep(now_ms);
+        }
+        let (now_ms, caller_ms) = (call.now_ms.unwrap_or(now_ms), caller_ms.filter(|_| call.now_ms.is_none()));
         let (key, view, action) = match call.operation {
             Operation::Take { ref key, cost } => (key, None, Action::Take { cost }),
             Operation::Peek { ref key, cost } => (key, None, Action::Peek { cost }),
@@ -98,7 +113,7 @@ impl Books {
             Operation::Quota { ref key, ref limits, action } => (key, table.policies.view(limits)?, action),
             Operation::Usage { ref key, ref limits, policy } => {
                 let view = table.policies.view(limits)?;
-                return Ok(table.usage(key, view.as_ref(), policy, now_ms).into());
+                return Ok(table.usage(key, view.as_ref(), policy, now_ms, caller_ms).into());
             }
             Operation::Reset { ref key } => return Ok(Outcome::Reset(table.reset(key)).into()),
             Operation::Clear => {
@@ -106,7 +121,7 @@ impl Books {
                 return Ok(Outcome::Cleared.into());
             }
         };
-        let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms });
+        let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms, caller_ms });
         self.is_sweeping |= table.is_sweeping();
         done
     }

@@ -34,6 +34,8 @@ pub(crate) struct Request<'a> {
     pub(crate) action: Action,
     pub(crate) view: Option<&'a Records>,
     pub(crate) now_ms: u64,
+    /// The caller's wall clock. Without it, or with a supplied time, the rule for wrong clocks does not apply.
+    pub(crate) caller_ms: Option<u64>,
 }
 
 /// The shares of a key, and their sum.
@@ -94,8 +96,8 @@ impl Row {
     }
 
     /// Has core decide a call, at `swept_ms` at the earliest, and records the result in the caller's share.
-    pub(crate) fn answer(&mut self, policies: &Policies, request: Request<'_>, swept_ms: u64) -> Result<Done, Error> {
-        let Request { owner, action, view, now_ms } = request;
+    pub(super) fn decide(&mut self, policies: &Policies, request: Request<'_>, swept_ms: u64) -> Result<Done, Error> {
+        let Request { owner, action, view, now_ms, .. } = request;
         self.add_up(policies);
         let is_check = matches!(action, Action::Take { .. } | Action::Peek { .. });
         let before = (!is_check).then(|| self.sum(policies));
@@ -106,7 +108,7 @@ impl Row {
             // `sum` writes no such record. If it did, the key would start afresh.
             Err(_) => {
                 *self = Row::default();
-                return self.answer(policies, request, swept_ms);
+                return self.decide(policies, request, swept_ms);
             }
         };
         let mut taken = None;
@@ -132,7 +134,7 @@ impl Row {
             self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
         }
         let renews_backup = matches!(action, Action::Charge { .. } | Action::Block { .. }) || self.has_backup();
-        Ok(Done { answer, taken, renews_backup })
+        Ok(Done { taken, renews_backup, ..answer.into() })
     }
 
     /// Returns what a decision takes. The shares do not have it yet.

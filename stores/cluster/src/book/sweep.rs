@@ -5,6 +5,7 @@ use super::table::Table;
 use crate::call::{Limit, StoredKey};
 use crate::node::NodeId;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
+use ratelimit_core::records::MAX_AHEAD_MS;
 use std::collections::{BTreeSet, HashMap};
 
 /// The rows that a sweep visits in one step.
@@ -39,6 +40,14 @@ pub(super) struct Sweeps {
 impl Table {
     pub(super) fn is_sweeping(&self) -> bool {
         self.sweeps.rows_left > 0 && !self.is_partial
+    }
+
+    /// Keeps a sweep at a wrong time from holding back all keys, and from removing those that are in use now.
+    pub(super) fn forget_future_sweep(&mut self, now_ms: u64) {
+        let sweeps = &mut self.sweeps;
+        if sweeps.began_ms.max(sweeps.next_ms.saturating_sub(MAX_INTERVAL_MS)) > now_ms + MAX_AHEAD_MS {
+            (sweeps.began_ms, sweeps.next_ms, sweeps.pause_until_ms) = (0, 0, 0);
+        }
     }
 
     /// Starts a sweep if one is due, and runs its first slice.
@@ -131,6 +140,7 @@ impl Books {
         for table in self.tables.values_mut() {
             table.is_partial = self.is_partial;
             if !table.has_own_time {
+                table.forget_future_sweep(now_ms);
                 table.begin_if_due(now_ms);
             }
         }

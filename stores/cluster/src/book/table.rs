@@ -8,7 +8,9 @@ use super::{Done, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use indexmap::IndexMap;
+use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, Error, Kind, Policy, Records};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// The keys of one limiter.
@@ -54,7 +56,7 @@ impl Table {
             Action::Refund { .. } | Action::Release { .. } => return self.refund_or_release(key, request),
         };
         if self.policies_of(request).iter().any(|policy| u64::from(needed) > policy.data().limit) {
-            return Ok(Row::default().answer(&self.policies, request, 0)?.answer.into());
+            return Ok(Row::default().decide(&self.policies, request, 0)?.answer.into());
         }
         self.sweep_if_due(request.now_ms);
         if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms) {
@@ -63,6 +65,9 @@ impl Table {
         self.owners.insert(request.owner);
         let mut new = Row::default();
         let done = self.rows.get_mut(key).unwrap_or(&mut new).answer(&self.policies, request, self.sweeps.began_ms)?;
+        if !done.clamps.is_empty() {
+            self.sweeps.full_until_ms = 0;
+        }
         if !new.shares.is_empty() {
             self.rows.insert(key.clone(), new);
         }
@@ -70,9 +75,23 @@ impl Table {
     }
 
     /// Returns a key's usage of the policy at an index. It stores and sweeps nothing.
-    pub(crate) fn usage(&mut self, key: &StoredKey, view: Option<&Records>, policy: u8, now_ms: u64) -> Outcome {
-        let record = self.rows.get_mut(key).map_or(&[][..], |row| row.record(&self.policies));
-        let reply = view.unwrap_or(&self.policies.records).usage_reply(record, policy, now_ms, self.sweeps.began_ms);
+    pub(crate) fn usage(
+        &mut self,
+        key: &StoredKey,
+        view: Option<&Records>,
+        policy: u8,
+        now_ms: u64,
+        caller_ms: Option<u64>,
+    ) -> Outcome {
+        let record = self.rows.get_mut(key).map_or(Cow::default(), |row| {
+            match row.wrong_clock(&self.policies, now_ms, caller_ms) {
+                Some(WrongClock::Clamped) => {
+                    row.clamped(&self.policies, now_ms).0.record(&self.policies).to_vec().into()
+                }
+                _ => row.record(&self.policies).into(),
+            }
+        });
+        let reply = view.unwrap_or(&self.policies.records).usage_reply(&record, policy, now_ms, self.sweeps.began_ms);
         reply.map_or(Outcome::Failed, |usage| Outcome::Decision(WireDecision(usage)))
     }
 
@@ -84,7 +103,7 @@ impl Table {
     fn refund_or_release(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         self.sweeps.full_until_ms = 0;
         match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
-            Some(row) => row.answer(&self.policies, request, self.sweeps.began_ms),
+            Some(row) => row.decide(&self.policies, request, self.sweeps.began_ms),
             None => Ok(Outcome::Refunded(0, Change::default()).into()),
         }
     }

@@ -27,7 +27,7 @@ impl Processes {
 
     fn call(&mut self, caller: usize, now_ms: u64, operation: Operation) -> Outcome {
         let call = ClusterCall { limit: self.limit.clone(), now_ms: None, operation };
-        let Done { answer, taken, .. } = self.counted.answer(id(caller), &call, now_ms).unwrap();
+        let Done { answer, taken, .. } = self.counted.answer(id(caller), &call, now_ms, None).unwrap();
         if let Some(change) = taken {
             self.own[caller].add(id(caller), &self.limit, self.key.clone(), &change);
         }

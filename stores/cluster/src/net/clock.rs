@@ -1,7 +1,8 @@
 //! The time of a step, and detection of process pauses.
 
 use crate::node::Now;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use ratelimit_shared::wall_clock_ms;
+use std::time::{Duration, Instant};
 
 /// After a pause of this length, everything that this process knows about its peers may be stale.
 const PAUSE_MS: u64 = 500;
@@ -16,12 +17,12 @@ pub(crate) struct Clock {
 
 impl Clock {
     pub(crate) fn start() -> Clock {
-        Clock { start: Instant::now(), last: Now { unix_ms: unix_ms(), mono_ms: 0 }, slept_ms: 0 }
+        Clock { start: Instant::now(), last: Now { unix_ms: wall_clock_ms(), mono_ms: 0 }, slept_ms: 0 }
     }
 
     /// Returns the time, and how long the process was paused since the last reading, if it was.
     pub(crate) fn read(&mut self) -> (Now, Option<u64>) {
-        self.advance(unix_ms(), ms(self.start.elapsed()))
+        self.advance(wall_clock_ms(), ms(self.start.elapsed()))
     }
 
     /// Returns the monotonic time of the last reading.
@@ -42,10 +43,6 @@ impl Clock {
         self.last = now;
         (now, (pause_ms >= PAUSE_MS).then_some(pause_ms))
     }
-}
-
-fn unix_ms() -> u64 {
-    ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 fn ms(time: Duration) -> u64 {

@@ -59,7 +59,11 @@ impl Node {
                         self.outputs.push(Output::Reply(id, reply));
                         continue;
                     }
-                    self.send(leader, session, Body::Ask { ask: id, call: pending.call.clone() });
+                    let body = match (self.peers.get(leader).knows_clocks, pending.call.clone()) {
+                        (true, call) => Body::TimedAsk { ask: id, call, unix_ms: self.now.unix_ms },
+                        (false, call) => Body::Ask { ask: id, call },
+                    };
+                    self.send(leader, session, body);
                     self.in_flight.insert(id, pending);
                 }
             }
@@ -116,10 +120,12 @@ impl Node {
         });
     }
 
-    /// Decides a call of any process. Followers learn of removed keys before they get the reply. The backup is sent
+    /// Decides a call of any process. Followers learn of removed and clamped keys before they get the reply. The backup is sent
     /// after it, because it includes the call.
     fn decide(&mut self, owner: NodeId, call: &ClusterCall, respond: impl FnOnce(&mut Node, Outcome, Option<Change>)) {
-        let Ok(Done { mut answer, taken, renews_backup }) = self.books.answer(owner, call, self.now.unix_ms) else {
+        let caller_ms = self.time_of(owner);
+        let done = self.books.answer(owner, call, self.now.unix_ms, caller_ms);
+        let Ok(Done { mut answer, taken, renews_backup, wrong_clock, clamps }) = done else {
             return respond(self, Outcome::Failed, None);
         };
         if let Outcome::Decision(WireDecision(decision)) = &mut answer {
@@ -136,6 +142,12 @@ impl Node {
             | Operation::Usage { .. } => {}
         }
         self.announce_removed(limit);
+        if let Some(wrong_clock) = wrong_clock {
+            self.warn_of(wrong_clock);
+        }
+        if let Some(key) = call.key() {
+            clamps.into_iter().for_each(|(owner, clamp)| self.announce_clamp(owner, limit, key, clamp));
+        }
         respond(self, answer, taken);
         if let Some(key) = call.key().filter(|_| renews_backup) {
             self.back_up(limit, key);
@@ -187,6 +199,7 @@ impl Node {
                 }
             }
             Body::Reset { limit, keys } => self.books.reset(&limit, keys.as_deref()),
+            Body::Clamp { limit, key, clamp } => self.books.clamp(self.id, &limit, key, clamp),
             Body::Backup { limit, key, backup } => self.books.keep_backup(self.id, &limit, key, backup),
             _ => {}
         }

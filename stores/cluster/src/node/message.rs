@@ -1,6 +1,6 @@
 //! The messages between nodes, and their wire format.
 
-use crate::book::{Backup, Change, Cursor, Share};
+use crate::book::{Backup, Change, Clamp, Cursor, Share};
 use crate::call::{ClusterCall, Limit, StoredKey};
 use ratelimit_core::{Decision, Kind};
 use serde::{Deserialize, Serialize};
@@ -69,6 +69,10 @@ pub(crate) enum Body {
     Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Cursor> },
     /// Replaces a follower's backup of a key. Only for a process that supports quotas.
     Backup { limit: Limit, key: StoredKey, backup: Option<Arc<Backup>> },
+    /// Ask with the sender's wall clock. This and the next one are only for a process that supports clocks.
+    TimedAsk { ask: u64, call: ClusterCall, unix_ms: u64 },
+    /// Moves a follower's share of a key back in time.
+    Clamp { limit: Limit, key: StoredKey, clamp: Clamp },
 }
 
 /// What a process says about itself in Hello and Yes.
@@ -177,7 +181,7 @@ impl Message {
 #[cfg(test)]
 mod tests {
     use super::{Body, Greeting, KINDS, MAX_BYTES, Message, MessageError, NodeId, Outcome, VERSION, WireDecision};
-    use crate::book::{Backup, Buckets, Change, Cursor, Part, Share, State};
+    use crate::book::{Backup, Buckets, Change, Clamp, Cursor, Part, Share, State};
     use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
     use ratelimit_core::{AsKey, Decision, Key, Kind, Policy};
     use std::sync::Arc;
@@ -268,9 +272,21 @@ mod tests {
         asks.into_iter().chain([hello]).map(|body| Message { from: 3, to: 4, body }).collect()
     }
 
+    fn clock_examples() -> Vec<Message> {
+        let (limit, key) =
+            (Limit::new("api", &Policy::parse_stack("9/month").unwrap()), StoredKey::new("ada".as_key()));
+        let operation = Operation::Take { key: key.clone(), cost: 1 };
+        let call = ClusterCall { limit: limit.clone(), now_ms: None, operation };
+        let bodies = [
+            Body::TimedAsk { ask: 1, call, unix_ms: 1_700_000_000_000 },
+            Body::Clamp { limit, key, clamp: Clamp { from_ms: 70_000, to_ms: 5 } },
+        ];
+        bodies.into_iter().map(|body| Message { from: 3, to: 4, body }).collect()
+    }
+
     #[test]
     fn a_message_is_read_as_it_was_written() {
-        for message in [examples(), quota_examples(), calendar_examples()].concat() {
+        for message in [examples(), quota_examples(), calendar_examples(), clock_examples()].concat() {
             assert_eq!(Message::decode(&message.encode().unwrap()), Ok(message));
         }
     }
@@ -282,6 +298,7 @@ mod tests {
             (examples(), include_str!("../../tests/fixtures/protocol-1-messages.txt")),
             (quota_examples(), include_str!("../../tests/fixtures/protocol-1-quotas.txt")),
             (calendar_examples(), include_str!("../../tests/fixtures/protocol-1-calendars.txt")),
+            (clock_examples(), include_str!("../../tests/fixtures/protocol-1-clocks.txt")),
         ] {
             let written: Vec<_> =
                 messages.iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
@@ -291,7 +308,7 @@ mod tests {
 
     #[test]
     fn damaged_bytes_are_refused() {
-        for message in [examples(), quota_examples(), calendar_examples()].concat() {
+        for message in [examples(), quota_examples(), calendar_examples(), clock_examples()].concat() {
             let bytes = message.encode().unwrap();
             for length in 0..bytes.len() {
                 assert_eq!(Message::decode(&bytes[..length]), Err(MessageError::Damaged), "{length} of {message:?}");

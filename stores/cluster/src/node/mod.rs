@@ -4,6 +4,7 @@
 //! the transitions between them.
 
 mod calls;
+mod clocks;
 mod message;
 mod peers;
 mod quotas;
@@ -58,6 +59,8 @@ pub(crate) enum Input {
     KnowsQuotas(NodeId),
     /// A process was found that supports calendar windows, stepped windows and usage.
     KnowsCalendars(NodeId),
+    /// A process was found that supports the messages for wrong clocks.
+    KnowsClocks(NodeId),
     /// Messages to and from a process are delivered FIFO until the next `Closed`.
     Opened(NodeId),
     /// A connection closed. Messages in flight may be lost.
@@ -126,6 +129,8 @@ pub(crate) struct Node {
     now: Now,
     /// When Hello or Probe is sent again.
     repeat_at_ms: u64,
+    /// For each kind of wrong clock, when its warning may be repeated.
+    clock_warnings_due_ms: [u64; 2],
     outputs: Vec<Output>,
 }
 
@@ -150,6 +155,7 @@ impl Node {
             backups_from: None,
             now,
             repeat_at_ms: now.mono_ms,
+            clock_warnings_due_ms: [0; 2],
             outputs: Vec::new(),
         }
     }
@@ -188,6 +194,10 @@ impl Node {
             Input::KnowsCalendars(peer) => {
                 self.find(peer);
                 self.peers.get(peer).knows_calendars = true;
+            }
+            Input::KnowsClocks(peer) => {
+                self.find(peer);
+                self.peers.get(peer).knows_clocks = true;
             }
             Input::Opened(peer) => self.meet(peer),
             Input::Closed(peer) => {

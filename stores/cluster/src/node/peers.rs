@@ -27,6 +27,9 @@ pub(super) struct Peer {
     pub(super) knows_slices: bool,
     pub(super) knows_quotas: bool,
     pub(super) knows_calendars: bool,
+    pub(super) knows_clocks: bool,
+    /// Its wall clock at its last request.
+    pub(super) unix_ms: Option<u64>,
     /// Whether its lack of quota support has been logged.
     pub(super) is_reported: bool,
     /// Whether it gets each backup again, because those from before it joined may not have arrived.

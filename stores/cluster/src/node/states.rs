@@ -143,6 +143,10 @@ impl Node {
         }
         let is_answer = to == self.session;
         match (body, self.mode) {
+            (Body::TimedAsk { ask, call, unix_ms }, _) => {
+                self.peers.get(from).unix_ms = Some(unix_ms);
+                self.receive(from, Message { from: session, to, body: Body::Ask { ask, call } });
+            }
             (Body::Hello(greeting), _) => self.on_hello(from, session, greeting.leaving, Some(&greeting)),
             (Body::ShortHello { leaving }, _) => self.on_hello(from, session, leaving, None),
             (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {
@@ -259,7 +263,7 @@ impl Node {
         }
     }
 
-    /// Warns about clock skew if a process has permits from the future. Its keys get no new permits until that time.
+    /// Warns about clock skew if a process has permits from the future. Its keys can be denied until they are clamped.
     pub(super) fn compare_clocks(&self, book: &Book) {
         let shares = book.iter().flat_map(|(_, shares)| shares);
         // A charge in a block has the time of its end.

@@ -1,3 +1,4 @@
+mod clocks;
 mod event;
 mod group;
 mod leaving;

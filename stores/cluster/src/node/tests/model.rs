@@ -56,7 +56,9 @@ fn kind(message: &Message) -> Option<Kind> {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Slice { .. } => {
             panic!("no process has said that it knows slices")
         }
-        Body::Backup { .. } => panic!("no process has said that it knows quotas"),
+        Body::Backup { .. } | Body::TimedAsk { .. } | Body::Clamp { .. } => {
+            panic!("no process has announced that feature")
+        }
     })
 }
 

@@ -67,6 +67,7 @@ pub(super) struct Network {
 fn is_new(body: &Body) -> bool {
     match body {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Backup { .. } => true,
+        Body::TimedAsk { .. } | Body::Clamp { .. } => true,
         Body::Ask { call, .. } => matches!(call.operation, Operation::Quota { .. }),
         _ => remove_quotas(&mut body.clone()),
     }
@@ -259,6 +260,7 @@ impl Network {
                     self.input(process, Input::KnowsSlices(id));
                     self.input(process, Input::KnowsQuotas(id));
                     self.input(process, Input::KnowsCalendars(id));
+                    self.input(process, Input::KnowsClocks(id));
                 }
                 self.input(process, Input::Opened(id));
             }

@@ -12,7 +12,7 @@ const BUCKET: &str = "bucket 10 + 1/s";
 const BLOCK: Action = Action::Block { for_ms: 900_000 };
 
 /// Returns three processes of this release twice: with books that move whole, and in slices.
-fn groups() -> [Group; 2] {
+pub(super) fn groups() -> [Group; 2] {
     [usize::MAX, 1].map(|slice_bytes| {
         let mut group = Group::new(1, 10);
         group.nodes[0].slice_bytes = slice_bytes;
@@ -32,16 +32,16 @@ fn tell(group: &mut Group, process: usize, input: fn(crate::node::NodeId) -> Inp
     }
 }
 
-fn connect(group: &mut Group, process: usize) {
+pub(super) fn connect(group: &mut Group, process: usize) {
     group.apart.retain(|apart| *apart != process);
-    [Input::KnowsSlices, Input::KnowsQuotas, Input::KnowsCalendars, Input::Opened]
+    [Input::KnowsSlices, Input::KnowsQuotas, Input::KnowsCalendars, Input::KnowsClocks, Input::Opened]
         .into_iter()
         .for_each(|input| tell(group, process, input));
     group.step(process, Input::Searched);
     later(group, 500);
 }
 
-fn cut_off(group: &mut Group, process: usize) {
+pub(super) fn cut_off(group: &mut Group, process: usize) {
     group.apart.push(process);
     tell(group, process, Input::Down);
     later(group, 500);
@@ -53,7 +53,7 @@ fn start(group: &mut Group) {
     connect(group, process);
 }
 
-fn crash(group: &mut Group, process: usize) {
+pub(super) fn crash(group: &mut Group, process: usize) {
     group.nodes[process].mode = Mode::Left;
     cut_off(group, process);
 }
@@ -66,7 +66,7 @@ fn restart(group: &mut Group, process: usize) {
     start(group);
 }
 
-fn act(group: &mut Group, process: usize, limit: &Limit, action: Action) -> Reply {
+pub(super) fn act(group: &mut Group, process: usize, limit: &Limit, action: Action) -> Reply {
     group.call(process, limit, None, Operation::new(key("ada"), &[], action))
 }
 
