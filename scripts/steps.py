@@ -228,6 +228,12 @@ REST = {
     "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm build-wheel", "redis-server", wants="chromium"),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
+    "test-clocks": Step(
+        unittest("tests/deploys", "test_*clock*.py", "$BIN/python"),
+        "build-wheel",
+        "redis-server faketime",
+        linux_only=True,
+    ),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-native"),
     "test-wasi": Step(f"export COMMAND_BUILD=wasm; {node_test({'command'})}", "build-npm build-wasi"),
     "test-loom": Step(
@@ -289,7 +295,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
-        "$BIN/ruff" check --quiet tests/platforms tests/c/host
+        "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys
         MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,

@@ -56,6 +56,7 @@ TOOLS = {
     "clippy": Tool(probe="cargo clippy --version", rustup="component add clippy"),
     "cmake": Tool("cmake", "cmake"),
     "desktop-targets": rust_targets("x86_64-pc-windows-msvc", "aarch64-apple-darwin"),
+    "faketime": Tool("libfaketime", probe="ls /usr/lib/*/faketime/libfaketimeMT.so.1"),
     "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
     "javac": Tool("default-jdk-headless", "openjdk"),

@@ -1,0 +1,121 @@
+"""Starts workers and Redis servers, each with a wall clock that the test sets through libfaketime."""
+
+import glob
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from datetime import datetime, timezone
+from pathlib import Path
+
+import redis
+
+HERE = Path(__file__).resolve().parent
+
+
+def seconds(utc):
+    return int(datetime.fromisoformat(f"{utc}+00:00").timestamp())
+
+
+def until(is_done):
+    give_up = time.monotonic() + 60
+    while not is_done():
+        assert time.monotonic() < give_up, "no change after a minute"
+        time.sleep(0.01)
+
+
+class Clock:
+    """A wall clock that stands still between its steps. Monotonic clocks keep running."""
+
+    def __init__(self, path, now_s):
+        self.path = path
+        self.set(now_s)
+
+    def set(self, now_s):
+        self.now_s = now_s
+        new = self.path.with_suffix(".new")
+        new.write_text(f"{datetime.fromtimestamp(now_s, timezone.utc):%Y-%m-%d %H:%M:%S}\n")
+        new.replace(self.path)
+
+    def environment(self):
+        # libc's malloc comes first, because Debian's jemalloc and libfaketime call each other at startup.
+        return {
+            **os.environ,
+            "LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0] + " libc.so.6",
+            "FAKETIME_TIMESTAMP_FILE": str(self.path),
+            "FAKETIME_NO_CACHE": "1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+            "FAKETIME_FORCE_MONOTONIC_FIX": "0",
+            "TZ": "UTC",
+        }
+
+
+class Worker:
+    """Call it with an expression that worker.py evaluates."""
+
+    def __init__(self, process, clock):
+        self.process, self.clock, self.warnings = process, clock, []
+
+    def __call__(self, expression):
+        print(expression, file=self.process.stdin, flush=True)
+        value, self.warnings = json.loads(self.process.stdout.readline())
+        return value
+
+    def warned(self, text):
+        """Returns how many warnings so far contain a text."""
+        self("None")
+        return sum(text in warning for warning in self.warnings)
+
+    def stop(self):
+        self.process.stdin.close()
+        assert self.process.wait() == 0
+
+
+class Processes(unittest.TestCase):
+    """Everything that a test starts is stopped after it."""
+
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.directory = Path(directory.name)
+
+    def clock(self, now_s):
+        return Clock(Path(tempfile.mkdtemp(dir=self.directory), "clock"), now_s)
+
+    def start(self, command, clock, **options):
+        process = subprocess.Popen(command, cwd=self.directory, env=clock and clock.environment(), **options)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        return process
+
+    def worker(self, clock=None, python=sys.executable):
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        return Worker(self.start([python, HERE / "worker.py"], clock, **pipes), clock)
+
+    def redis(self, clock=None, *options):
+        """Returns a client of a new server, and its URL."""
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        flags = ["--bind", "127.0.0.1", "--port", str(port), "--save", "", "--repl-diskless-sync-delay", "0"]
+        self.start(["redis-server", *flags, "--dbfilename", f"{port}.rdb", *options], clock, stdout=subprocess.DEVNULL)
+
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0
+
+        until(listens)
+        client = redis.Redis("127.0.0.1", port)
+        self.addCleanup(client.close)
+        return client, f"redis://127.0.0.1:{port}"
+
+    def cluster(self, leader, *followers):
+        """Joins workers in a cluster, which each of them has as `store`. No clock may be behind the leader's."""
+        address = leader("(store := ratelimit.Cluster.join([], listen='127.0.0.1:0')).address")
+        leader("ratelimit.shared('1/second', name='ready', store=store).ready(60)")
+        for follower in followers:
+            follower(f"(store := ratelimit.Cluster.join([{address!r}], listen='127.0.0.1:0'))")
+            follower("ratelimit.shared('1/second', name='ready', store=store).ready(60)")

@@ -1,0 +1,27 @@
+"""A process of a service. Evaluates each line of its input, and prints the value and the warnings so far as JSON."""
+
+import json
+import logging
+import sys
+
+import ratelimit
+
+FIELDS = ("kind", "policy", "limit", "used", "remaining", "cost", "reset_after_ms", "retry_after_ms", "at_ms")
+warnings = []
+handler = logging.Handler()
+handler.emit = lambda record: warnings.append(record.getMessage())
+logging.getLogger("ratelimit").addHandler(handler)
+
+
+def plain(value):
+    if hasattr(value, "blocked"):
+        return {name: getattr(value, name) for name in (*FIELDS, "blocked") if hasattr(value, name)}
+    if isinstance(value, list | tuple):
+        return [plain(item) for item in value]
+    return value if isinstance(value, int | str | None) else repr(value)
+
+
+names = {"ratelimit": ratelimit}
+for line in sys.stdin:
+    value = plain(eval(line, names))
+    print(json.dumps([value, warnings]), flush=True)
