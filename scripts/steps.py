@@ -114,6 +114,7 @@ OTHER_SYSTEMS = '"$PYTHON" tests/platforms/run.py'
 XTASK = '"$RATELIMIT_BUILT/xtask"'
 RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
 PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
+LAST_RELEASE = "1cc5ec6"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
@@ -146,6 +147,17 @@ BUILDS = {
         venv("venv", "python/requirements.txt") + venv("older", "python/tests/older/requirements.txt"), needs="venv"
     ),
     "build-wheel": build(f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}', "build-native build-venv"),
+    # The last release, from the history of this checkout.
+    "build-last-release": build(
+        f"""older="$CARGO_TARGET_DIR/python/{LAST_RELEASE}"
+        if [ ! -e "$older/ready" ]; then
+            "$PYTHON" -m venv "$older"; mkdir -p "$older/source"; git archive {LAST_RELEASE} | tar -xC "$older/source"
+            CARGO_TARGET_DIR="$older/target" MATURIN_PEP517_ARGS="--profile dev" \
+                "$older/bin/pip" install --quiet "$older/source/python"
+            rm -rf "$older/source" "$older/target"; touch "$older/ready"
+        fi""",
+        needs="cargo cc venv",
+    ),
     "build-wasm": build(f"{NPM_BUILD} wasm", needs="cargo cc node wasm", wants="wasm-opt"),
     "build-wasi": build(f"{NPM_BUILD} wasi", needs="cargo cc node wasi"),
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
@@ -316,6 +328,13 @@ PACKAGES = {
         .github/publish-npm.sh "$release" --dry-run""",
         "build-npm build-wasi build-addon",
         "redis-server",
+    ),
+    "test-last-release": Step(
+        f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{LAST_RELEASE}/bin/python"\n'
+        + unittest("tests/deploys", "test_older_release.py", "$BIN/python"),
+        "build-wheel build-last-release",
+        "redis-server faketime",
+        linux_only=True,
     ),
     "check-npm-git": Step(
         "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=12 * TEST_LIMIT_S
