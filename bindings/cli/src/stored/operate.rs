@@ -5,6 +5,7 @@ use super::list::list;
 use super::location::{DEADLINE_MS, Location};
 use super::{KeyArgs, KeyCommand, LimiterArgs, WriteArgs};
 use crate::address::write_key;
+use crate::calendar;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
 use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, Options, Policy, Usage};
@@ -69,11 +70,11 @@ fn operate(command: &KeyCommand, args: &KeyArgs, handle: &Handle, evidence: &Evi
         let hint = if is_in_use(&usage) { String::new() } else { hint(args) };
         return Ok(format!("{title}: {}\n{}{hint}", state(&decision), String::from_iter(lines)));
     }
-    let Decision { kind, blocked, policy, limit, retry_after_ms, .. } = decision;
+    let Decision { kind, blocked, policy, limit, retry_after_ms, at_ms, .. } = decision;
     let (kind, remaining) = (kind.as_str(), Reply::Decision(decision).count());
     let mut fields = json!({
         "kind": kind, "blocked": blocked, "remaining": remaining, "limit": limit, "policy": policy,
-        "retry_after_ms": retry_after_ms,
+        "retry_after_ms": retry_after_ms, "blocked_until_ms": blocked.then_some(at_ms),
     });
     if is_show {
         fields["usage"] = usage_json(&usage);
@@ -145,7 +146,9 @@ fn state(peek: &Decision) -> String {
     let (limit, wait) = (grouped(peek.limit.into()), span(peek.retry_after_ms.unwrap_or(0)));
     match peek.kind {
         Kind::Allowed => format!("{} of {limit} left", grouped(Reply::Decision(*peek).count())),
-        Kind::Denied if peek.blocked => format!("blocked, the next call passes in {wait}"),
+        Kind::Denied if peek.blocked => {
+            format!("blocked, the next call passes in {wait}; the block ends at {} UTC", calendar::text(peek.at_ms))
+        }
         Kind::Denied => format!("0 of {limit} left, the next call passes in {wait}"),
         Kind::Saturated => "the key is new, and the store has no room for it".to_owned(),
         Kind::ExceedsLimit => "a limit is 0; give the key's own limits with --with-limits".to_owned(),
