@@ -125,7 +125,7 @@ test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
 test-postgres: ## A custom store in PostgreSQL
 test-cluster: ## The cluster store, with killed, paused and partitioned processes
-test-clocks: ## Redis, the file store and the cluster, while their clocks jump
+test-deploys: ## The stores while their clocks jump, and the runbook
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ Other systems, tested on x86-64 Linux before a release

@@ -240,8 +240,8 @@ REST = {
     "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm build-wheel", "redis-server", wants="chromium"),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
-    "test-clocks": Step(
-        unittest("tests/deploys", "test_*clock*.py", "$BIN/python"),
+    "test-deploys": Step(
+        unittest("tests/deploys", python="$BIN/python"),
         "build-wheel",
         "redis-server faketime",
         linux_only=True,
@@ -331,7 +331,7 @@ PACKAGES = {
     ),
     "test-last-release": Step(
         f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{LAST_RELEASE}/bin/python"\n'
-        + unittest("tests/deploys", "test_older_release.py", "$BIN/python"),
+        + unittest("tests/deploys", "last_release.py", "$BIN/python"),
         "build-wheel build-last-release",
         "redis-server faketime",
         linux_only=True,

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 
 from processes import Processes, seconds
 
@@ -66,7 +67,8 @@ class ByUrl(Beside):
         [ahead] = self.join(OLDER)
         for _ in range(150):
             self.time.set(self.time.now_s + 1)
-            ahead("api.check('ada'), __import__('time').sleep(0.001)")
+            ahead("api.check('ada')")
+            time.sleep(0.001)  # A file's clock runs by itself.
         ahead.stop()
         self.time.set(NOW)
         newer, older = self.join(NEWER, OLDER)

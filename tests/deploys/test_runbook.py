@@ -1,0 +1,54 @@
+"""Runs the commands of the production guide's runbook against Redis and the file store, and follows its steps."""
+
+import doctest
+import re
+import shlex
+import subprocess
+import sys
+
+from processes import HERE, Processes, seconds
+
+NOW = seconds("2027-02-10 12:00:00")
+RUNBOOK = (HERE / "../../docs/guides/production.md").read_text().partition("\n## Runbook\n")[2]
+QUOTA = "(quota := ratelimit.shared('100/minute; 10000/month', name='quota', store=store{}))"
+
+
+class Runbook(Processes):
+    def setUp(self):
+        super().setUp()
+        self.time = self.clock(NOW)
+
+    def service(self, url, options=""):
+        worker = self.worker(self.time)
+        worker(f"(store := {url!r}), {QUOTA.format(options)}")
+        return worker
+
+    def cli(self, url, command):
+        environment = {**self.time.environment(), "RATELIMIT_STORE": url}
+        arguments = [sys.executable, "-m", *shlex.split(command)]
+        return subprocess.run(arguments, env=environment, stdout=subprocess.PIPE, text=True)
+
+    def test_each_command_prints_what_the_page_says(self):
+        sessions = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", RUNBOOK, re.MULTILINE)
+        self.assertGreater(len(sessions), 4)
+        for url in [self.redis(self.time, "--appendonly", "yes")[1], f"file://{self.directory}/limits"]:
+            worker = self.service(url)
+            worker("quota.charge('acme', 9000), quota.check('globex')")
+            worker("(suspensions := ratelimit.shared('1000000/second', name='suspensions', store=store))")
+            worker("suspensions.block('acme', seconds=30 * 86_400)")
+            for command, expected in sessions:
+                with self.subTest(url=url, command=command):
+                    done = self.cli(url, command)
+                    self.assertEqual(done.returncode, 0)
+                    is_same = doctest.OutputChecker().check_output(expected, done.stdout, doctest.ELLIPSIS)
+                    self.assertTrue(is_same, done.stdout)
+            self.assertEqual(worker("suspensions.allow('acme'), quota.usage('acme')[1].used"), [True, 9000])
+
+    def test_a_full_file_takes_new_keys_after_a_restart_with_a_higher_cap(self):
+        url = f"file://{self.directory}/limits"
+        full = self.service(url, ", max_identities=2")
+        self.assertEqual(full("[quota.check(key, 5).kind for key in 'abc']"), ["allowed", "allowed", "saturated"])
+        self.assertRegex(self.cli(url, "ratelimit doctor").stdout, "failed +capacity")
+        full.stop()
+        restarted = self.service(url, ", max_identities=100")
+        self.assertEqual(restarted("quota.check('c').kind, quota.usage('a')[1].used"), ["allowed", 5])
