@@ -262,7 +262,7 @@ static void has_a_strict_umask(void) {
   umask(0777);
   call_everything(open_limiter("host"));
   /* Root needs no permissions, so they are compared. */
-  EXPECT(!has_file() || system("test \"$(stat -c %a limits limits/* | xargs)\" = '700 600'") == 0);
+  EXPECT(!has_file() || system("test \"$(stat -c %a limits limits/* | xargs)\" = '700 600 600'") == 0);
 }
 
 static void sets_a_locale(void) {

@@ -194,7 +194,7 @@ class LimiterTest {
         assertFalse(limiter.check("ada").isDegraded());
 
         // The file says that it has more slots than it has, so no call can use it.
-        try (Stream<Path> files = Files.list(folder);
+        try (Stream<Path> files = Files.list(folder).filter(path -> path.toString().endsWith(".limits"));
                 FileChannel file = FileChannel.open(files.findFirst().orElseThrow(), StandardOpenOption.WRITE)) {
             file.write(ByteBuffer.wrap(new byte[] {-1, -1, -1, -1}), 324);
         }
