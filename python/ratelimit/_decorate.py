@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 from types import EllipsisType
@@ -87,7 +88,7 @@ def choose_wrapper(function: Callable[..., Any], *, waits: bool) -> Callable[[Ca
     if inspect.isasyncgenfunction(inner):
         advice = "put the decorator with timeout directly above `async def`"
         raise TypeError(f"function wraps an async generator, so a wait would block the event loop: {advice}")
-    return wrap_either if inspect.iscoroutinefunction(inner) else wrap_sync
+    return wrap_either if inspect.iscoroutinefunction(inner) else wrap_unknown
 
 
 def wrap_sync(function: Callable[..., Any], permits: Permits) -> Any:
@@ -106,9 +107,38 @@ def wrap_coroutine(function: Callable[..., Awaitable[Any]], permits: Permits) ->
     return limited
 
 
+def wrap_unknown(function: Callable[..., Any], permits: Permits) -> Any:
+    """Wraps a plain function, which may only create its work: a coroutine or an async generator.
+
+    That shows only in a result. After such a result, the next call takes its permits when the work starts.
+    """
+    is_lazy = False
+
+    def limited(*args: Any, **options: Any) -> Any:
+        nonlocal is_lazy
+        has_permits = not is_lazy
+        if has_permits:
+            permits.take(args, options)
+        result = function(*args, **options)
+        is_lazy = inspect.iscoroutine(result) or inspect.isasyncgen(result)
+        if has_permits:
+            return result
+        if inspect.isasyncgen(result):
+            return wrap_async_generator(lambda *_, **__: result, permits)(*args, **options)
+        if not inspect.iscoroutine(result):
+            permits.take(args, options)
+            return result
+        paced = wrap_coroutine(lambda *_, **__: result, permits)(*args, **options)
+        # After a denial or a cancellation, Python would warn that the result was never awaited.
+        weakref.finalize(paced, result.close).atexit = False
+        return paced
+
+    return limited
+
+
 def wrap_either(function: Callable[..., Any], permits: Permits) -> Any:
     """Wraps a sync wrapper of a coroutine function. It may run its own event loop, but not inside a running one."""
-    in_thread, in_loop = wrap_sync(function, permits), wrap_coroutine(function, permits)
+    in_thread, in_loop = wrap_unknown(function, permits), wrap_coroutine(function, permits)
 
     def limited(*args: Any, **options: Any) -> Any:
         return (in_thread if running() is None else in_loop)(*args, **options)
@@ -144,7 +174,9 @@ definitions: dict[str, list[tuple[str, int]]] = {}
 def name_of(function: Callable[..., Any]) -> str:
     """Returns a function's default key: its qualified name, numbered if an earlier function has the same name."""
     try:
-        name = f"{function.__module__}.{function.__qualname__}"
+        # A child that multiprocessing spawns imports the main script under another name.
+        module = "__main__" if function.__module__ == "__mp_main__" else function.__module__
+        name = f"{module}.{function.__qualname__}"
     except AttributeError:
         raise TypeError(f"key is left out, must be given: {type(function).__name__} has no name to count by") from None
     code = getattr(inspect.unwrap(function), "__code__", None)

@@ -3,8 +3,11 @@
 import asyncio
 import functools
 import inspect
+import subprocess
+import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -70,6 +73,51 @@ def test_an_async_call_waits_without_blocking_the_loop(function: Callable[[int],
         assert await second == 2
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize("function", [coroutine, generator])
+def test_a_plain_function_that_only_creates_its_work_waits_when_that_starts(function: Callable[[int], Any]) -> None:
+    limiter = Limiter("sliding 2/day")
+    limited = limiter.limit(key="all", timeout=60)(lambda value: function(value))
+
+    async def finish(work: Any) -> Any:
+        return [item async for item in work].pop() if function is generator else await work
+
+    first, second, third = map(limited, [1, 2, 3])
+    assert limiter.remaining("all") == 1
+    assert [asyncio.run(finish(work)) for work in (first, second)] == [1, 2]
+    with pytest.raises(RateLimited):
+        asyncio.run(finish(third))
+
+
+def test_a_function_with_results_of_both_kinds_keeps_them_and_pays_for_each() -> None:
+    limiter = Limiter("sliding 9/day")
+    limited = limiter.limit(key="all", timeout=60)(lambda function: function(1))
+    assert [asyncio.run(limited(coroutine)), limited(abs), limited(abs), asyncio.run(limited(coroutine))] == [1] * 4
+    assert limiter.remaining("all") == 5
+
+
+SPAWNS = """
+import multiprocessing, ratelimit
+
+@ratelimit.limit("1/day", cost=2)
+def work(): ...
+
+def key():
+    try:
+        work()
+    except ratelimit.RateLimited as denied:
+        return denied.key
+
+if __name__ == "__main__":
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        print(key(), pool.apply(key))
+"""
+
+
+def test_the_default_key_is_the_same_in_a_spawned_child(tmp_path: Path) -> None:
+    (tmp_path / "main.py").write_text(SPAWNS)
+    assert subprocess.check_output([sys.executable, "main.py"], cwd=tmp_path).split() == [b"__main__.work"] * 2
 
 
 def test_a_wrapper_that_runs_its_own_loop_stays_sync() -> None:
