@@ -310,7 +310,10 @@ CHECK = {
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys
         MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
-        "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python" """,
+        "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python"
+        guide="$CARGO_TARGET_DIR/python/pacing_guide.py"; echo "# pyright: strict" >"$guide"
+        sed -n '/^```python/,/^```/{{/^```/!p;}}' ../docs/guides/pacing.md >>"$guide"
+        "$BIN/mypy" "$guide"; "$BIN/pyright" --pythonpath "$BIN/python" "$guide" """,
         "build-venv",
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),

@@ -3,6 +3,8 @@ import pausePart from "../dist/pause.wasm";
 import { countsOf } from "./counts.js";
 import type { Decision } from "./decision.js";
 import { type Details, checkOptions, integer, invalid, show, wrongType } from "./error.js";
+import { FetchArguments, type Input, parse } from "./fetch-arguments.js";
+import { type Fetch, markPaced, overGlobalFetch } from "./global-fetch.js";
 import { type KeyLike, checkKey, pack, readKey } from "./key.js";
 import type { Limiter } from "./limiter.js";
 import { checkWait } from "./options.js";
@@ -10,11 +12,13 @@ import { load } from "./parts.js";
 import type { SharedLimiter } from "./shared.js";
 import { report } from "./warning.js";
 
-type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 type FromRequest<T> = T | ((request: Request) => T | PromiseLike<T>);
 
 const DEFAULT_MAX_PAUSE_MS = 3_600_000;
 const LONGEST_BLOCK_MS = 31_622_400_000;
+const FIRST_BACKOFF_MS = 1000;
+const MAX_BACKOFF_KEYS = 1024;
+const LONG_PAUSE_MS = 60_000;
 
 /** Options of `pacedFetch`. */
 export interface PacedFetchOptions {
@@ -30,7 +34,7 @@ export interface PacedFetchOptions {
   readonly key?: FromRequest<KeyLike> | undefined;
   /**
    * The number of permits per request, or a function that returns it for a copy of the request. The function may read
-   * the copy's body, which is absent if `init.body` is a stream. Defaults to 1.
+   * the copy's body, which is absent if `init.body` is a stream, and may return 0 for a free request. Defaults to 1.
    */
   readonly cost?: FromRequest<number> | undefined;
   /** The longest pause that a response can cause, in milliseconds, from 0 (never pause) to 366 days. Defaults to an hour. */
@@ -79,40 +83,66 @@ export function pacedFetch(limiter: Limiter | SharedLimiter, options: PacedFetch
   if (countsOf(limiter) === undefined) wrongType("limiter", limiter, 'a limiter such as new Limiter("10/second") or shared(...)');
   checkPacing(options);
   const { timeoutMs, key: givenKey, cost: givenCost = 1, maxPauseMs = DEFAULT_MAX_PAUSE_MS } = options;
-  // Captured now, so that the result can replace the global.
-  const { fetch: send = globalThis.fetch } = options;
   const engine = load(pausePart);
-  let hasWarned = false;
+  const backoffsMs = new Map<string, number>();
+  const backoffOf = (key: KeyLike) => backoffsMs.get(String(key)) ?? FIRST_BACKOFF_MS;
+  const warned = new Set<string>();
 
-  /** Blocks the key if the response asks for a pause. A failure is only reported: the response must not be lost. */
-  async function pause(key: KeyLike, { status, headers }: Response): Promise<void> {
+  function warn(code: string, message: string): void {
+    if (!warned.has(code)) void Promise.resolve({ code, message: `${code}: ${message}` }).then(report);
+    warned.add(code);
+  }
+
+  /**
+   * Blocks the key if the response asks for a pause. A failure is only reported: the response must not be lost.
+   *
+   * @param backoffMs - The key's back-off when the request left. Requests in flight together double it once.
+   */
+  async function pause(key: KeyLike, backoffMs: number, { status, headers }: Response): Promise<void> {
+    let ms = 0;
     try {
       const lines: string[] = [];
       headers.forEach((value, name) => lines.push(name, value));
-      const ms = engine.pauseMs(status, pack(lines), Date.now(), maxPauseMs);
+      ms = engine.pauseMs(status, pack(lines), Date.now(), maxPauseMs, Math.min(backoffMs, backoffOf(key)));
       if (ms > 0) await limiter.block(key, { ms });
     } catch (error) {
-      const message = `pause_failed: a server asked for a pause, but the limiter could not block its key: ${(error as Error).message}`;
-      if (!hasWarned) void Promise.resolve({ code: "pause_failed", message }).then(report);
-      hasWarned = true;
+      warn("pause_failed", `a server asked for a pause, but the limiter could not block its key: ${(error as Error).message}`);
+    }
+    if (status < 400) backoffsMs.delete(String(key));
+    // A stated wait below the back-off does not double it.
+    if (status === 429 && backoffOf(key) <= Math.min(backoffMs, ms)) backoffsMs.set(String(key), 2 * backoffOf(key));
+    if (backoffsMs.size > MAX_BACKOFF_KEYS) backoffsMs.delete(backoffsMs.keys().next().value as string);
+    if (givenKey === undefined && ms > LONG_PAUSE_MS) {
+      const advice = "set key to what the API counts by, such as the token or the model, or lower maxPauseMs";
+      warn("long_pause", `a response paused all requests to ${String(key)} for ${ms} ms; ${advice}`);
     }
   }
 
-  return async (input, init) => {
-    const request = isRequest(input) ? input : undefined;
-    const url = new URL(request?.url ?? String(input), (globalThis as { location?: { href: string } }).location?.href);
-    // A `data:` or `blob:` URL reaches no server. OpenAI's SDK fetches one to detect features.
-    if (!/^https?:$/.test(url.protocol)) return send(input, init);
-    const key = typeof givenKey === "function" ? await onCopy(givenKey, request ?? url, init) : (givenKey ?? hostAndPort(url));
-    const cost = typeof givenCost === "function" ? await onCopy(givenCost, request ?? url, init) : givenCost;
-    const signal = (init?.signal === undefined ? request?.signal : init.signal) ?? undefined;
+  async function pace(send: Fetch, input: Input, init?: RequestInit): Promise<Response> {
+    const call = new FetchArguments(input, init);
+    // An invalid, `data:` or `blob:` URL reaches no server. OpenAI's SDK fetches one to detect features.
+    if (call.url === undefined || !/^https?:$/.test(call.url.protocol)) return send(...call.list());
+    const host = hostAndPort(call.url);
+    // This always yields, so that the first permits of a batch do not age while the caller prepares the other requests.
+    const key = await (typeof givenKey === "function" ? call.onCopy(givenKey) : (givenKey ?? host));
     // `consume` would take a missing cost for 1.
-    const decision = await limiter.consume(key, { cost: integer("cost", cost), timeoutMs, signal });
-    if (!decision.allowed) throw new RateLimited(decision, key);
-    const response = await send(input, init);
-    await pause(key, response);
+    const cost = integer("cost", typeof givenCost === "function" ? await call.onCopy(givenCost) : givenCost);
+    if (cost !== 0) {
+      const decision = await call.withSignal((signal) => limiter.consume(key, { cost, timeoutMs, signal }));
+      if (!decision.allowed) throw new RateLimited(decision, key);
+    }
+    const backoffMs = backoffOf(key);
+    const response = await send(...call.list());
+    // A mock's response may have no headers.
+    if (maxPauseMs === 0 || !response?.headers) return response;
+    const responder = hostAndPort((response.redirected && parse(response.url)) || call.url);
+    if (responder === host) await pause(key, backoffMs, response);
+    else if (givenKey === undefined) await pause(responder, FIRST_BACKOFF_MS, response);
     return response;
-  };
+  }
+
+  const { fetch } = options;
+  return markPaced(fetch === undefined ? overGlobalFetch(pace) : (input, init) => pace(fetch, input, init));
 }
 
 function checkPacing(options: PacedFetchOptions): void {
@@ -130,25 +160,7 @@ function checkPacing(options: PacedFetchOptions): void {
   }
 }
 
-/** Also recognizes the requests of another realm or library. */
-function isRequest(input: unknown): input is Request {
-  return typeof (input as Request | undefined)?.url === "string";
-}
-
 /** Returns the default key. Python's is the same, so that both languages can share a limit. */
 function hostAndPort({ hostname, port, protocol }: URL): string {
   return `${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
-}
-
-/** Calls `read` with a copy of the request, so that the original's body is still there to be sent. */
-async function onCopy<T>(read: (request: Request) => T | PromiseLike<T>, input: Request | URL, init?: RequestInit): Promise<T> {
-  const body = Object(init?.body);
-  const isStream = "getReader" in body || Symbol.asyncIterator in body;
-  const copy = new Request(isRequest(input) ? input.clone() : input, { ...init, signal: null, ...(isStream && { body: null }) });
-  try {
-    return await read(copy);
-  } finally {
-    // An unread clone would buffer the whole upload.
-    if (isRequest(input)) copy.body?.cancel().catch(() => {});
-  }
 }

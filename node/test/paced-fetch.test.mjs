@@ -1,36 +1,16 @@
-// `pacedFetch` in both builds, with a server on loopback and OpenAI's SDK.
+// `pacedFetch` in both builds, with a server on loopback.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
-import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
-import { promisify } from "node:util";
-import OpenAI from "openai";
+import express from "express";
+import { rateLimit } from "ratelimit-rs/express";
 import { builds } from "./builds.mjs";
-import { blocksOf, programOf } from "./pages.mjs";
+import { COMPLETION, startApi } from "./paced-api.mjs";
 import { freePort, startRedis } from "./redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
-
-const COMPLETION = { choices: [{ message: { content: "hello" } }], usage: { total_tokens: 500 } };
-
-/** Starts a server that sends these replies, each a status and headers, and then 200. It records the requests' bodies. */
-async function startApi(context, ...replies) {
-  const bodies = [];
-  const server = createServer(async (request, response) => {
-    bodies.push(await text(request));
-    const [status, headers] = replies.shift() ?? [200];
-    response.writeHead(status, { ...headers, "content-type": "application/json", connection: "close" });
-    response.end(JSON.stringify(COMPLETION));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  context.after(() => server.close());
-  const key = `127.0.0.1:${server.address().port}`;
-  return { key, url: `http://${key}`, bodies };
-}
 
 const { cases } = JSON.parse(readFileSync(new URL("../../tests/vectors/pause-01-responses.json", import.meta.url), "utf8"));
 const content = ({ text, hex }) => text ?? Buffer.from(hex, "hex").toString("latin1");
@@ -38,13 +18,17 @@ const content = ({ text, hex }) => text ?? Buffer.from(hex, "hex").toString("lat
 for (const [build, { Limiter, ManualClock, RateLimited, onWarning, pacedFetch, shared }] of builds) {
   test(`${build}: the pauses are those of the model`, async (context) => {
     const now = context.mock.method(Date, "now");
+    onWarning(() => {});
     assert.ok(cases.length > 100);
-    for (const { name, status, headers, now_ms: nowMs, max_pause_ms: longestMs, expect } of cases) {
+    for (const { name, status, headers, now_ms: nowMs, max_pause_ms: longestMs, backoff_ms: backoffMs, expect } of cases) {
       now.mock.mockImplementation(() => nowMs);
       const response = new Response(null, { status, headers: headers.map((header) => header.map(content)) });
-      const limiter = new Limiter("2/day", { clock: new ManualClock() });
-      const options = { timeoutMs: 0, maxPauseMs: Math.min(longestMs, 31_622_400_000), fetch: async () => response };
-      assert.equal(await pacedFetch(limiter, options)("https://ada:pw@API.example/a"), response);
+      const [clock, replies] = [new ManualClock(), []];
+      const limiter = new Limiter("99/day", { clock });
+      const paced = pacedFetch(limiter, { timeoutMs: 0, maxPauseMs: Math.min(longestMs, 31_622_400_000), fetch: async () => replies.pop() });
+      const send = (reply) => replies.push(reply) && paced("https://ada:pw@API.example/a");
+      for (let ms = 1000; ms < backoffMs; clock.advance(ms), ms *= 2) await send(new Response(null, { status: 429 }));
+      assert.equal(await send(response), response);
       assert.equal(limiter.peek("api.example:443").retryAfterMs ?? 0, expect.pause_ms, name);
     }
   });
@@ -117,7 +101,7 @@ for (const [build, { Limiter, ManualClock, RateLimited, onWarning, pacedFetch, s
   });
 }
 
-const { Limiter, RateLimited, pacedFetch, shared } = builds[0][1];
+const { Limiter, ManualClock, RateLimited, onWarning, pacedFetch, shared } = builds[0][1];
 
 test("the result can replace the global fetch, and a redirect takes no second permit", async (context) => {
   const [api, limiter] = [await startApi(context, [302, { location: "/moved" }]), new Limiter("sliding 5/day")];
@@ -136,24 +120,88 @@ test("a pause reaches all who share the store, and holds in this process if the 
   }
 });
 
-test("OpenAI's SDK retries a 429 through the limiter, and retries and wraps a denial", async (context) => {
-  const [api, limiter] = [await startApi(context, [429, { "retry-after-ms": "20" }]), new Limiter("sliding 2/day")];
-  const fetch = pacedFetch(limiter, { timeoutMs: 60_000 });
-  const client = new OpenAI({ baseURL: api.url, apiKey: "mock", fetch, maxRetries: 1 });
-  const create = () => client.chat.completions.create({ model: "mock", messages: [] });
-  assert.equal((await create()).choices[0].message.content, "hello");
-  await assert.rejects(create(), (error) => error instanceof OpenAI.APIConnectionError && error.cause instanceof RateLimited);
-  assert.deepEqual([api.bodies.length, limiter.stats().denied], [2, 2]);
+test("the back-off doubles per key until a success, and once for requests in flight together", async () => {
+  const clock = new ManualClock();
+  const limiter = new Limiter("100/day", { clock });
+  const paced = pacedFetch(limiter, { timeoutMs: 0, fetch: async (_, init) => new Response(null, init) });
+  const steps = [
+    [1000, 429], [2000, 429], [1000, 429, "b"], [0, 500], [4000, 429], [0, 200],
+    [20, 429, "a", { "retry-after-ms": "20" }], [1000, 429],
+  ];
+  for (const [ms, status, host = "a", headers = {}] of steps) {
+    await Promise.all([1, 2, 3].map(() => paced(`http://${host}`, { status, headers })));
+    assert.equal(limiter.peek(`${host}:80`).retryAfterMs ?? 0, ms);
+    clock.advance(ms);
+  }
 });
 
-test("the guide settles a reply, and cancels after a denial", async (context) => {
-  const api = await startApi(context, [200, { ratelimit: '"day";r=0;t=600' }]);
-  const page = readFileSync(new URL("../../docs/guides/pacing.md", import.meta.url), "utf8")
-    .replace("redis://127.0.0.1:6379", redis.url).replaceAll("500000/day", "9000 + 1/day");
-  const program = `${programOf(blocksOf(page))}
-    const client = pacedOpenAI({ baseURL: "${api.url}", apiKey: "mock", maxRetries: 0 });
-    const ask = () => complete(client, "ada", "mock", "hi").catch((error) => error.cause.name);
-    console.log(await ask(), await ask(), String(await budgets.remaining("ada")));`;
-  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", program], { cwd: import.meta.dirname });
-  assert.match(stdout, /^hello RateLimited 8500$/m);
+test("a long pause of the default key warns once, also after a request that costs 0", async () => {
+  const messages = [];
+  onWarning(({ message }) => messages.push(message));
+  for (const [key, seconds] of [[undefined, 60], ["own", 62], [undefined, 61]]) {
+    const fetch = async () => new Response(null, { status: 429, headers: { "retry-after": seconds } });
+    const paced = pacedFetch(new Limiter("1/day"), { timeoutMs: 0, key, cost: () => 0, fetch });
+    await paced("http://a"), await paced("http://a");
+  }
+  assert.match(messages.join("\n"), /^long_pause: .* a:80 for 61000 ms; set key .* maxPauseMs$/);
+});
+
+test("after a redirect, another host's 429 pauses only that host", async (context) => {
+  const denial = [429, { "retry-after": "30" }];
+  const files = await startApi(context, denial, denial);
+  const api = await startApi(context, [302, { location: files.url }], [302, { location: files.url }], [302, { location: "/" }], denial);
+  const limiter = new Limiter("9/day");
+  const blocked = () => ["own", api.key, files.key].filter((key) => limiter.peek(key).blocked);
+  await pacedFetch(limiter, { timeoutMs: 0, key: "own" })(api.url);
+  assert.deepEqual(blocked(), []);
+  await pacedFetch(limiter, { timeoutMs: 0 })(api.url);
+  assert.deepEqual(blocked(), [files.key]);
+  await pacedFetch(limiter, { timeoutMs: 0 })(api.url);
+  assert.deepEqual(blocked(), [api.key, files.key]);
+});
+
+test("a batch takes no permit until the caller has built it", async () => {
+  const limiter = new Limiter("sliding 5/day");
+  const paced = pacedFetch(limiter, { timeoutMs: 0, fetch: async () => new Response() });
+  const batch = [paced("http://a"), paced("http://a")];
+  assert.equal(limiter.remaining("a:80"), 5);
+  await Promise.all(batch);
+  assert.equal(limiter.remaining("a:80"), 3);
+});
+
+test("a denied Request keeps its body for another try", async (context) => {
+  const [api, limiter] = [await startApi(context), new Limiter("5/day")];
+  const [paced, request] = [pacedFetch(limiter, { timeoutMs: 0 }), new Request(api.url, { method: "POST", body: "once" })];
+  limiter.block(api.key, { ms: 600_000 });
+  await assert.rejects(paced(request), RateLimited);
+  limiter.reset(api.key);
+  await paced(request);
+  assert.deepEqual(api.bodies, ["once"]);
+});
+
+test("each header format of our own middleware pauses our own client", async (context) => {
+  const formats = [
+    {}, { fields: "legacy" }, { standardHeaders: false, legacyHeaders: true },
+    ...[true, "draft-6", "draft-7", "draft-8"].map((standardHeaders) => ({ standardHeaders })),
+  ];
+  const app = express();
+  formats.forEach((format, path) => app.get(`/${path}`, rateLimit("sliding 1/hour", format), (_, response) => response.end()));
+  const server = app.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  context.after(() => server.close());
+  for (const [path, format] of formats.entries()) {
+    for (const status of [200, 429]) {
+      const { headers } = await fetch(`http://127.0.0.1:${server.address().port}/${path}`);
+      // A response can have several formats. Each must be enough alone.
+      const groups = [/^ratelimit$/, /^ratelimit-re/, /^x-ratelimit-/, /^retry-after$/]
+        .map((names) => [...headers].filter(([name]) => names.test(name)))
+        .filter((group) => group.length > 0);
+      assert.ok(groups.length > (status === 429 ? 1 : 0));
+      for (const group of groups) {
+        const limiter = new Limiter("5/day");
+        await pacedFetch(limiter, { timeoutMs: 0, key: "a", fetch: async () => new Response(null, { status, headers: group }) })("http://a");
+        assert.ok(limiter.peek("a").retryAfterMs > 3_000_000, JSON.stringify([format, status, group]));
+      }
+    }
+  }
 });

@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { transformSync } from "esbuild";
 import { blocksOf, pagesOf, programOf } from "./pages.mjs";
 import { modules, project } from "./project.mjs";
 import { freePort, startRedis } from "./redis.mjs";
@@ -20,7 +21,8 @@ function withPorts(text) {
   return Object.entries(ports).reduce((text, [shown, used]) => text.replaceAll(shown, used), text);
 }
 
-const program = (text) => programOf(blocksOf(text));
+const KEEP_IMPORTS = { compilerOptions: { verbatimModuleSyntax: true } };
+const program = (text) => transformSync(programOf(blocksOf(text)), { loader: "ts", tsconfigRaw: KEEP_IMPORTS }).code;
 
 /** Returns the examples in doc comments. Each is a program. */
 function documented(source) {
@@ -36,7 +38,7 @@ mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 const { node, folder: installed } = await project({});
-for (const name of ["prom-client", "@opentelemetry", "openai"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
+for (const name of ["prom-client", "@opentelemetry", "@anthropic-ai", "openai"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", text);
 
 test("the JavaScript of every page runs", async () => {
@@ -87,6 +89,10 @@ const TYPED = `
 `;
 
 test("strict TypeScript accepts the types of every middleware", () => compile("typed.mts", TYPED));
+
+test("strict TypeScript accepts the pacing guide", () => {
+  compile("pacing.mts", programOf(blocksOf(readFileSync(join(root, "docs/guides/pacing.md"), "utf8"))));
+});
 
 /** Checks the types of a program that uses these frameworks. */
 function compile(name, text) {

@@ -842,7 +842,9 @@ def _denies_missing_key(on_missing_key: str) -> bool:
 def _header_key(lines: Sequence[bytes]) -> bytes | None:
     """Returns the key for a header's values, or None if they are missing or blank."""
 
-def _pause_ms(status: int, headers: Sequence[tuple[bytes, bytes]], now_ms: int, max_pause_ms: int) -> int:
+def _pause_ms(
+    status: int, headers: Sequence[tuple[bytes, bytes]], now_ms: int, max_pause_ms: int, backoff_ms: int
+) -> int:
     """Returns how many milliseconds a response asks its client to pause, or 0. `now_ms` is the Unix time."""
 
 def _http_respond(

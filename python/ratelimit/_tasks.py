@@ -259,6 +259,15 @@ def running() -> Any:
     return asyncio._get_running_loop()
 
 
+async def yield_to_loop() -> None:
+    """Lets the other tasks that are ready run first."""
+    loop, trio = running(), sys.modules.get("trio")
+    if trio is not None and isinstance(loop, trio.lowlevel.TrioToken):
+        await trio.lowlevel.checkpoint()
+    elif loop is not None:
+        await asyncio.sleep(0)
+
+
 async def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
     """Awaits a call's result. Cancelling the task cancels the call."""
     if type(call) is not _Call:

@@ -3,23 +3,16 @@
 Install the client library with `pip install "ratelimit-rs[httpx]"`, unless your SDK already brings one of the two.
 """
 
-import sys
 from collections.abc import Callable
-from importlib import import_module
-from importlib.util import find_spec
+from functools import cache
 from typing import TYPE_CHECKING, Any
-from urllib.request import getproxies, proxy_bypass
 
 from ._handle import Handle, Key
-from ._pacing import Pacer, host_and_port
+from ._pacing import Pacer
 from ._ratelimit import _DEFAULT_MAX_PAUSE_MS
+from ._transports import LIBRARIES, InnerTransports
 
 __all__ = ["AsyncPacedTransport", "PacedTransport"]
-
-# The two libraries have the same interface but separate types, so a transport derives from each that is installed.
-_LIBRARIES = [import_module(name) for name in ("httpx", "httpx2") if find_spec(name)]
-if not _LIBRARIES:
-    raise ModuleNotFoundError('ratelimit.httpx needs httpx or httpx2: pip install "ratelimit-rs[httpx]"', name="httpx")
 
 if TYPE_CHECKING:
     import httpx
@@ -31,42 +24,24 @@ if TYPE_CHECKING:
     class _AsyncBase(httpx.AsyncBaseTransport, httpx2.AsyncBaseTransport): ...  # type: ignore[misc]
 
 else:
-    # httpx2 can be installed under the name httpx too.
-    _SyncBase = type("_SyncBase", tuple({library.BaseTransport: 0 for library in _LIBRARIES}), {})
-    _AsyncBase = type("_AsyncBase", tuple({library.AsyncBaseTransport: 0 for library in _LIBRARIES}), {})
 
+    def _base(name):
+        """Returns a base class whose instances are transports of each installed library.
 
-class _InnerTransports:
-    """The user's inner transport, or else the default ones, which are created on first use."""
+        Anthropic's SDK rejects a class that derives from one of httpx. So with both libraries it derives only from
+        httpx2, and `isinstance` finds httpx through `__class__`.
+        """
+        first, *others = (getattr(library, name) for library in LIBRARIES)
 
-    def __init__(self, given: object, default_class: str, method: str) -> None:
-        if given is not None and (isinstance(given, type) or not hasattr(given, method)):
-            raise TypeError(f"transport is {given!r}, must be a transport such as httpx.{default_class}()")
-        self._given = given
-        self._default_class = default_class
-        # A client ignores the proxies of the environment once it is given a transport.
-        self._proxies = getproxies()
-        self._defaults: dict[tuple[str, str | None], Any] = {}
+        @cache
+        def with_others(own):
+            names = {"__module__": own.__module__, "__qualname__": own.__qualname__}
+            return own if issubclass(own, *others) else type(own)(own.__name__, (own, *others), names)
 
-    def select(self, request: Any) -> Any:
-        if self._given is not None:
-            return self._given
-        library = type(request.url).__module__.partition(".")[0]
-        proxy = self._proxy(request.url)
-        if (library, proxy) not in self._defaults:
-            # Threads may race here. The transport that loses has no connections yet.
-            created = getattr(sys.modules[library], self._default_class)(proxy=proxy)
-            self._defaults.setdefault((library, proxy), created)
-        return self._defaults[library, proxy]
+        members = {"__class__": property(lambda self: with_others(type(self)))} if others else {}
+        return type(name, (first,), members)
 
-    def all(self) -> list[Any]:
-        return list(self._defaults.values()) if self._given is None else [self._given]
-
-    def _proxy(self, url: Any) -> str | None:
-        proxy = self._proxies.get(url.scheme) or self._proxies.get("all")
-        if not proxy or proxy_bypass(host_and_port(str(url))) or proxy_bypass(url.host):
-            return None
-        return proxy if "://" in proxy else f"http://{proxy}"
+    _SyncBase, _AsyncBase = _base("BaseTransport"), _base("AsyncBaseTransport")
 
 
 class PacedTransport(_SyncBase):
@@ -81,11 +56,13 @@ class PacedTransport(_SyncBase):
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
         key: The key, or a function that receives the request and returns it. Defaults to the host and port, such as
             "api.example.com:443".
-        cost: The number of permits per request, or a function that receives the request and returns it. Defaults to 1.
+        cost: The number of permits per request, or a function that receives the request and returns it, or 0 for a
+            free request. Defaults to 1.
         max_pause_ms: The longest pause that a response can cause, from 0 (never pause) to 366 days. Defaults to an
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
-            and `limits` there, not on the client. Defaults to an `HTTPTransport` with the proxies of the environment.
+            and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
+            no connection limit.
 
     Examples:
         >>> import httpx
@@ -104,7 +81,7 @@ class PacedTransport(_SyncBase):
         transport: "httpx.BaseTransport | httpx2.BaseTransport | None" = None,
     ) -> None:
         self._pacer = Pacer(limiter, timeout, key, cost, max_pause_ms)
-        self._inner = _InnerTransports(transport, "HTTPTransport", "handle_request")
+        self._inner = InnerTransports(transport, "HTTPTransport", "handle_request", self._pacer.warn)
 
     def handle_request(self, request: Any) -> Any:
         """Waits for permits, sends the request, and returns the response with its body unread.
@@ -113,10 +90,11 @@ class PacedTransport(_SyncBase):
             request: The client's request.
         """
         inner = self._inner.select(request)
-        key = self._pacer.acquire(request, str(request.url))
+        sent = self._pacer.acquire(request, str(request.url))
+        self._inner.warn_if_full()
         response = inner.handle_request(request)
         try:
-            self._pacer.pause(key, response.status_code, response.headers.raw)
+            self._pacer.pause(sent, response.status_code, response.headers.raw)
         except BaseException:
             response.close()
             raise
@@ -150,12 +128,13 @@ class AsyncPacedTransport(_AsyncBase):
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
         key: The key, or a function that receives the request and returns it. Defaults to the host and port, such as
             "api.example.com:443".
-        cost: The number of permits per request, or a function that receives the request and returns it. Defaults to 1.
+        cost: The number of permits per request, or a function that receives the request and returns it, or 0 for a
+            free request. Defaults to 1.
         max_pause_ms: The longest pause that a response can cause, from 0 (never pause) to 366 days. Defaults to an
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
-            and `limits` there, not on the client. Defaults to an `AsyncHTTPTransport` with the proxies of the
-            environment.
+            and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
+            no connection limit.
 
     Examples:
         >>> import httpx
@@ -174,7 +153,7 @@ class AsyncPacedTransport(_AsyncBase):
         transport: "httpx.AsyncBaseTransport | httpx2.AsyncBaseTransport | None" = None,
     ) -> None:
         self._pacer = Pacer(limiter, timeout, key, cost, max_pause_ms)
-        self._inner = _InnerTransports(transport, "AsyncHTTPTransport", "handle_async_request")
+        self._inner = InnerTransports(transport, "AsyncHTTPTransport", "handle_async_request", self._pacer.warn)
 
     async def handle_async_request(self, request: Any) -> Any:
         """Waits for permits, sends the request, and returns the response with its body unread.
@@ -183,10 +162,11 @@ class AsyncPacedTransport(_AsyncBase):
             request: The client's request.
         """
         inner = self._inner.select(request)
-        key = await self._pacer.aacquire(request, str(request.url))
+        sent = await self._pacer.aacquire(request, str(request.url))
+        self._inner.warn_if_full()
         response = await inner.handle_async_request(request)
         try:
-            await self._pacer.apause(key, response.status_code, response.headers.raw)
+            await self._pacer.apause(sent, response.status_code, response.headers.raw)
         except BaseException:
             await response.aclose()
             raise

@@ -34,8 +34,8 @@ class PacedAdapter(BaseAdapter):
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
         key: The key, or a function that receives the prepared request and returns it. Defaults to the host and port,
             such as "api.example.com:443".
-        cost: The number of permits per request, or a function that receives the prepared request and returns it.
-            Defaults to 1.
+        cost: The number of permits per request, or a function that receives the prepared request and returns it, or 0
+            for a free request. Defaults to 1.
         max_pause_ms: The longest pause that a response can cause, from 0 (never pause) to 366 days. Defaults to an
             hour.
         adapter: The adapter that sends the requests, and is closed with this one. Its own retries take no permits.
@@ -63,6 +63,12 @@ class PacedAdapter(BaseAdapter):
         if adapter is not None and not isinstance(adapter, BaseAdapter):
             raise TypeError(f"adapter is {adapter!r}, must be an adapter such as requests.adapters.HTTPAdapter()")
         self._inner = HTTPAdapter() if adapter is None else adapter
+        if (retries := getattr(getattr(adapter, "max_retries", None), "total", 0)) != 0:
+            problem = f"adapter has max_retries={retries}, and its retries take no permits"
+            self._pacer.warn("unpaced", f"{problem}; retry around the session")
+        if getattr(adapter, "_pool_block", False):
+            problem = "adapter has pool_block=True, so requests queue after they have their permits"
+            self._pacer.warn("unpaced", f"{problem}; leave it out")
 
     def send(self, request: PreparedRequest, *args: Any, **options: Any) -> Response:
         """Waits for permits, and sends the request with the session's options, such as `verify` and `proxies`.
@@ -72,13 +78,13 @@ class PacedAdapter(BaseAdapter):
             *args: Passed on to the inner adapter.
             **options: Passed on to the inner adapter.
         """
-        key = self._pacer.acquire(request, request.url or "")
+        sent = self._pacer.acquire(request, request.url or "")
         response = self._inner.send(request, *args, **options)
         # Digest authentication sends its second request through this attribute.
         response.connection = self  # type: ignore[assignment]
         headers = [(name.encode(), value.encode()) for name, value in response.headers.items()]
         try:
-            self._pacer.pause(key, response.status_code, headers)
+            self._pacer.pause(sent, response.status_code, headers)
         except BaseException:
             response.close()
             raise

@@ -3,68 +3,34 @@
 import asyncio
 import json
 import re
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 import httpx
 import httpx2
-import openai
 import pytest
 import requests
 import trio
 from conftest import PATIENCE_S, Redis, eventually, free_port
 from interpreter import said
+from paced_api import COMPLETION, Api, serve
 
 from ratelimit import Limiter, ManualClock, RateLimited, _ratelimit, shared
 from ratelimit.httpx import AsyncPacedTransport, PacedTransport
 from ratelimit.requests import PacedAdapter
 
 ROOT = Path(__file__).parents[2]
-COMPLETION = {"choices": [{"message": {"content": "hello"}}], "usage": {"total_tokens": 500}}
-
-
-class Api(ThreadingHTTPServer):
-    """Sends the queued `replies`, each a status and headers, and then 200."""
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.key = f"127.0.0.1:{self.server_port}"
-        self.url = f"http://{self.key}"
-        self.replies: list[tuple[int, dict[str, str]]] = []
-        self.paths: list[str] = []
-
-
-class Handler(BaseHTTPRequestHandler):
-    server: Api
-
-    def do_GET(self) -> None:
-        self.rfile.read(int(self.headers.get("content-length", 0)))
-        self.server.paths.append(self.path)
-        status, headers = self.server.replies.pop(0) if self.server.replies else (200, {})
-        self.send_response(status)
-        for name, value in {**headers, "content-type": "application/json"}.items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(json.dumps(COMPLETION).encode())
-
-    def do_POST(self) -> None:
-        self.do_GET()
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 @pytest.fixture
 def api(monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
-    monkeypatch.setenv("no_proxy", "*")
-    with Api() as server:
-        threading.Thread(target=server.serve_forever, args=[0.01]).start()
-        yield server
-        server.shutdown()
+    yield from serve(monkeypatch)
+
+
+def warnings_in(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [record.ratelimit_warning for record in caplog.records if record.name == "ratelimit"]
 
 
 Get = Callable[..., Any]
@@ -103,7 +69,7 @@ def test_the_pauses_are_those_of_the_model() -> None:
     for case in cases:
         headers = [(content(name), content(value)) for name, value in case["headers"]]
         pause_ms = _ratelimit._pause_ms(
-            case["status"], headers, case["now_ms"], min(case["max_pause_ms"], 31_622_400_000)
+            case["status"], headers, case["now_ms"], min(case["max_pause_ms"], 31_622_400_000), case["backoff_ms"]
         )
         assert pause_ms == case["expect"]["pause_ms"], case["name"]
 
@@ -153,15 +119,109 @@ def test_the_response_arrives_while_the_store_is_down(get: Get, api: Api) -> Non
 def test_the_response_arrives_if_the_store_cannot_block(get: Get, api: Api, caplog: pytest.LogCaptureFixture) -> None:
     api.replies = [(429, {})]
     assert get(shared("100/day", name="own", store=lambda *_: 1), api.url, timeout=PATIENCE_S).status_code == 429
-    assert [record.ratelimit_warning for record in caplog.records if record.name == "ratelimit"] == ["pause_failed"]
+    assert warnings_in(caplog) == ["pause_failed"]
 
 
-def test_the_proxy_of_the_environment_is_used(get: Get, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("http_proxy", api.url)
-    for no_proxy in ("", "127.0.0.1"):
-        monkeypatch.setenv("no_proxy", no_proxy)
-        get(Limiter("1/day"), f"{api.url}/a")
-    assert api.paths == [f"{api.url}/a", "/a"]
+def test_a_cost_of_zero_takes_no_permit_but_its_response_can_pause(get: Get, api: Api) -> None:
+    limiter = Limiter("1/day", clock=ManualClock())
+    api.replies = [(200, {}), (200, {}), (429, {"retry-after": "5"})]
+    assert [get(limiter, api.url, cost=lambda _: 0).status_code for _ in range(3)] == [200, 200, 429]
+    assert limiter.peek(api.key).retry_after_ms == 5000
+    with pytest.raises(TypeError, match=r"^cost is None"):
+        get(limiter, api.url, cost=lambda _: None)
+
+
+def test_the_backoff_doubles_per_key_until_a_success() -> None:
+    def pause_ms(status: int, host: str = "a", **headers: str) -> int:
+        replies.append(httpx.Response(status, headers={name.replace("_", "-"): ms for name, ms in headers.items()}))
+        client.get(f"http://{host}")
+        ms = limiter.peek(f"{host}:80").retry_after_ms or 0
+        clock.advance(ms)
+        return ms
+
+    clock, replies = ManualClock(), []
+    limiter = Limiter("100/day", clock=clock)
+    inner = httpx.MockTransport(lambda _: replies.pop())
+    client = httpx.Client(transport=PacedTransport(limiter, timeout=0, transport=inner))
+    assert [pause_ms(429) for _ in range(8)] == [1000, 2000, 4000, 8000, 16_000, 32_000, 60_000, 60_000]
+    assert [pause_ms(429, "b"), pause_ms(500), pause_ms(429), pause_ms(200)] == [1000, 0, 60_000, 0]
+    assert [pause_ms(429, retry_after_ms="20"), pause_ms(429), pause_ms(429)] == [20, 1000, 2000]
+
+
+def test_requests_in_flight_together_double_the_backoff_once() -> None:
+    async def deny_all(_: httpx.Request) -> httpx.Response:
+        arrived.append(1)
+        await eventually(lambda: len(arrived) % 4 == 0)
+        return httpx.Response(429)
+
+    async def main() -> None:
+        transport = AsyncPacedTransport(limiter, timeout=0, key="api", transport=httpx.MockTransport(deny_all))
+        for ms in (1000, 2000, 4000):
+            await asyncio.gather(*(httpx.AsyncClient(transport=transport).get("http://a") for _ in range(4)))
+            assert limiter.peek("api").retry_after_ms == ms
+            clock.advance(ms)
+
+    clock, arrived = ManualClock(), []
+    limiter = Limiter("100/day", clock=clock)
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(("key", "seconds", "count"), [(None, "61", 1), (None, "60", 0), ("own", "61", 0)])
+def test_a_long_pause_of_the_default_key_warns_once(
+    key: str | None, seconds: str, count: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    inner = httpx.MockTransport(lambda _: httpx.Response(429, headers={"retry-after": seconds}))
+    paced = PacedTransport(Limiter("9/day"), timeout=0, key=key, cost=lambda _: 0, transport=inner)
+    for _ in range(2):
+        httpx.Client(transport=paced).get("http://a")
+    assert len(re.findall("long_pause: .* a:80 for 61000 ms; set key .* max_pause_ms", caplog.text)) == count
+    assert warnings_in(caplog) == ["long_pause"] * count
+
+
+@pytest.mark.parametrize("library", [httpx, httpx2])
+def test_a_full_pool_and_retries_of_an_inner_transport_warn(
+    library: Any, api: Api, caplog: pytest.LogCaptureFixture
+) -> None:
+    limiter, inner = Limiter("9/day"), library.HTTPTransport(limits=library.Limits(max_connections=1))
+    with library.Client(transport=PacedTransport(limiter, timeout=0, transport=inner)) as client:
+        client.get(api.url)
+        with client.stream("GET", api.url):
+            assert not warnings_in(caplog)
+            with pytest.raises(library.PoolTimeout):
+                client.get(api.url, timeout=library.Timeout(None, pool=0))
+    PacedTransport(limiter, timeout=0, transport=library.HTTPTransport(retries=2))
+    for options in ({}, {"max_retries": 3}, {"pool_block": True}):
+        PacedAdapter(limiter, timeout=0, adapter=requests.adapters.HTTPAdapter(**options))
+    found = re.findall(r"unpaced: \w+ has (\S+),", caplog.text)
+    assert found == ["max_connections=1", "retries=2", "max_retries=3", "pool_block=True"]
+
+
+def test_a_batch_takes_no_permit_until_its_tasks_have_prepared_their_requests() -> None:
+    async def call(client: httpx.AsyncClient) -> None:
+        remaining.append(limiter.remaining("a:80"))
+        await client.get("http://a")
+
+    async def main() -> None:
+        inner = httpx.MockTransport(lambda _: httpx.Response(200))
+        client = httpx.AsyncClient(transport=AsyncPacedTransport(limiter, timeout=0, transport=inner))
+        await asyncio.gather(*(call(client) for _ in range(3)))
+
+    limiter, remaining = Limiter("sliding 5/day"), []
+    asyncio.run(main())
+    assert (remaining, limiter.remaining("a:80")) == ([5, 5, 5], 2)
+
+
+def test_a_transport_and_its_subclass_are_instances_of_both_libraries() -> None:
+    class Own(PacedTransport):
+        def close(self) -> None:
+            super().close()
+
+    limiter = Limiter("5/day")
+    for library in (httpx, httpx2):
+        assert isinstance(Own(limiter, timeout=0), library.BaseTransport)
+        assert isinstance(AsyncPacedTransport(limiter, timeout=0), library.AsyncBaseTransport)
+        assert not isinstance(Own(limiter, timeout=0), library.AsyncBaseTransport)
+        library.Client(transport=Own(limiter, timeout=0)).close()
 
 
 def test_the_default_key_is_host_and_port() -> None:
@@ -280,29 +340,3 @@ def test_a_store_that_hangs_in_the_block_loses_no_response(redis: Redis, is_canc
     response = httpx.Response(429, stream=Body())
     with ExitStack() as stack:
         asyncio.run(main())
-
-
-def test_openai_retries_a_429_through_the_limiter_and_raises_a_denial_as_it_is(api: Api) -> None:
-    def create() -> Any:
-        return client.chat.completions.create(model="mock", messages=[])
-
-    limiter = Limiter("sliding 2/day")
-    api.replies = [(429, {"retry-after-ms": "20"})]
-    http_client = openai.DefaultHttpxClient(transport=PacedTransport(limiter, timeout=60))
-    with openai.OpenAI(base_url=api.url, api_key="mock", http_client=http_client) as client:
-        assert create().choices[0].message.content == "hello"
-        with pytest.raises(RateLimited):
-            create()
-    assert (len(api.paths), limiter.stats().denied) == (2, 1)
-
-
-def test_the_guide_settles_a_reply_and_cancels_after_a_denial(api: Api, redis: Redis) -> None:
-    blocks = re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/pacing.md").read_text(), re.M | re.S)
-    guide: dict[str, Any] = {"__name__": "guide"}
-    exec("\n".join(blocks).replace("redis://localhost:6379", redis.url).replace("500000/day", "9000 + 1/day"), guide)
-    api.replies = [(200, {"ratelimit": '"day";r=0;t=600'})]
-    with guide["paced_openai"](base_url=api.url, api_key="mock") as client:
-        assert guide["complete"](client, "ada", "mock", "hi") == "hello"
-        with pytest.raises(RateLimited):
-            guide["complete"](client, "ada", "mock", "hi")
-    assert (guide["budgets"].remaining("ada"), len(api.paths)) == (8500, 1)

@@ -53,7 +53,13 @@ def cases():
         ),
         case(
             "pause",
-            {"status": COUNT, "headers": {"type": "array", "items": LINES}, "now_ms": COUNT, "max_pause_ms": COUNT},
+            {
+                "status": COUNT,
+                "headers": {"type": "array", "items": LINES},
+                "now_ms": COUNT,
+                "max_pause_ms": COUNT,
+                "backoff_ms": COUNT,
+            },
             record({"pause_ms": COUNT}),
         ),
     ]

@@ -14,7 +14,7 @@ use napi_derive::napi;
 use ratelimit_core::Field;
 use ratelimit_core::http::{
     Address, AttachedLimit, ByIp, ClientOptions, Outcome, Refusal, ResponseParts, Statuses, Terms, TermsOptions,
-    TrustedProxies, header_key, pause_ms, respond,
+    TrustedProxies, header_key, pause_with_backoff_ms, respond,
 };
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
@@ -114,9 +114,22 @@ impl Engine {
 
     /// Returns how many milliseconds a response asks its client to pause. `headers` alternates names and values.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
-    pub fn pause_ms(&self, status: u16, headers: &[u8], now_ms: f64, max_pause_ms: f64) -> Result<f64> {
+    pub fn pause_ms(
+        &self,
+        status: u16,
+        headers: &[u8],
+        now_ms: f64,
+        max_pause_ms: f64,
+        backoff_ms: f64,
+    ) -> Result<f64> {
         let headers: Vec<_> = unpack(headers)?.as_chunks().0.iter().map(|&[name, value]| (name, value)).collect();
-        Ok(to_f64(pause_ms(status, &headers, unsigned(now_ms), unsigned(max_pause_ms))))
+        Ok(to_f64(pause_with_backoff_ms(
+            status,
+            &headers,
+            unsigned(now_ms),
+            unsigned(max_pause_ms),
+            unsigned(backoff_ms),
+        )))
     }
 }
 

@@ -187,10 +187,11 @@ pub(crate) fn pause_ms(
     headers: Vec<(Bound<'_, PyBytes>, Bound<'_, PyBytes>)>,
     now_ms: u64,
     max_pause_ms: &Bound<'_, PyAny>,
+    backoff_ms: u64,
 ) -> PyResult<u64> {
     let max_pause_ms = below(max_pause_ms, "max_pause_ms", Field::WindowMs.max())?;
     let headers: Vec<_> = headers.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())).collect();
-    Ok(ratelimit_core::http::pause_ms(status, &headers, now_ms, max_pause_ms))
+    Ok(ratelimit_core::http::pause_with_backoff_ms(status, &headers, now_ms, max_pause_ms, backoff_ms))
 }
 
 fn denial_parts<'py>(py: Python<'py>, refusal: &Refusal) -> DenialParts<'py> {

@@ -1,13 +1,13 @@
 //! The pause that a response asks of its client.
 
-use super::date::unix_ms;
-use super::header::{split_once, trim};
+use super::date::{SECOND_MS, duration_ms, http_date_ms, rfc_3339_ms, scaled};
+use super::header::trim;
+use super::vendors::{BUCKETS, Bucket, Unit, WINDOWS};
 use crate::error::Field;
 
 /// The default for the longest pause of a paced client: one hour.
 pub const DEFAULT_MAX_PAUSE_MS: u64 = 3_600_000;
 
-const SECOND_MS: u64 = 1_000;
 const BLANKS: &[u8] = b" \t";
 
 /// Returns how many milliseconds a client should send nothing after this response, or 0.
@@ -16,11 +16,13 @@ const BLANKS: &[u8] = b" \t";
 /// header. The result is at most `max_pause_ms`, and at most 366 days, so it is a valid length for a block unless it is
 /// 0. Unreadable values are ignored, and the first of these rules that applies decides:
 ///
-/// 1. Status 403, 429 or 503 with `retry-after-ms`, or with `Retry-After` in seconds or as a date.
-/// 2. The longest reset of an exhausted quota: `RateLimit` items with `a` or `r` = 0, `[X-]RateLimit-Remaining: 0` with
-///    `-Reset`, or OpenAI's `x-ratelimit-remaining-*: 0` with `x-ratelimit-reset-*`. Unless the status is 429, a reset
-///    of up to one second is ignored in the first two forms, and OpenAI's reset for requests is cut to a tenth.
-/// 3. Status 429: one second.
+/// 1. Status 403, 429, 503 or 529 with `retry-after-ms`, or with `Retry-After` in seconds or as a date: that long.
+/// 2. A response from a cache (`Age` above 0) that is not a 429: no pause.
+/// 3. An exhausted token bucket of OpenAI, Groq or Anthropic: a tenth of its reset, between 1 and 6 seconds, or the time
+///    for one permit if that is longer. It is at most the reset, except that a 429 pauses for at least a second.
+/// 4. An exhausted window in `RateLimit`, `RateLimit-*`, `X-RateLimit-*` or `X-Rate-Limit-*`: its reset. Unless the
+///    status is 429, a reset of up to one second is ignored.
+/// 5. Status 429: one second.
 ///
 /// ```
 /// use ratelimit_core::http::{DEFAULT_MAX_PAUSE_MS, pause_ms};
@@ -31,10 +33,28 @@ const BLANKS: &[u8] = b" \t";
 /// ```
 #[must_use]
 pub fn pause_ms(status: u16, headers: &[(&[u8], &[u8])], now_ms: u64, max_pause_ms: u64) -> u64 {
+    pause_with_backoff_ms(status, headers, now_ms, max_pause_ms, SECOND_MS)
+}
+
+/// Like [`pause_ms`], for a client that backs off: `backoff_ms`, held between a second and a minute, replaces the second
+/// for which a 429 pauses.
+#[doc(hidden)]
+#[must_use]
+pub fn pause_with_backoff_ms(
+    status: u16,
+    headers: &[(&[u8], &[u8])],
+    now_ms: u64,
+    max_pause_ms: u64,
+    backoff_ms: u64,
+) -> u64 {
     let mut response = Response { status, headers, now_ms };
     response.now_ms = response.date_ms("date").unwrap_or(now_ms);
-    let without_headers = if status == 429 { SECOND_MS } else { 0 };
-    let ms = response.retry_after_ms().or_else(|| response.longest_reset_ms()).unwrap_or(without_headers);
+    let least_ms = if status == 429 { backoff_ms.clamp(SECOND_MS, 60 * SECOND_MS) } else { 0 };
+    let ms = (response.retry_after_ms())
+        .or_else(|| (status != 429 && response.number("age", 1) > Some(0)).then_some(0))
+        .or_else(|| Some(BUCKETS.iter().filter_map(|bucket| response.refill_ms(bucket)).max()?.max(least_ms)))
+        .or_else(|| response.window_reset_ms())
+        .unwrap_or(least_ms);
     ms.min(max_pause_ms).min(Field::WindowMs.max())
 }
 
@@ -46,7 +66,7 @@ struct Response<'a> {
 
 impl Response<'_> {
     fn retry_after_ms(&self) -> Option<u64> {
-        if !matches!(self.status, 403 | 429 | 503) {
+        if !matches!(self.status, 403 | 429 | 503 | 529) {
             return None;
         }
         self.number("retry-after-ms", 1)
@@ -54,42 +74,50 @@ impl Response<'_> {
             .or_else(|| Some(self.date_ms("retry-after")?.saturating_sub(self.now_ms)))
     }
 
-    fn longest_reset_ms(&self) -> Option<u64> {
-        let items = self.lines("ratelimit").flat_map(|line| split_outside_quotes(line, b','));
-        let legacy_ms = |text: &[u8]| self.legacy_reset_ms(text);
+    /// Returns how long to let a bucket refill, if it is exhausted. Waiting until it is full idles clients that could
+    /// already send, and waiting for a single permit lets them race for it.
+    fn refill_ms(&self, bucket: &Bucket) -> Option<u64> {
+        let limit = self.number(bucket.limit, 1).unwrap_or(1).max(1);
+        let least_useful = match bucket.unit {
+            Unit::Requests => 1,
+            // A request takes many tokens, so the bucket denies long before it reports 0.
+            Unit::Tokens => limit.div_ceil(100),
+        };
+        if self.number(bucket.remaining, 1)? >= least_useful {
+            return None;
+        }
+        let full_ms = self.reset_ms(self.values(bucket.reset).next()?)?;
+        let tenth_ms = full_ms.div_ceil(10).clamp(SECOND_MS, 6 * SECOND_MS);
+        Some(tenth_ms.max(full_ms.div_ceil(limit)).min(full_ms))
+    }
+
+    /// Returns the longest reset among the windows that have nothing remaining.
+    fn window_reset_ms(&self) -> Option<u64> {
+        let items = || self.lines("ratelimit").flat_map(|line| split_outside_quotes(line, b','));
+        // Draft 7 has one quota, with an item for each number. Later drafts have an item for each quota.
+        let mut members = items().filter_map(|item| split_outside_quotes(item, b';').next());
+        let mut longest_ms = exhausted_ms(&mut members, &[b"remaining="], &[b"reset="]);
+        for item in items() {
+            let mut parameters = split_outside_quotes(item, b';').skip(1);
+            longest_ms = longest_ms.max(exhausted_ms(&mut parameters, &[b"a=", b"r="], &[b"w=", b"t="]));
+        }
+        for [remaining, reset] in &WINDOWS {
+            let exhausted = self.values(remaining).zip(self.values(reset)).filter(|(remaining, _)| is_zero(remaining));
+            longest_ms = longest_ms.max(exhausted.filter_map(|(_, reset)| self.reset_ms(reset)).max());
+        }
         // Servers round these up to seconds, so a reset of one second may be due at once.
-        let rounded = (items.filter_map(item_reset_ms).max())
-            .max(self.exhausted("ratelimit-remaining", "ratelimit-reset", &legacy_ms))
-            .max(self.exhausted("x-ratelimit-remaining", "x-ratelimit-reset", &legacy_ms))
-            .filter(|ms| self.status == 429 || *ms > SECOND_MS);
-        let requests = self.exhausted("x-ratelimit-remaining-requests", "x-ratelimit-reset-requests", &duration_ms);
-        let tokens = self.exhausted("x-ratelimit-remaining-tokens", "x-ratelimit-reset-tokens", &duration_ms);
-        let project =
-            self.exhausted("x-ratelimit-remaining-project-tokens", "x-ratelimit-reset-project-tokens", &duration_ms);
-        rounded.max(requests.map(|ms| self.until_some_requests_ms(ms))).max(tokens).max(project)
+        longest_ms.filter(|ms| self.status == 429 || *ms > SECOND_MS)
     }
 
-    /// OpenAI's reset is the time until the whole quota is back. Waiting that long idles clients that could already
-    /// send, and waiting for a single request lets them race for it. So they wait for a tenth of the quota.
-    fn until_some_requests_ms(&self, reset_ms: u64) -> u64 {
-        const SHORTEST_MS: u64 = 500;
-        let is_divisible = self.status != 429 && self.number("x-ratelimit-limit-requests", 1) >= Some(10);
-        if is_divisible { reset_ms.div_ceil(10).max(SHORTEST_MS).min(reset_ms) } else { reset_ms }
-    }
-
-    /// Reads seconds from now, Unix seconds from 10^9, or Unix milliseconds from 10^12.
-    fn legacy_reset_ms(&self, text: &[u8]) -> Option<u64> {
-        Some(match scaled(text, SECOND_MS)? {
-            ms @ ..1_000_000_000_000 => ms,
-            ms @ ..1_000_000_000_000_000 => ms.saturating_sub(self.now_ms),
-            _ => scaled(text, 1)?.saturating_sub(self.now_ms),
-        })
-    }
-
-    /// Returns the longest reset among the quotas of a pair of headers that have nothing remaining.
-    fn exhausted(&self, remaining: &str, reset: &str, read_ms: &dyn Fn(&[u8]) -> Option<u64>) -> Option<u64> {
-        let quotas = self.values(remaining).zip(self.values(reset));
-        quotas.filter(|(remaining, _)| is_zero(remaining)).filter_map(|(_, reset)| read_ms(reset)).max()
+    /// Reads seconds from now, Unix seconds from 10^9, Unix milliseconds from 10^12, a timestamp, or a duration.
+    fn reset_ms(&self, text: &[u8]) -> Option<u64> {
+        let at_ms = match scaled(text, SECOND_MS) {
+            Some(ms @ ..1_000_000_000_000) => return Some(ms),
+            Some(ms @ ..1_000_000_000_000_000) => Some(ms),
+            Some(_) => scaled(text, 1),
+            None => rfc_3339_ms(text),
+        };
+        at_ms.map(|at_ms| at_ms.saturating_sub(self.now_ms)).or_else(|| duration_ms(text))
     }
 
     fn number(&self, name: &str, unit: u64) -> Option<u64> {
@@ -97,7 +125,7 @@ impl Response<'_> {
     }
 
     fn date_ms(&self, name: &str) -> Option<u64> {
-        unix_ms(self.lines(name).next()?)
+        http_date_ms(self.lines(name).next()?)
     }
 
     fn values(&self, name: &str) -> impl Iterator<Item = &[u8]> {
@@ -109,15 +137,13 @@ impl Response<'_> {
     }
 }
 
-/// Returns the reset of a `RateLimit` item, if it has nothing remaining.
-fn item_reset_ms(item: &[u8]) -> Option<u64> {
+/// Reads the `name=value` pairs of one quota in `RateLimit`, and returns its reset if it has nothing remaining.
+fn exhausted_ms(pairs: &mut dyn Iterator<Item = &[u8]>, remaining: &[&[u8]], reset: &[&[u8]]) -> Option<u64> {
     let (mut is_exhausted, mut reset_ms) = (false, None);
-    for parameter in split_outside_quotes(item, b';').skip(1) {
-        match split_once(trim(parameter, BLANKS), b'=') {
-            Some((b"a" | b"r", value)) => is_exhausted |= is_zero(value),
-            Some((b"w" | b"t", value)) => reset_ms = reset_ms.max(scaled(value, SECOND_MS)),
-            _ => {}
-        }
+    for pair in pairs {
+        let value = |names: &[&[u8]]| names.iter().find_map(|name| trim(pair, BLANKS).strip_prefix(*name));
+        is_exhausted |= value(remaining).is_some_and(is_zero);
+        reset_ms = reset_ms.max(value(reset).and_then(|text| scaled(text, SECOND_MS)));
     }
     reset_ms.filter(|_| is_exhausted)
 }
@@ -131,37 +157,6 @@ fn split_outside_quotes(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8
     })
 }
 
-/// Reads a duration such as `6m0s` or `20ms`, or plain seconds.
-fn duration_ms(mut text: &[u8]) -> Option<u64> {
-    if !text.last()?.is_ascii_lowercase() {
-        return scaled(text, SECOND_MS);
-    }
-    let mut total_ms = 0_u64;
-    while !text.is_empty() {
-        let (number, rest) = text.split_at(text.iter().position(u8::is_ascii_lowercase)?);
-        let (unit_ms, rest) = match rest {
-            [b'm', b's', rest @ ..] => (1, rest),
-            [b's', rest @ ..] => (SECOND_MS, rest),
-            [b'm', rest @ ..] => (60 * SECOND_MS, rest),
-            [b'h', rest @ ..] => (3_600 * SECOND_MS, rest),
-            _ => return None,
-        };
-        (total_ms, text) = (total_ms.saturating_add(scaled(number, unit_ms)?), rest);
-    }
-    Some(total_ms)
-}
-
 fn is_zero(text: &[u8]) -> bool {
     scaled(text, 1) == Some(0)
-}
-
-/// Multiplies a decimal number such as `1.5` by `unit`. It rounds up, and saturates.
-fn scaled(text: &[u8], unit: u64) -> Option<u64> {
-    let (whole, fraction) = split_once(text, b'.').unwrap_or((text, b"0"));
-    if [whole, fraction].iter().any(|part| part.is_empty() || !part.iter().all(u8::is_ascii_digit)) {
-        return None;
-    }
-    let times_unit = |digit: &u8| u64::from(digit - b'0') * unit;
-    let whole = whole.iter().fold(0_u64, |sum, digit| sum.saturating_mul(10).saturating_add(times_unit(digit)));
-    Some(whole.saturating_add(fraction.iter().rfold(0, |sum, digit| (sum + times_unit(digit)).div_ceil(10))))
 }

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use ratelimit_core::http::pause_ms;
+use ratelimit_core::http::{pause_ms, pause_with_backoff_ms};
 use ratelimit_testkit::http::{PauseQuestion, pause_cases};
 
 const YEAR_MS: u64 = 366 * 86_400_000;
@@ -12,9 +12,11 @@ fn every_response_has_the_pause_of_the_model() {
     let cases = pause_cases().unwrap();
     assert!(cases.len() > 100);
     for case in cases {
-        let PauseQuestion { status, headers, now_ms, max_pause_ms, expect } = case.question;
+        let PauseQuestion { status, headers, now_ms, max_pause_ms, backoff_ms, expect } = case.question;
         let headers: Vec<_> = headers.iter().map(|(name, value)| (&name.0[..], &value.0[..])).collect();
-        assert_eq!(pause_ms(status, &headers, now_ms, max_pause_ms), expect.pause_ms, "{}: {}", case.place, case.why);
+        let ms = pause_with_backoff_ms(status, &headers, now_ms, max_pause_ms, backoff_ms);
+        assert_eq!(ms, expect.pause_ms, "{}: {}", case.place, case.why);
+        assert!(backoff_ms != 1_000 || pause_ms(status, &headers, now_ms, max_pause_ms) == ms, "{}", case.place);
     }
 }
 
@@ -24,7 +26,7 @@ fn pause(status: u16, headers: &[(impl AsRef<str>, String)], now_ms: u64, max_pa
 }
 
 fn header() -> impl Strategy<Value = (String, String)> {
-    let name = "date|retry-after(-ms)?|ratelimit|x-ratelimit-(remaining|reset)(-requests)?";
+    let name = "age|date|retry-after(-ms)?|ratelimit|x-ratelimit-(limit|remaining|reset)(-requests|-tokens)?";
     (name, r#"0|[0-9]{1,25}|([0-9]{1,22}|ms|[hms.,;" \\]|;r=0|;t=|Tue, 14 Nov | 22:13:20 GMT){0,5}"#)
 }
 
@@ -42,7 +44,7 @@ proptest! {
 
     #[test]
     fn the_maximum_only_cuts_a_pause_and_the_case_of_names_does_not_matter(
-        status in prop::sample::select(vec![200_u16, 403, 429, 503]),
+        status in prop::sample::select(vec![200_u16, 403, 429, 503, 529]),
         headers in prop::collection::vec(header(), 0..8),
         now_ms: u64,
         max_pause_ms in 0..100_000_u64,
@@ -58,10 +60,14 @@ proptest! {
 fn every_day_of_four_centuries_follows_the_one_before() {
     let mut expected_ms = 0;
     for year in 1970..2370 {
-        for month in ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"] {
+        for (number, month) in (1..).zip("Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(' ')) {
             for day in 1..=31 {
                 let date = format!("Day, {day:02} {month} {year} 00:00:07 GMT");
-                match pause(503, &[("retry-after", date)], expected_ms, u64::MAX) {
+                let ms = pause(503, &[("retry-after", date)], expected_ms, u64::MAX);
+                let timestamp = format!("{year}-{number:02}-{day:02}T01:30:07+01:30");
+                let window = [("ratelimit-remaining", "0".to_owned()), ("ratelimit-reset", timestamp)];
+                assert_eq!(pause(200, &window, expected_ms, u64::MAX), ms, "{day} {month} {year}");
+                match ms {
                     0 => assert!(day > 28, "{day} {month} {year}"),
                     ms => {
                         assert_eq!(ms, 7_000, "{day} {month} {year}");

@@ -108,14 +108,20 @@ def refund_case(name, why, refund_if, outcome, says, **more):
     return question("refund", name, why, {"refund_if": refund_if, "outcome": outcome}, ask, says, **more)
 
 
-def pause_case(name, why, status, lines, says, now_ms, max_pause_ms=3_600_000):
+def pause_case(name, why, status, lines, says, now_ms, max_pause_ms=3_600_000, backoff_ms=1000):
     """`lines` are headers as "name: value", and `says` is the pause in milliseconds."""
     headers = [as_bytes(line).partition(b": ")[::2] for line in lines]
 
     def ask():
-        ms = pause.pause_ms(status, headers, now_ms, max_pause_ms)
+        ms = pause.pause_ms(status, headers, now_ms, max_pause_ms, backoff_ms)
         return {"pause_ms": ms}, ms
 
     listed = [[as_data(part) for part in header] for header in headers]
-    asked = {"status": status, "headers": listed, "now_ms": now_ms, "max_pause_ms": max_pause_ms}
+    asked = {
+        "status": status,
+        "headers": listed,
+        "now_ms": now_ms,
+        "max_pause_ms": max_pause_ms,
+        "backoff_ms": backoff_ms,
+    }
     return question("pause", name, why, asked, ask, says)

@@ -15,24 +15,39 @@ MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", 
 DAY, YEAR, MONTH = "(?P<day>[0-9]{1,2})", "(?P<year>[0-9]{4}|[0-9]{2})", f"(?P<month>{'|'.join(MONTHS)})"
 TIME = "(?P<hour>[0-9]{1,2}) (?P<minute>[0-9]{1,2}) (?P<second>[0-9]{1,2})"
 DATES = [rf"[^ ]+ {DAY} {MONTH} {YEAR} {TIME} (GMT|UTC)( |\Z)", rf"[^ ]+ {MONTH} {DAY} {TIME} {YEAR}( |\Z)"]
+RFC_3339 = (
+    r"([0-9]{4})-([0-9]{2})-([0-9]{2})[Tt ]([0-9]{2}):([0-9]{2}):([0-5][0-9]|60)(\.[0-9]+)?"
+    r"(?:[Zz]|([+-])([01][0-9]|2[0-3]):([0-5][0-9]))"
+)
+# The star stands for limit, remaining or reset.
+BUCKETS = [f"x-ratelimit-*-{unit}" for unit in ("requests", "tokens", "project-tokens")]
+BUCKETS += [f"anthropic-ratelimit-{unit}-*" for unit in ("requests", "tokens", "input-tokens", "output-tokens")]
+WINDOWS = ["ratelimit-*", "x-ratelimit-*", "x-rate-limit-*"]
 
 
-def pause_ms(status, headers, now_ms, max_pause_ms):
+def pause_ms(status, headers, now_ms, max_pause_ms, backoff_ms):
+    """`backoff_ms` is the client's current back-off."""
     lines = {}
     for name, value in headers:
         lines.setdefault(ascii_lower(name.decode("latin-1")), []).append(value.decode("latin-1"))
     sent_ms = date_ms(lines.get("date", [""])[0])
     now_ms = now_ms if sent_ms is None else sent_ms
+    least = min(max(backoff_ms, 1000), 60_000) if status == 429 else 0
 
-    asked = retry_after(lines, now_ms) if status in (403, 429, 503) else []
-    rounded = [*draft_resets(lines), *legacy_resets(lines, now_ms)]
-    resets = [ms for ms in rounded if status == 429 or ms > 1000] + list(openai_resets(lines, status))
+    asked = retry_after(lines, now_ms) if status in (403, 429, 503, 529) else []
+    buckets = list(bucket_pauses(lines, now_ms))
+    rounded = [*draft_resets(lines), *window_resets(lines, now_ms)]
+    windows = [ms for ms in rounded if status == 429 or ms > 1000]
     if asked:
         pause = asked[0]
-    elif resets:
-        pause = max(resets)
+    elif status != 429 and in_ms(values(lines, "age")[0], 1):
+        pause = 0
+    elif buckets:
+        pause = max(*buckets, least)
+    elif windows:
+        pause = max(windows)
     else:
-        pause = 1000 if status == 429 else 0
+        pause = least
     return min(pause, max_pause_ms, LONGEST_MS)
 
 
@@ -79,46 +94,65 @@ def retry_after(lines, now_ms):
     return [ms for ms in waits if ms is not None]
 
 
-def draft_resets(lines):
+def rfc_3339_ms(text):
+    """Returns the time of a timestamp such as 2023-11-14T22:13:20Z; None if it is not one."""
+    found = re.fullmatch(RFC_3339, text)
+    if not found:
+        return None
+    *minute, second, fraction, sign, zone_hours, zone_minutes = found.groups()
+    offset = datetime.timedelta(hours=int(zone_hours or 0), minutes=int(zone_minutes or 0))
+    try:
+        start = datetime.datetime(*map(int, minute), tzinfo=datetime.timezone(-offset if sign == "-" else offset))
+    except ValueError:
+        return None
+    return max(0, int(start.timestamp()) * 1000 + in_ms(second + (fraction or ""), 1000))
+
+
+def reset_ms(text, now_ms):
+    """Returns the time until a reset, in whichever form it is written; None if it is unreadable."""
+    if re.fullmatch(f"(?:{TERM})+", text):
+        return sum(in_ms(number, UNITS_MS[unit]) for number, unit in re.findall(TERM, text))
+    ms = in_ms(text, 1000)
+    if ms is not None and ms < 10**12:
+        return ms
+    at_ms = rfc_3339_ms(text) if ms is None else ms if ms < 10**15 else in_ms(text, 1)
+    return None if at_ms is None else max(0, at_ms - now_ms)
+
+
+def items(lines):
+    """Returns the elements of the RateLimit header, each split at its semicolons, and with its strings emptied."""
     for line in lines.get("ratelimit", []):
         without_strings = re.sub(r'"(\\.|[^"\\])*("|\\?\Z)', '""', line, flags=re.DOTALL)
         for item in without_strings.split(","):
-            parameters = [part.strip(" \t").partition("=")[::2] for part in item.split(";")[1:]]
-            if any(name in ("a", "r") and is_zero(value) for name, value in parameters):
-                resets = [in_ms(value, 1000) for name, value in parameters if name in ("w", "t")]
-                yield from (ms for ms in resets if ms is not None)
+            yield [part.strip(" \t").partition("=")[::2] for part in item.split(";")]
 
 
-def exhausted(lines, remaining, reset):
-    """Returns the reset of each quota that has nothing remaining."""
-    pairs = zip(values(lines, remaining), values(lines, reset), strict=False)
-    return [text for left, text in pairs if is_zero(left)]
+def draft_resets(lines):
+    """Draft 7 has one quota, with an element for each number. Later drafts have an element for each quota."""
+    quotas = [(parameters, ("a", "r"), ("w", "t")) for _, *parameters in items(lines)]
+    quotas.append(([first for first, *_ in items(lines)], ("remaining",), ("reset",)))
+    for numbers, remaining, reset in quotas:
+        if any(name in remaining and is_zero(value) for name, value in numbers):
+            resets = [in_ms(value, 1000) for name, value in numbers if name in reset]
+            yield from (ms for ms in resets if ms is not None)
 
 
-def legacy_resets(lines, now_ms):
-    for prefix in ("ratelimit", "x-ratelimit"):
-        for text in exhausted(lines, f"{prefix}-remaining", f"{prefix}-reset"):
-            ms = in_ms(text, 1000)
-            if ms is None:
-                continue
-            if ms >= 10**15:
-                yield max(0, in_ms(text, 1) - now_ms)
-            elif ms >= 10**12:
-                yield max(0, ms - now_ms)
-            else:
+def window_resets(lines, now_ms):
+    for pattern in WINDOWS:
+        remaining, resets = (values(lines, pattern.replace("*", part)) for part in ("remaining", "reset"))
+        for left, text in zip(remaining, resets, strict=False):
+            if is_zero(left) and (ms := reset_ms(text, now_ms)) is not None:
                 yield ms
 
 
-def openai_resets(lines, status):
-    for quota in ("requests", "tokens", "project-tokens"):
-        for text in exhausted(lines, f"x-ratelimit-remaining-{quota}", f"x-ratelimit-reset-{quota}"):
-            if re.fullmatch(f"(?:{TERM})+", text):
-                ms = sum(in_ms(number, UNITS_MS[unit]) for number, unit in re.findall(TERM, text))
-            else:
-                ms = in_ms(text, 1000)
-            if ms is None:
-                continue
-            # The reset is the time until the whole quota is back. Until the server denies, a tenth of it is enough.
-            limit = in_ms(values(lines, "x-ratelimit-limit-requests")[0], 1) or 0
-            is_divisible = quota == "requests" and limit >= 10 and status != 429
-            yield min(ms, max(500, math.ceil(Fraction(ms, 10)))) if is_divisible else ms
+def bucket_pauses(lines, now_ms):
+    """The reset is the time until the bucket is full, so the client waits only for a share of it."""
+    for pattern in BUCKETS:
+        limit, left, reset = (values(lines, pattern.replace("*", part))[0] for part in ("limit", "remaining", "reset"))
+        limit, left, full_ms = in_ms(limit, 1) or 1, in_ms(left, 1), reset_ms(reset, now_ms)
+        if left is None or full_ms is None:
+            continue
+        # A request takes many tokens, so that a useless few are left over.
+        if left == 0 or ("tokens" in pattern and left < Fraction(limit, 100)):
+            share = max(Fraction(full_ms, limit), min(Fraction(full_ms, 10), 6000), 1000)
+            yield min(math.ceil(share), full_ms)

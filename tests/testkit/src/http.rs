@@ -149,6 +149,7 @@ pub struct PauseQuestion {
     pub headers: Vec<(Bytes, Bytes)>,
     pub now_ms: u64,
     pub max_pause_ms: u64,
+    pub backoff_ms: u64,
     pub expect: Pause,
 }
 

@@ -19,7 +19,11 @@ def cases():
     yield from retry_after()
     yield from dates()
     yield from quotas()
-    yield from openai()
+    yield from timestamps()
+    yield from durations()
+    yield from buckets()
+    yield from backoff()
+    yield from cached()
     yield from group("plain", "Only a 429 pauses without a header.", (429, 1000), (200, 0), (403, 0), (503, 0))
     why = "A pause is never longer than max_pause_ms."
     yield from group("longest", why, (429, "Retry-After: 999999", HOUR), (429, "Retry-After: " + "9" * 40, HOUR))
@@ -30,8 +34,8 @@ def cases():
 
 
 def retry_after():
-    why = "Retry-After counts with the statuses 403, 429 and 503."
-    yield from group("status", why, *((status, "Retry-After: 7", 7000) for status in (403, 429, 503)))
+    why = "Retry-After counts with the statuses 403, 429, 503 and 529."
+    yield from group("status", why, *((status, "Retry-After: 7", 7000) for status in (403, 429, 503, 529)))
     yield from group("other-status", why, *((status, "Retry-After: 7", 0) for status in (200, 202, 301, 500)))
     why = "Seconds can have a fraction, which is rounded up to a millisecond."
     seconds = {"1.5": 1500, "0": 0, "007": 7000, "0.0001": 1, "2.000": 2000, " 3\t": 3000, f"1.{'0' * 30}1": 1001}
@@ -94,6 +98,16 @@ def quotas():
         (200, 'RateLimit-Policy: "a";r=0;w=60', 0),
     )
     yield from group(
+        "draft-7",
+        "In draft 7, the items of RateLimit are the numbers of one quota.",
+        (200, "RateLimit: limit=100, remaining=0, reset=50", 50_000),
+        (429, "RateLimit: reset=50;x=1", "RateLimit: remaining=0", 50_000),
+        (200, "RateLimit: limit=100, remaining=1, reset=50", 0),
+        (200, "RateLimit: limit=100, remaining=0, reset=1", 0),
+        (200, 'RateLimit: "a";remaining=0;reset=50', 0),
+        (200, "RateLimit: r=0, t=50", 0),
+    )
+    yield from group(
         "quoted",
         "Separators in a quoted name are part of the name.",
         (200, 'RateLimit: "a;r=0;t=50;";r=5', 0),
@@ -122,43 +136,118 @@ def quotas():
         (200, "X-RateLimit-Remaining: 1", "X-RateLimit-Reset: 20", 0),
         (403, "X-RateLimit-Remaining: 0.0", "X-RateLimit-Reset: 20", 20_000),
         (200, "X-RateLimit-Reset: 20", 0),
+        (200, "X-Rate-Limit-Remaining: 0", f"X-Rate-Limit-Reset: {NOW_S + 840}", 840_000),
         (200, "RateLimit-Remaining: 0", "X-RateLimit-Reset: 20", 0),
         (200, "X-RateLimit-Remaining: 0, 900", "X-RateLimit-Reset: 5, 3000", 5000),
         (200, "RateLimit-Remaining: 0", "RateLimit-Reset: 20", 'RateLimit: "a";r=0;t=9', 20_000),
     )
 
 
-def quota(name, remaining, reset):
-    return f"x-ratelimit-remaining-{name}: {remaining}", f"x-ratelimit-reset-{name}: {reset}"
+def timestamps():
+    def rows(resets):
+        return ((429, "X-RateLimit-Remaining: 0", f"X-RateLimit-Reset: {text}", ms) for text, ms in resets.items())
+
+    why = "A reset can be an RFC 3339 timestamp, in any zone. A fraction is rounded up."
+    right = {"14T22:13:50Z": 30_000, "14t22:13:50z": 30_000, "14 22:13:50.0001Z": 30_001, "14T22:13:60Z": 40_000}
+    right |= {"15T03:43:50+05:30": 30_000, "14T14:13:50.25-08:00": 30_250, "14T22:13:19Z": 0}
+    right = {f"2023-11-{text}": ms for text, ms in right.items()} | {"0001-01-01T00:00:00+23:59": 0}
+    yield from group("timestamp", why, *rows(right))
+    why = "A timestamp that does not exist, or has no zone, is ignored."
+    days = ["2023-11-31", "2023-13-01", "2024-00-01", "2024-1-01", "0000-01-01"]
+    times = ["23:00:00", "23:00Z", "24:00:00Z", "23:00:61Z", "23:00:001Z", "23:00:00.Z", "23:00:00-24:00"]
+    times += ["23:00:00-00:60", "23:00:00-0100"]
+    wrong = [f"{day}T23:00:00Z" for day in days] + [f"2023-11-14T{time}" for time in times]
+    yield from group("no-timestamp", why, *rows(dict.fromkeys(wrong, 1000)))
 
 
-def openai():
-    why = "OpenAI's resets are exact durations, so short ones count too."
-    durations = {"6m0s": 360_000, "20ms": 20, "1s": 1000, "1m30.5s": 90_500, "0.5h": HOUR // 2, "0s": 0, "12": 12_000}
-    durations |= {"0h1m2s3ms": 62_003, "1.5ms": 2, f"{'9' * 30}h{'9' * 30}h": HOUR}
-    yield from group("duration", why, *((200, *quota("tokens", 0, text), ms) for text, ms in durations.items()))
+def openai(unit, remaining, reset, limit=None):
+    numbers = {"limit": limit, "remaining": remaining, "reset": reset}
+    return [f"x-ratelimit-{name}-{unit}: {value}" for name, value in numbers.items() if value is not None]
+
+
+def anthropic(unit, remaining, reset, limit):
+    numbers = {"limit": limit, "remaining": remaining, "reset": f"2023-11-14T{reset}Z"}
+    return [f"anthropic-ratelimit-{unit}-{name}: {value}" for name, value in numbers.items()]
+
+
+def durations():
+    why = "A reset can be a duration. Without its limit, a bucket may hold a single permit, so the whole reset counts."
+    right = {"6m0s": 360_000, "20ms": 20, "1s": 1000, "1m30.5s": 90_500, "0.5h": HOUR // 2, "0s": 0, "12": 12_000}
+    right |= {"0h1m2s3ms": 62_003, "1.5ms": 2, f"{'9' * 30}h{'9' * 30}h": HOUR}
+    yield from group("duration", why, *((200, *openai("tokens", 0, text), ms) for text, ms in right.items()))
     why = "An unreadable duration is ignored."
     wrong = ["s", "1m30", "-1s", "5 s", "5S", "5sec", "1d", ""]
-    yield from group("no-duration", why, *((429, *quota("requests", 0, text), 1000) for text in wrong))
+    window = 'RateLimit: "a";r=0;t=7'
+    yield from group("no-duration", why, *((200, *openai("requests", 0, text), window, 7000) for text in wrong))
+
+
+def buckets():
     yield from group(
-        "openai",
-        "The longest reset of OpenAI's exhausted quotas counts.",
-        (200, *quota("requests", 59, "1s"), *quota("tokens", 149_984, "6m0s"), 0),
-        (200, *quota("requests", 0, "2s"), *quota("tokens", 149_984, "6m0s"), 2000),
-        (429, *quota("requests", 0, "2s"), *quota("tokens", 0, "6m0s"), 360_000),
-        (200, *quota("project-tokens", 0, "3s"), 3000),
-        (429, *quota("tokens", -1, "0"), 1000),
-        (429, *quota("requests", 0, "1m0s"), "retry-after-ms: 120", 120),
+        "share",
+        "A bucket refills for a tenth of its reset, from 1 to 6 s, or for one permit, but not beyond its reset.",
+        (200, *openai("requests", 0, "30.001s", 500), 3001),
+        (200, *openai("requests", 0, "2s", 500), 1000),
+        (200, *openai("requests", 0, "20ms", 500), 20),
+        (200, *openai("tokens", 0, "6m0s", 150_000), 6000),
+        (200, *openai("requests", 0, "1m0s", 7), 8572),
+        (200, *openai("requests", 0, "24h", 1000), 86_400),
+        (200, *openai("requests", 0, "1m0s", 0), 60_000),
+        (429, *openai("requests", 0, "1m0s", 500), 6000),
+        (500, *openai("project-tokens", 0, "30s", 60_000), 3000),
     )
-    limit = "x-ratelimit-limit-requests"
     yield from group(
-        "tenth",
-        "OpenAI's reset restores the whole quota. Before a 429, a tenth of the requests is enough, but not below 500 ms.",
-        (200, f"{limit}: 500", *quota("requests", 0, "1m0s"), 6000),
-        (200, f"{limit}: 10", *quota("requests", 0, "9.001s"), 901),
-        (200, f"{limit}: 500", *quota("requests", 0, "2s"), 500),
-        (200, f"{limit}: 500", *quota("requests", 0, "20ms"), 20),
-        (200, f"{limit}: 9", *quota("requests", 0, "1m0s"), 60_000),
-        (429, f"{limit}: 500", *quota("requests", 0, "1m0s"), 60_000),
-        (200, f"{limit}: 500", *quota("tokens", 0, "1m0s"), 60_000),
+        "exhausted",
+        "A bucket is exhausted without a request, or with less than a hundredth of its tokens.",
+        (200, *openai("requests", 1, "1m0s", 500), 0),
+        (200, *openai("tokens", 299, "59.4s", 30_000), 5940),
+        (200, *openai("tokens", 300, "59.4s", 30_000), 0),
+        (200, *openai("tokens", 300, "59.4s", 30_001), 5940),
+        (200, *openai("tokens", 1, "1m0s"), 0),
+        (429, *openai("tokens", -1, "0", -1), 1000),
+    )
+    why = "Anthropic's buckets are full at a timestamp."
+    units = ["requests", "tokens", "input-tokens", "output-tokens"]
+    rows = [(200, *anthropic(unit, 0, "22:14:10", 4000), 5000) for unit in units]
+    rows += [(200, *anthropic(unit, 9, "22:14:10", 4000), 0 if unit == "requests" else 5000) for unit in units]
+    yield from group("anthropic", why, *rows)
+    yield from group(
+        "bucket-order",
+        "The exhausted bucket with the longest pause counts, after Retry-After and before a window.",
+        (200, *openai("requests", 0, "20s", 60), *openai("tokens", 149_984, "6m0s", 150_000), 2000),
+        (200, *openai("requests", 0, "1m0s", 3), *openai("tokens", 0, "6m0s", 150_000), 20_000),
+        (429, *openai("requests", 0, "1m0s", 500), "retry-after-ms: 120", 120),
+        (200, *openai("requests", 0, "20s", 60), 'RateLimit: "a";r=0;t=60', 2000),
+    )
+
+
+def backoff():
+    yield from group(
+        "backoff",
+        "A 429 pauses for at least the client's back-off, unless it states a wait or the reset of a window.",
+        (429, 4000),
+        (429, "X-RateLimit-Remaining: 4000", "X-RateLimit-Reset: 3000", 4000),
+        (429, *openai("requests", 0, "20ms", 500), 4000),
+        (429, *openai("requests", 0, "1m0s", 500), 6000),
+        (429, "Retry-After: 2", 2000),
+        (429, 'RateLimit: "a";r=0;t=2', 2000),
+        (200, *openai("requests", 0, "20s", 500), 2000),
+        (503, 0),
+        backoff_ms=4000,
+    )
+    why = "The back-off is between a second and a minute."
+    yield from group("least-backoff", why, (429, 1000), backoff_ms=0)
+    yield from group("most-backoff", why, (429, 60_000), backoff_ms=64_000)
+
+
+def cached():
+    window = 'RateLimit: "a";r=0;t=600'
+    yield from group(
+        "cached",
+        "The quotas in a response from a cache are out of date. A 429 and a stated wait still count.",
+        (200, "Age: 1", window, 0),
+        (200, "Age: 3000", *openai("requests", 0, "1m0s", 500), 0),
+        (200, "Age: 0", window, 600_000),
+        (200, "Age: old", window, 600_000),
+        (429, "Age: 30", window, 600_000),
+        (503, "Age: 30", "Retry-After: 7", 7000),
     )

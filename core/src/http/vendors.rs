@@ -1,0 +1,49 @@
+//! The headers in which servers report their quotas to clients. Each row names its source.
+
+/// The headers of a quota that comes back all at once: what remains, and the reset.
+pub(super) const WINDOWS: [[&str; 2]; 3] = [
+    // draft-ietf-httpapi-ratelimit-headers-06.
+    ["ratelimit-remaining", "ratelimit-reset"],
+    // GitHub's "Rate limits for the REST API", and Discord's "Rate Limits".
+    ["x-ratelimit-remaining", "x-ratelimit-reset"],
+    // Okta's "Rate limit best practices", and X's "Rate limits".
+    ["x-rate-limit-remaining", "x-rate-limit-reset"],
+];
+
+/// The headers of a quota that refills continuously. Its reset is the time until it is full.
+pub(super) struct Bucket {
+    pub unit: Unit,
+    pub limit: &'static str,
+    pub remaining: &'static str,
+    pub reset: &'static str,
+}
+
+/// What a bucket counts.
+pub(super) enum Unit {
+    Requests,
+    Tokens,
+}
+
+/// Builds a row from the text before and after `limit`, `remaining` and `reset`.
+macro_rules! bucket {
+    ($unit:ident, $before:literal, $after:literal) => {
+        Bucket {
+            unit: Unit::$unit,
+            limit: concat!($before, "limit", $after),
+            remaining: concat!($before, "remaining", $after),
+            reset: concat!($before, "reset", $after),
+        }
+    };
+}
+
+pub(super) const BUCKETS: [Bucket; 7] = [
+    // OpenAI's guide "Rate limits". Groq's page "Rate Limits" has the first two.
+    bucket!(Requests, "x-ratelimit-", "-requests"),
+    bucket!(Tokens, "x-ratelimit-", "-tokens"),
+    bucket!(Tokens, "x-ratelimit-", "-project-tokens"),
+    // Anthropic's "Rate limits", section "Response headers".
+    bucket!(Requests, "anthropic-ratelimit-requests-", ""),
+    bucket!(Tokens, "anthropic-ratelimit-tokens-", ""),
+    bucket!(Tokens, "anthropic-ratelimit-input-tokens-", ""),
+    bucket!(Tokens, "anthropic-ratelimit-output-tokens-", ""),
+];

@@ -1,0 +1,62 @@
+// The global `fetch` as the one that a paced client sends with.
+import type { Input } from "./fetch-arguments.js";
+
+export type Fetch = (input: Input, init?: RequestInit) => Promise<Response>;
+
+/** A call of a replaced global. */
+interface Passage {
+  readonly through: Fetch;
+  isPending: boolean;
+}
+
+interface Context {
+  getStore(): Passage | undefined;
+  run<T>(passage: Passage, work: () => T): T;
+}
+
+type Runtime = { process?: { getBuiltinModule?(name: "node:async_hooks"): { AsyncLocalStorage: new () => Context } | undefined } };
+
+/** The paced clients, and the functions that have turned out to call one. */
+const leadingBack = /* @__PURE__ */ new WeakSet<Fetch>();
+
+/**
+ * Returns a paced client that sends with the current global `fetch`, so that a test can replace that later.
+ *
+ * The global can also be this client, or a wrapper around it. The client then sends with the global from its creation.
+ * Only an async context shows that a call has come back through a wrapper, so a runtime without one always does that.
+ *
+ * @param pace - Waits for permits, and then sends the request with `send`.
+ */
+export function overGlobalFetch(pace: (send: Fetch, ...call: Parameters<Fetch>) => Promise<Response>): Fetch {
+  const original: Fetch = globalThis.fetch;
+  let context: Context | undefined;
+
+  const paced: Fetch = async (input, init) => {
+    const outer = context?.getStore();
+    if (outer?.isPending) {
+      // The outer call has the permits.
+      leadingBack.add(outer.through);
+      return original(input, init);
+    }
+    const current: Fetch = globalThis.fetch;
+    if (current === original || leadingBack.has(current)) return pace(original, input, init);
+    const hooks = (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
+    if (hooks === undefined) return pace(original, input, init);
+    const storage = (context ??= new hooks.AsyncLocalStorage());
+    return pace(async (...call) => {
+      const passage = { through: current, isPending: true };
+      try {
+        return await storage.run(passage, () => current(...call));
+      } finally {
+        passage.isPending = false;
+      }
+    }, input, init);
+  };
+  return paced;
+}
+
+/** Marks a paced client, so that no other one sends through it when it becomes the global. */
+export function markPaced(paced: Fetch): Fetch {
+  leadingBack.add(paced);
+  return paced;
+}
