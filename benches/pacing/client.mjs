@@ -1,28 +1,39 @@
-// Calls the mock until its input closes: `node client.mjs API_URL REDIS_URL NAME IN_FLIGHT`.
+// Calls the mock until its input closes, then prints how many calls failed: `node client.mjs VENDOR API_URL [REDIS_URL]`.
+// With a Redis URL it is paced, with the options of the guide's recipe.
 import { once } from "node:events";
 import { createRequire } from "node:module";
 
+const IN_FLIGHT = 16;
+
 // The packages are installed for the tests.
 const require = createRequire(new URL("../../node/test/", import.meta.url));
-const { OpenAI, RateLimitError } = require("openai");
+const [vendor, baseURL, store] = process.argv.slice(2);
+const { default: Sdk, APIError } = require(vendor === "openai" ? "openai" : "@anthropic-ai/sdk");
 const { pacedFetch, shared } = require("ratelimit-rs");
 
-const [baseURL, store, name, inFlight] = process.argv.slice(2);
-const limiter = shared("bucket 2 + 100/s", { name, store, onStoreError: "local" });
-const client = new OpenAI({ baseURL, apiKey: "mock", fetch: pacedFetch(limiter, { timeoutMs: 30_000 }) });
+const options = { baseURL, apiKey: "mock" };
+if (store !== undefined) {
+  const limiter = shared("bucket 2 + 40/second", { name: "calls", store, onStoreError: "local" });
+  await limiter.ready(30_000);
+  const key = async (request) => `${request.url} ${(await request.json()).model}`;
+  options.fetch = pacedFetch(limiter, { key, maxPauseMs: 60_000, timeoutMs: 90_000 });
+}
+const client = new Sdk(options);
+const calls = vendor === "openai" ? client.chat.completions : client.messages;
+let failed = 0;
 
 async function work() {
+  const messages = [{ role: "user", content: "hello" }];
   for (;;) {
     try {
-      await client.chat.completions.create({ model: "mock", messages: [{ role: "user", content: "hello" }] });
+      await calls.create({ model: "mock", messages, max_tokens: 100 + Math.floor(Math.random() * 201) });
     } catch (error) {
-      // The mock counts the 429s, also those that outlast the SDK's retries.
-      if (!(error instanceof RateLimitError)) throw error;
+      if (!(error instanceof APIError)) throw error;
+      failed++;
     }
   }
 }
 
-await limiter.ready(5000);
 console.log("ready");
-await once(process.stdin.on("end", () => process.exit()), "data");
-await Promise.all(Array.from({ length: Number(inFlight) }, work));
+await once(process.stdin.on("end", () => process.stdout.write(`${failed}\n`, () => process.exit())), "data");
+await Promise.all(Array.from({ length: IN_FLIGHT }, work));
