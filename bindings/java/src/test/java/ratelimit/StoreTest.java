@@ -29,7 +29,7 @@ class StoreTest {
         List<String> warnings = new ArrayList<>();
         Limiter limiter = daily().maxIdentities(1).onWarning(warnings::add).build();
         for (String key : List.of("ada", "bob", "eve")) {
-            assertEquals(key.equals("ada"), limiter.check(key).allowed());
+            assertEquals(key.equals("ada"), limiter.check(key).isAllowed());
         }
         assertEquals(1, warnings.size());
         assertTrue(warnings.get(0).contains("is full"));
