@@ -8,7 +8,8 @@ from importlib.util import find_spec
 from typing import Any
 
 # httpx2 can be installed under the name httpx too.
-LIBRARIES = list(dict.fromkeys(import_module(name) for name in ("httpx2", "httpx") if find_spec(name)))
+URL_TYPES = dict.fromkeys(import_module(name).URL for name in ("httpx2", "httpx") if find_spec(name))
+LIBRARIES = [sys.modules[url_type.__module__.partition(".")[0]] for url_type in URL_TYPES]
 if not LIBRARIES:
     raise ModuleNotFoundError('ratelimit.httpx needs httpx or httpx2: pip install "ratelimit-rs[httpx]"', name="httpx")
 

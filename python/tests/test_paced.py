@@ -258,6 +258,21 @@ import ratelimit.httpx
     assert re.findall(r'pip install "ratelimit-rs\[(\w+)]"', said(program)) == ["httpx", "requests"]
 
 
+@pytest.mark.parametrize(
+    "setup", ["sys.modules['httpx2'] = None", "open('httpx.py', 'w').write('from httpx2 import *')"]
+)
+def test_one_library_is_enough_under_either_name(setup: str, api: Api, tmp_path: Path) -> None:
+    program = f"""
+import os, sys
+os.chdir({str(tmp_path)!r})
+{setup}
+import httpx, ratelimit.httpx
+transport = ratelimit.httpx.PacedTransport(ratelimit.Limiter("1/day"), timeout=0)
+print(isinstance(transport, httpx.BaseTransport), httpx.Client(transport=transport).get({api.url!r}).status_code)
+"""
+    assert said(program).split() == ["True", "200"]
+
+
 class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
     """A body that cannot be read."""
 
