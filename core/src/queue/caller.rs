@@ -14,6 +14,8 @@ use core::task::Waker;
 
 /// How soon a caller tries again if provisional permits may have caused a denial that would end its wait.
 const DOUBT_MS: u64 = 50;
+/// The longest pause between two tries in a network store. Its clock may be corrected, or the key reset, meanwhile.
+const RECHECK_MS: u64 = 60_000;
 
 /// A caller that waits for permits.
 pub(crate) struct Caller {
@@ -201,7 +203,11 @@ impl Caller {
         };
         let is_in_time = match line.is_remote && !store_only(|| place.end_try()) {
             true => retry_at_ms <= self.deadline_ms,
-            false => place.record_denial(retry_at_ms, decision.kind == Kind::Saturated),
+            false => {
+                let is_long = line.is_remote && (now_ms + RECHECK_MS..=self.deadline_ms).contains(&retry_at_ms);
+                let try_at_ms = if is_long { now_ms + RECHECK_MS } else { retry_at_ms };
+                place.record_denial(try_at_ms, decision.kind == Kind::Saturated)
+            }
         };
         if !is_in_time || (line.is_remote && now_ms > self.deadline_ms) {
             return Some(Ok(timed_out(decision)));

@@ -142,3 +142,17 @@ impl Wake for Woken {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 }
+
+#[test]
+fn a_long_wait_notices_within_a_minute_that_the_store_would_allow_it() {
+    let world = World::new("sliding 1/day", Allow);
+    assert!(world.checked("ada", 1).is_allowed());
+    let mut call = world.wait(1, 48 * HOUR_MS);
+    world.answer_all();
+    assert_eq!(sleeps(&mut call), 60_000);
+    world.server.counts.reset("ada");
+    world.advance(60_000);
+    sleeps(&mut call);
+    world.answer_all();
+    assert!(done(&mut call).is_allowed());
+}
