@@ -59,7 +59,6 @@ class Steps:
 
     def test_random_clock_steps(self):
         self.begin()
-        self.times_ms = set()
         clamps = 0
         for seed in range(int(os.environ.get("SEEDS", "1"))):
             for limit in LIMITS:
@@ -70,6 +69,7 @@ class Steps:
 
     def compare(self, limit, dice):
         keys, true_s, error_s = {name: Key(limit) for name in "abc"}, START, 0
+        self.times_ms = set()
         self.open()
         for _ in range(40):
             true_s += dice.choice([0, 1, 7, 45, 200, HOUR])
@@ -144,12 +144,14 @@ class InCluster(Steps, Processes):
 
     def choose_caller(self, dice, name):
         """The model has one clock for a key. A cluster also keeps what other processes counted at the right time."""
-        return self.callers["bac".index(name)]
+        return self.callers[1 if name == "a" else 2]
 
     def call(self, caller, expression):
         actual, [now] = super().call(caller, expression)
-        sweeps_ms = [0, *(ms for ms in self.times_ms if now.store_ms < ms <= now.store_ms + model.MINUTE_MS)]
-        return actual, [wrong_clock.Clocks(now.store_ms, now.caller_ms, ms) for ms in sweeps_ms]
+        sweeps_ms = [0, *(ms for ms in self.times_ms if ms > now.store_ms)]
+        # The leader extrapolates a follower's last report, but here that clock stands still.
+        callers_ms = [now.caller_ms, now.caller_ms + 2_000]
+        return actual, [wrong_clock.Clocks(now.store_ms, caller_ms, ms) for caller_ms in callers_ms for ms in sweeps_ms]
 
 
 class InFile(Steps, Processes):

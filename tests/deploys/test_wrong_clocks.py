@@ -62,6 +62,18 @@ class InFile(Processes):
             self.assertEqual(worker.warned(CLAMPED), now_s == LAST_MONTH)
             worker.stop()
 
+    def test_a_full_file_evicts_keys_from_next_year_unless_they_are_blocked_or_hold_a_month(self):
+        for limit, expected in [("5/day", ["allowed", True]), ("5/month", ["saturated", True])]:
+            opened = (
+                f"(api := ratelimit.shared({limit!r}, name='full', store='file://{self.directory}', max_identities=2))"
+            )
+            ahead = self.worker(self.clock(NOW + YEAR))
+            ahead(f"{opened}.check('ada'), api.block('eve', seconds=1)")
+            ahead.stop()
+            self.assertEqual(
+                self.worker(self.clock(NOW))(f"{opened}.check('bob').kind, api.peek('eve').blocked"), expected
+            )
+
     def test_a_change_of_the_system_time_is_reported_until_a_restart(self):
         clock, advice = self.clock(LAST_MONTH), "behind the system's; to adopt the system time, stop all processes"
         running = self.service(clock)
@@ -98,8 +110,13 @@ class InCluster(Processes):
 
     def test_a_leader_in_last_month_keeps_this_month(self):
         self.follower("api.charge('ada', 100)")
+        self.leader(f"{API}.check('own')")
+        self.leader.clock.set(NOW + 60)
+        self.follower("api.ready(60), api.check('starts a sweep')")
         self.leader.clock.set(LAST_MONTH)
-        self.assertFalse(self.follower("api.allow('ada')"))
+        self.assertEqual([self.leader("api.allow('ada')"), self.follower("api.allow('ada')")], [False, False])
+        self.follower("api.charge('bob', 100)")
         until(lambda: self.leader.warned(BEHIND) == 1)
         self.leader.clock.set(NOW + 3_600)
-        self.assertEqual(self.follower("api.ready(60), api.usage('ada')[1].used"), [None, 100])
+        self.follower("api.ready(60)")
+        self.assertEqual(self.follower("[api.usage(key)[1].used for key in ('ada', 'bob')]"), [100, 100])

@@ -24,6 +24,9 @@ class Clocks:
     sweep_ms: int = 0
     """When the store last swept."""
 
+    def trusts_store(self, ahead_ms: int) -> bool:
+        return abs(self.caller_ms - self.store_ms) < abs(self.caller_ms - ahead_ms)
+
 
 def clamped(limiter: Limiter, row: Row | None, clocks: Clocks) -> Row | None:
     """Returns the row with its times clamped if a clock was wrong when it was written, and otherwise unchanged."""
@@ -31,8 +34,7 @@ def clamped(limiter: Limiter, row: Row | None, clocks: Clocks) -> Row | None:
         return None
     latest_ms = clocks.store_ms + (MAX_BLOCK_MS if row.blocked else 0)
     is_ahead = row.clock > latest_ms + (0 if row.blocked else MINUTE_MS)
-    trusts_store = abs(clocks.caller_ms - clocks.store_ms) < abs(clocks.caller_ms - row.clock)
-    if not (is_ahead and trusts_store):
+    if not (is_ahead and clocks.trusts_store(row.clock)):
         return row
     states = [policy.cut(state, latest_ms) for policy, state in zip(limiter.policies, row.states, strict=True)]
     return Row(latest_ms, states, row.blocked)
@@ -44,7 +46,8 @@ def call(policies: list[dict], row: Row | None, clocks: Clocks, method: str, arg
     seen = clamped(limiter, row, clocks) if method in WRITES + READS else row
     if seen is not None:
         limiter.rows[row_key(KEY)] = Row(seen.clock, list(seen.states), seen.blocked)
-    limiter.sweep_time = clocks.sweep_ms if clocks.sweep_ms <= clocks.store_ms + MINUTE_MS else 0
+    if clocks.sweep_ms <= clocks.store_ms + MINUTE_MS or not clocks.trusts_store(clocks.sweep_ms):
+        limiter.sweep_time = clocks.sweep_ms
     if method == "refund":
         result = limiter.refund(KEY, argument, clocks.store_ms)
     elif method == "usage":

@@ -2,11 +2,15 @@
 //!
 //! `step.lua` repeats it for Redis, and `tests/reference/wrong_clock.py` is its model.
 
+use super::Records;
 use crate::algorithm::KeyClock;
 use crate::record::{Reader, Version};
 
 /// How far a key or a sweep can be ahead of the store's clock before a clock counts as wrong.
 pub const MAX_AHEAD_MS: u64 = 60_000;
+
+/// The longest period of a limit whose keys can be evicted. A clock that is behind must not cost a week's or a month's counts.
+pub const EVICTABLE_MS: u64 = 86_400_000;
 
 /// What a store has found out about a key that is too far ahead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,20 +25,44 @@ impl WrongClock {
     /// Tests a record at the store's time `now_ms`. `caller_ms` is the wall clock of the calling process.
     #[must_use]
     pub fn find(record: &[u8], now_ms: u64, caller_ms: u64) -> Option<WrongClock> {
-        let mut from = Reader(record);
-        let clock = Version::of(from.byte()?)?.read_clock(&mut from)?;
-        let trusts_store = caller_ms.abs_diff(now_ms) < caller_ms.abs_diff(clock.ms);
-        is_ahead(clock, now_ms).then_some(if trusts_store { WrongClock::Clamped } else { WrongClock::StoreBehind })
+        let clock = clock_of(record)?;
+        is_ahead(clock, now_ms).then(|| WrongClock::of(clock.ms, now_ms, caller_ms))
+    }
+
+    /// Returns which clock is wrong if the time `ahead_ms` of a key or a sweep is too far ahead.
+    #[must_use]
+    pub fn of(ahead_ms: u64, now_ms: u64, caller_ms: u64) -> WrongClock {
+        let trusts_store = caller_ms.abs_diff(now_ms) < caller_ms.abs_diff(ahead_ms);
+        if trusts_store { WrongClock::Clamped } else { WrongClock::StoreBehind }
     }
 
     /// Returns the warning, as the predicate of a sentence about the store.
     #[must_use]
     pub fn warning(self) -> &'static str {
         match self {
-            WrongClock::Clamped => "has keys with a time in the future, so a clock was wrong; their counts move to now",
-            WrongClock::StoreBehind => "has a clock that is behind, so keys can stay denied; correct the store's clock",
+            WrongClock::Clamped => {
+                "has keys with a time in the future, so a clock was wrong; a check moves such a key to now"
+            }
+            WrongClock::StoreBehind => {
+                "has a clock that is behind its caller's, so keys can stay denied; correct the wrong one"
+            }
         }
     }
+}
+
+impl Records {
+    /// Returns whether a full table evicts a record. A key from a wrong clock that is never used again would otherwise
+    /// keep new keys out until its time has come.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn evicts(&self, record: &[u8], now_ms: u64) -> bool {
+        self.period_ms() <= EVICTABLE_MS && clock_of(record).is_some_and(|it| !it.ends_block && is_ahead(it, now_ms))
+    }
+}
+
+fn clock_of(record: &[u8]) -> Option<KeyClock> {
+    let mut from = Reader(record);
+    Version::of(from.byte()?)?.read_clock(&mut from)
 }
 
 #[inline]

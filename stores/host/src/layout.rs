@@ -65,8 +65,8 @@ pub(crate) struct State {
     pub(crate) removed: u32,
     /// Not 0 if the current sweep was started to make room.
     pub(crate) for_room: u32,
-    /// An upper bound on the times of all keys, except for the end of a block. Only older releases read it. Version 1
-    /// does not use this field or the next two.
+    /// The latest time of a key, except for the end of a block, since keys were last evicted. Version 1 does not use
+    /// this field or the next two.
     pub(crate) latest_ms: u64,
     pub(crate) chains: u32,
     /// What [`State::sum`] was after the last change of links.

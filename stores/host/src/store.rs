@@ -217,6 +217,9 @@ impl Store {
             }
             table.sweep_slice(FEW)?;
             let at = table.find(&key)?;
+            if at == 0 && table.is_full() && at_ms.is_none() {
+                table.evict_future_keys(records, now_ms)?;
+            }
             if at == 0 && table.is_full() {
                 if !table.sweep_for_room(now_ms)? {
                     return Some(Next::Return(saturated(records, table.full_until(), now_ms, cost)));

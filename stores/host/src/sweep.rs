@@ -4,8 +4,10 @@
 //! on the sweep finish it in batches, and release the lock between them.
 
 use crate::layout::KEY;
-use crate::table::Table;
-use ratelimit_core::records::MAX_AHEAD_MS;
+use crate::table::{Record, Table};
+use crate::tree;
+use ratelimit_core::Records;
+use ratelimit_core::records::{EVICTABLE_MS, MAX_AHEAD_MS};
 use ratelimit_shared::StoredKey;
 
 pub(crate) const MIN_INTERVAL_MS: u64 = 1_000;
@@ -116,6 +118,25 @@ impl Table<'_> {
         if self.state.sweep_time > now_ms + MAX_AHEAD_MS {
             self.reset_sweep_times();
         }
+    }
+
+    /// Removes the keys that [`Records::evicts`]. It reads all keys, but only once after a wrong clock.
+    #[cold]
+    pub(crate) fn evict_future_keys(&mut self, records: &Records, now_ms: u64) -> Option<()> {
+        if self.state.latest_ms <= now_ms + MAX_AHEAD_MS || records.period_ms() > EVICTABLE_MS {
+            return Some(());
+        }
+        let mut record = Record::new();
+        for at in 1..self.state.used as usize {
+            if self.slots.get(at)?.content == KEY {
+                self.read(at, &mut record)?;
+                if records.evicts(tree::split(&record)?.1, now_ms) {
+                    self.remove(at)?;
+                }
+            }
+        }
+        self.state.latest_ms = now_ms;
+        Some(())
     }
 
     /// Resets the sweep schedule.

@@ -102,10 +102,8 @@ impl Books {
     ) -> Result<Done, Error> {
         let table = self.table(&call.limit)?;
         table.has_own_time |= call.now_ms.is_some();
-        if call.now_ms.is_none() {
-            table.forget_future_sweep(now_ms);
-        }
         let (now_ms, caller_ms) = (call.now_ms.unwrap_or(now_ms), caller_ms.filter(|_| call.now_ms.is_none()));
+        let is_behind = caller_ms.is_some_and(|caller_ms| table.forget_future_sweep(now_ms, caller_ms));
         let (key, view, action) = match call.operation {
             Operation::Take { ref key, cost } => (key, None, Action::Take { cost }),
             Operation::Peek { ref key, cost } => (key, None, Action::Peek { cost }),
@@ -123,7 +121,7 @@ impl Books {
         };
         let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms, caller_ms });
         self.is_sweeping |= table.is_sweeping();
-        done
+        done.map(|done| Done { wrong_clock: done.wrong_clock.or(is_behind.then_some(WrongClock::StoreBehind)), ..done })
     }
 
     /// Adds what the leader granted to this process.

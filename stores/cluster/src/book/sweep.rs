@@ -5,7 +5,7 @@ use super::table::Table;
 use crate::call::{Limit, StoredKey};
 use crate::node::NodeId;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
-use ratelimit_core::records::MAX_AHEAD_MS;
+use ratelimit_core::records::{MAX_AHEAD_MS, WrongClock};
 use std::collections::{BTreeSet, HashMap};
 
 /// The rows that a sweep visits in one step.
@@ -31,6 +31,8 @@ pub(super) struct Sweeps {
     /// How many rows the sweep in progress has yet to visit. It goes from the end to the start, and a removal moves
     /// rows only towards the start, so none is missed.
     rows_left: usize,
+    /// Set if that sweep makes room, and a caller has confirmed its time. It then evicts keys from a wrong clock.
+    evicts_at_ms: Option<u64>,
     /// The processes that may have a share of those rows.
     pub(super) owners_left: BTreeSet<NodeId>,
     /// Keys that were removed since `take_removed`, by the process that had a share.
@@ -42,12 +44,16 @@ impl Table {
         self.sweeps.rows_left > 0 && !self.is_partial
     }
 
-    /// Keeps a sweep at a wrong time from holding back all keys, and from removing those that are in use now.
-    pub(super) fn forget_future_sweep(&mut self, now_ms: u64) {
+    /// Applies the rule for wrong clocks to the last sweep, whose time holds back all keys. Returns whether the leader's
+    /// clock is behind.
+    pub(super) fn forget_future_sweep(&mut self, now_ms: u64, caller_ms: u64) -> bool {
         let sweeps = &mut self.sweeps;
-        if sweeps.began_ms.max(sweeps.next_ms.saturating_sub(MAX_INTERVAL_MS)) > now_ms + MAX_AHEAD_MS {
+        let swept_ms = sweeps.began_ms.max(sweeps.next_ms.saturating_sub(MAX_INTERVAL_MS));
+        let found = (swept_ms > now_ms + MAX_AHEAD_MS).then(|| WrongClock::of(swept_ms, now_ms, caller_ms));
+        if found == Some(WrongClock::Clamped) {
             (sweeps.began_ms, sweeps.next_ms, sweeps.pause_until_ms) = (0, 0, 0);
         }
+        found == Some(WrongClock::StoreBehind)
     }
 
     /// Starts a sweep if one is due, and runs its first slice.
@@ -92,7 +98,8 @@ impl Table {
         for index in (self.sweeps.rows_left..end).rev() {
             let row = &mut self.rows[index];
             let ends_at_ms = row.ends_at_ms(&self.policies);
-            if ends_at_ms > self.sweeps.began_ms {
+            let is_evicted = |now_ms| self.policies.records.evicts(row.record(&self.policies), now_ms);
+            if ends_at_ms > self.sweeps.began_ms && !self.sweeps.evicts_at_ms.is_some_and(is_evicted) {
                 self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(ends_at_ms);
                 self.owners.extend(row.shares.iter().map(|(id, _)| *id));
             } else if let Some((key, row)) = self.rows.swap_remove_index(index) {
@@ -101,6 +108,7 @@ impl Table {
         }
         if self.sweeps.rows_left == 0 {
             self.sweeps.owners_left.clear();
+            self.sweeps.evicts_at_ms = None;
         }
         if !self.is_full() {
             self.sweeps.full_until_ms = 0;
@@ -109,9 +117,10 @@ impl Table {
     }
 
     /// Sweeps a full table for a new key, if a row may have ended; returns whether there is room now.
-    pub(super) fn make_room(&mut self, now_ms: u64) -> bool {
+    pub(super) fn make_room(&mut self, now_ms: u64, caller_ms: Option<u64>) -> bool {
         if !self.is_partial && !self.is_sweeping() && now_ms >= self.room_at_ms() {
             self.begin_sweep(now_ms);
+            self.sweeps.evicts_at_ms = caller_ms.filter(|ms| ms.abs_diff(now_ms) <= MAX_AHEAD_MS).map(|_| now_ms);
             (self.sweeps.pause_until_ms, self.sweeps.full_until_ms) = (now_ms + MIN_INTERVAL_MS, u64::MAX);
         }
         let mut visited = 0;
@@ -140,7 +149,6 @@ impl Books {
         for table in self.tables.values_mut() {
             table.is_partial = self.is_partial;
             if !table.has_own_time {
-                table.forget_future_sweep(now_ms);
                 table.begin_if_due(now_ms);
             }
         }

@@ -59,7 +59,7 @@ impl Table {
             return Ok(Row::default().decide(&self.policies, request, 0)?.answer.into());
         }
         self.sweep_if_due(request.now_ms);
-        if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms) {
+        if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms, request.caller_ms) {
             return Ok(Outcome::Decision(WireDecision(self.saturated(request, cost))).into());
         }
         self.owners.insert(request.owner);

@@ -23,7 +23,7 @@ pub(crate) const SLICES: &str = "slices";
 pub(crate) const QUOTAS: &str = "quotas";
 /// The feature name for calendar windows, stepped windows and the operation Usage.
 pub(crate) const CALENDARS: &str = "calendars";
-/// The feature name for the messages TimedAsk and Clamp.
+/// The feature name for the messages Clock and Clamp.
 pub(crate) const CLOCKS: &str = "clocks";
 const MAX_INTRODUCTION: usize = 1_024;
 /// How long an unauthenticated connection may stay open.

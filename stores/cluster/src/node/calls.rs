@@ -59,11 +59,7 @@ impl Node {
                         self.outputs.push(Output::Reply(id, reply));
                         continue;
                     }
-                    let body = match (self.peers.get(leader).knows_clocks, pending.call.clone()) {
-                        (true, call) => Body::TimedAsk { ask: id, call, unix_ms: self.now.unix_ms },
-                        (false, call) => Body::Ask { ask: id, call },
-                    };
-                    self.send(leader, session, body);
+                    self.send(leader, session, Body::Ask { ask: id, call: pending.call.clone() });
                     self.in_flight.insert(id, pending);
                 }
             }
@@ -123,7 +119,7 @@ impl Node {
     /// Decides a call of any process. Followers learn of removed and clamped keys before they get the reply. The backup is sent
     /// after it, because it includes the call.
     fn decide(&mut self, owner: NodeId, call: &ClusterCall, respond: impl FnOnce(&mut Node, Outcome, Option<Change>)) {
-        let caller_ms = self.time_of(owner);
+        let caller_ms = self.caller_ms(owner);
         let done = self.books.answer(owner, call, self.now.unix_ms, caller_ms);
         let Ok(Done { mut answer, taken, renews_backup, wrong_clock, clamps }) = done else {
             return respond(self, Outcome::Failed, None);

@@ -1,18 +1,44 @@
-//! Wrong clocks in a cluster: the leader learns each caller's time, and tells the followers of a clamped key.
+//! Wrong clocks in a cluster: the leader learns its followers' clocks, and tells the followers of a clamped key.
 
-use super::message::Body;
-use super::{Node, NodeId};
+use super::message::{Body, Message, Session};
+use super::peers::Peer;
+use super::{Node, NodeId, Now, Output};
 use crate::book::Clamp;
 use crate::call::{Limit, StoredKey};
 use ratelimit_core::records::WrongClock;
 
 /// The minimum interval between two warnings.
 const REPEAT_MS: u64 = 60_000;
+/// A smaller change of the wall clock is not reported.
+const STEP_MS: u64 = 1_000;
 
 impl Node {
-    /// Returns the wall clock of the process that has sent a call. An older release does not report it.
-    pub(super) fn time_of(&mut self, caller: NodeId) -> Option<u64> {
-        if caller == self.id { Some(self.now.unix_ms) } else { self.peers.get(caller).unix_ms }
+    pub(super) fn offset_ms(&self, unix_ms: u64) -> i64 {
+        unix_ms.wrapping_sub(self.now.mono_ms).cast_signed()
+    }
+
+    /// Tells a process this one's wall clock: once in each session, and when it has been set.
+    pub(super) fn report_clock(&mut self, to: NodeId) {
+        let (unix_ms, own_ms) = (self.now.unix_ms, self.offset_ms(self.now.unix_ms));
+        let peer = self.peers.get(to);
+        let is_current = |(session, ms): (Session, i64)| session == self.session && ms.abs_diff(own_ms) < STEP_MS;
+        if peer.knows_clocks && !peer.reported.is_some_and(is_current) {
+            peer.reported = Some((self.session, own_ms));
+            self.outputs.push(Output::Send(to, Message { from: self.session, to: 0, body: Body::Clock { unix_ms } }));
+        }
+    }
+
+    /// Returns the wall clock that tells whether the leader's is right for a call. An older release does not report one.
+    ///
+    /// The leader's clock cannot confirm itself, so its own calls take that of the follower who agrees with it most.
+    pub(super) fn caller_ms(&mut self, caller: NodeId) -> Option<u64> {
+        let Now { unix_ms, mono_ms } = self.now;
+        let time_ms = |peer: &Peer| Some(mono_ms.wrapping_add_signed(peer.offset_ms?));
+        if caller != self.id {
+            return time_ms(self.peers.get(caller));
+        }
+        let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| time_ms(peer));
+        followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(Some(unix_ms))
     }
 
     /// Makes a follower clamp its share. An older release can only drop it.

@@ -69,8 +69,8 @@ pub(crate) enum Body {
     Slice { books: Vec<(NodeId, Session, Book)>, next: Option<Cursor> },
     /// Replaces a follower's backup of a key. Only for a process that supports quotas.
     Backup { limit: Limit, key: StoredKey, backup: Option<Arc<Backup>> },
-    /// Ask with the sender's wall clock. This and the next one are only for a process that supports clocks.
-    TimedAsk { ask: u64, call: ClusterCall, unix_ms: u64 },
+    /// The sender's wall clock. This and the next one are only for a process that supports clocks.
+    Clock { unix_ms: u64 },
     /// Moves a follower's share of a key back in time.
     Clamp { limit: Limit, key: StoredKey, clamp: Clamp },
 }
@@ -275,10 +275,8 @@ mod tests {
     fn clock_examples() -> Vec<Message> {
         let (limit, key) =
             (Limit::new("api", &Policy::parse_stack("9/month").unwrap()), StoredKey::new("ada".as_key()));
-        let operation = Operation::Take { key: key.clone(), cost: 1 };
-        let call = ClusterCall { limit: limit.clone(), now_ms: None, operation };
         let bodies = [
-            Body::TimedAsk { ask: 1, call, unix_ms: 1_700_000_000_000 },
+            Body::Clock { unix_ms: 1_700_000_000_000 },
             Body::Clamp { limit, key, clamp: Clamp { from_ms: 70_000, to_ms: 5 } },
         ];
         bodies.into_iter().map(|body| Message { from: 3, to: 4, body }).collect()

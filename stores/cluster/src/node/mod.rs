@@ -220,6 +220,9 @@ impl Node {
         self.fetch();
         self.forward_next();
         self.repeat_if_due();
+        if let Mode::Following(leader, _) = self.mode {
+            self.report_clock(leader);
+        }
         std::mem::take(&mut self.outputs)
     }
 
@@ -276,6 +279,7 @@ impl Node {
     }
 
     fn send(&mut self, to: NodeId, session: Session, mut body: Body) {
+        self.report_clock(to);
         self.adapt(to, &mut body);
         self.outputs.push(Output::Send(to, Message { from: self.session, to: session, body }));
     }

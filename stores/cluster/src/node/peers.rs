@@ -28,8 +28,10 @@ pub(super) struct Peer {
     pub(super) knows_quotas: bool,
     pub(super) knows_calendars: bool,
     pub(super) knows_clocks: bool,
-    /// Its wall clock at its last request.
-    pub(super) unix_ms: Option<u64>,
+    /// Its wall clock minus this process's monotonic one.
+    pub(super) offset_ms: Option<i64>,
+    /// The session and the offset of this process when it last reported its own clock.
+    pub(super) reported: Option<(Session, i64)>,
     /// Whether its lack of quota support has been logged.
     pub(super) is_reported: bool,
     /// Whether it gets each backup again, because those from before it joined may not have arrived.

@@ -122,6 +122,7 @@ impl Node {
     pub(super) fn meet(&mut self, peer: NodeId) {
         self.find(peer);
         self.peers.get(peer).is_open = true;
+        self.peers.get(peer).reported = None;
         match self.mode {
             Mode::Waiting => self.greet(&[peer]),
             Mode::Leading => self.send(peer, 0, Body::Probe),
@@ -143,10 +144,7 @@ impl Node {
         }
         let is_answer = to == self.session;
         match (body, self.mode) {
-            (Body::TimedAsk { ask, call, unix_ms }, _) => {
-                self.peers.get(from).unix_ms = Some(unix_ms);
-                self.receive(from, Message { from: session, to, body: Body::Ask { ask, call } });
-            }
+            (Body::Clock { unix_ms }, _) => self.peers.get(from).offset_ms = Some(self.offset_ms(unix_ms)),
             (Body::Hello(greeting), _) => self.on_hello(from, session, greeting.leaving, Some(&greeting)),
             (Body::ShortHello { leaving }, _) => self.on_hello(from, session, leaving, None),
             (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {

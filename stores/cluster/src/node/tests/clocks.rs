@@ -64,3 +64,16 @@ fn an_older_follower_causes_no_clamp_and_drops_a_share_that_another_has_clamped(
     assert_eq!(take(&mut group, 0, &limit, "ada").retry_after_ms, Some(1_000));
     assert_eq!(group.nodes[1].books.len(), 0);
 }
+
+#[test]
+fn a_full_table_evicts_keys_from_next_year_unless_they_are_blocked_or_hold_a_month() {
+    for (text, keys) in [("5/day", 2), ("5/month", 10)] {
+        let ([mut group, _], limit) = (groups(), limit(text));
+        group.now.unix_ms += 365 * DAY_MS;
+        act(&mut group, 1, &limit, Action::Block { for_ms: 1_000 });
+        (0..10).for_each(|name| _ = take(&mut group, 1, &limit, &name.to_string()));
+        group.now.unix_ms -= 365 * DAY_MS;
+        assert_eq!(take(&mut group, 1, &limit, "new").is_allowed(), keys < 10, "{text}");
+        assert_eq!([0, 1].map(|process| group.nodes[process].books.len()), [keys; 2], "{text}");
+    }
+}

@@ -56,7 +56,7 @@ fn kind(message: &Message) -> Option<Kind> {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Slice { .. } => {
             panic!("no process has said that it knows slices")
         }
-        Body::Backup { .. } | Body::TimedAsk { .. } | Body::Clamp { .. } => {
+        Body::Backup { .. } | Body::Clock { .. } | Body::Clamp { .. } => {
             panic!("no process has announced that feature")
         }
     })

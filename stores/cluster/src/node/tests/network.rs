@@ -67,7 +67,7 @@ pub(super) struct Network {
 fn is_new(body: &Body) -> bool {
     match body {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Backup { .. } => true,
-        Body::TimedAsk { .. } | Body::Clamp { .. } => true,
+        Body::Clock { .. } | Body::Clamp { .. } => true,
         Body::Ask { call, .. } => matches!(call.operation, Operation::Quota { .. }),
         _ => remove_quotas(&mut body.clone()),
     }
