@@ -359,12 +359,16 @@ fn reason(fault: &Fault, line: &[u8]) -> String {
     format!("{fault}. Its fields: {}. Name it with --time-field {field}", text::list(&names))
 }
 
-/// Reads a cost. A missing one is 0. In a table a whole number can be written as `12.0` or `12,00`.
+/// Reads a cost. A missing one is 0. A whole number can be written as `12.0`, and in a table as `12,00`.
 fn cost(text: Option<&[u8]>, is_cell: bool) -> Result<u32, Fault> {
     let Some(text) = text else { return Ok(0) };
     let text = match text {
         [whole @ .., b'.' | b',', b'0'] | [whole @ .., b'.' | b',', b'0', b'0'] if is_cell => whole,
-        _ => text,
+        // In a table, `12.000` can have a thousands separator.
+        _ => match text.iter().rposition(|byte| *byte != b'0') {
+            Some(at) if text[at] == b'.' && !is_cell => &text[..at],
+            _ => text,
+        },
     };
     let digits = std::str::from_utf8(text).ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
     digits.and_then(|digits| digits.parse().ok()).ok_or_else(|| Fault::Cost(text::printable(text)))

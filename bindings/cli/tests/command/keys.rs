@@ -61,8 +61,17 @@ fn the_cost_is_in_its_field_and_requests_without_one_are_not_limited() {
 }
 
 #[test]
+fn a_whole_cost_in_json_can_have_a_decimal_point() {
+    let line = |cost| format!("{{\"time\":1,\"ip\":\"b\",\"bytes\":{cost}}}\n");
+    let log = file("keys-float-cost.log", ["1.0", "10.000", "0.0", "1.0"].map(line).concat());
+    let report = replay(&["--limit", "11/day", "--cost", "bytes", &log]);
+    assert_eq!([&report["bad_lines"], &report["not_limited"]["without_cost"]], [&json!(0), &json!(1)]);
+    assert_eq!(report["limits"][0]["allowed"], json!(2));
+}
+
+#[test]
 fn a_line_whose_cost_is_not_a_number_is_a_bad_line() {
-    for cost in ["-1", "0.5", "1e3", "4294967296", "\"many\"", "true"] {
+    for cost in ["-1", "0.5", "1.50", "1e3", "4294967296", "\"many\"", "true"] {
         let text = format!("{}{{\"time\":1,\"ip\":\"b\",\"bytes\":{cost}}}\n", JSON);
         let report = replay(&["--limit", "25/day", "--cost", "bytes", &file("keys-bad-cost.log", text)]);
         assert_eq!(report["bad_lines"], json!(1), "{cost}");
