@@ -38,7 +38,9 @@ def test_a_key_is_shown_blocked_and_reset(kind, request, tmp_path):
     blocked = json.loads(key("block", "ada", "--for", "15m", "--json", **where))
     assert (blocked["blocked"], blocked["remaining"], blocked["retry_after_ms"]) == (True, 0, 900_000)
     assert service.check("ada").blocked
-    assert key("reset", "ada", **where).endswith(": reset\n  sliding 5/hour: erased 2 used\n  lifted a block\n")
+    assert key("reset", "ada", **where).endswith(
+        ": reset\n  sliding 5/hour: erased 2 used\n  lifted a block; the numbers above are those at its end\n"
+    )
     assert "not stored" in key("reset", "ada", **where)
     assert service.remaining("ada") == 5
 

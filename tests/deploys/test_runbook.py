@@ -6,7 +6,7 @@ import shlex
 import subprocess
 import sys
 
-from processes import HERE, Processes, seconds
+from processes import HERE, Processes, seconds, until
 
 NOW = seconds("2027-02-10 12:00:00")
 RUNBOOK = (HERE / "../../docs/guides/production.md").read_text().partition("\n## Runbook\n")[2]
@@ -26,7 +26,7 @@ class Runbook(Processes):
     def cli(self, url, command):
         environment = {**self.time.environment(), "RATELIMIT_STORE": url}
         arguments = [sys.executable, "-m", *shlex.split(command)]
-        return subprocess.run(arguments, env=environment, stdout=subprocess.PIPE, text=True)
+        return subprocess.run(arguments, env=environment, capture_output=True, text=True)
 
     def test_each_command_prints_what_the_page_says(self):
         sessions = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", RUNBOOK, re.MULTILINE)
@@ -34,7 +34,7 @@ class Runbook(Processes):
         for url in [self.redis(self.time, "--appendonly", "yes")[1], f"file://{self.directory}/limits"]:
             worker = self.service(url)
             worker("quota.charge('acme', 9000), quota.check('globex')")
-            worker("(suspensions := ratelimit.shared('1000000/second', name='suspensions', store=store))")
+            worker("(suspensions := ratelimit.shared('1000000000/month', name='suspensions', store=store))")
             worker("suspensions.block('acme', seconds=30 * 86_400)")
             for command, expected in sessions:
                 with self.subTest(url=url, command=command):
@@ -43,6 +43,23 @@ class Runbook(Processes):
                     is_same = doctest.OutputChecker().check_output(expected, done.stdout, doctest.ELLIPSIS)
                     self.assertTrue(is_same, done.stdout)
             self.assertEqual(worker("suspensions.allow('acme'), quota.usage('acme')[1].used"), [True, 9000])
+
+    def test_the_catalog_recovers_from_a_wrong_clock_of_the_server(self):
+        for error_s in [365 * 86_400, -365 * 86_400]:
+            clock = self.clock(NOW + error_s)
+            url = self.redis(clock)[1]
+            worker = self.service(url)
+            worker("quota.check('acme')")
+            clock.set(NOW)
+            until(lambda: worker("quota.check('acme')") and "2027-02-10" in self.cli(url, "ratelimit limits").stdout)  # noqa: B023
+
+    def test_a_block_under_an_abandoned_string_warns(self):
+        url = f"file://{self.directory}/limits"
+        worker = self.service(url)
+        worker("quota.check('acme'), ratelimit.shared('20000/month', name='quota', store=store).check('globex')")
+        for limit, warns in [("20000/month", True), ("100/minute; 10000/month", False)]:
+            done = self.cli(url, f"ratelimit key block acme --name quota --limit '{limit}'")
+            self.assertEqual((done.returncode, "has several" in done.stderr), (0, warns))
 
     def test_a_full_file_takes_new_keys_after_a_restart_with_a_higher_cap(self):
         url = f"file://{self.directory}/limits"

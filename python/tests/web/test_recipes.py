@@ -200,12 +200,12 @@ def test_a_changed_plan_keeps_the_counts(load: Load) -> None:
 
 def test_a_suspension_leaves_the_quota_alone(load: Load) -> None:
     page = load(PLANS)
-    quota, suspended = page["quota"], page["suspended"]
+    quota, suspensions = page["quota"], page["suspensions"]
     app = logged_in(page["not_suspended"], user="initech")
     quota.charge("initech", 7)
-    suspended.block("initech", seconds=40 * 86_400)
+    suspensions.block("initech", seconds=40 * 86_400)
     assert (call(app).status, quota.usage("initech")[1].used) == (429, 7)
-    suspended.reset("initech")
+    suspensions.reset("initech")
     assert (call(app).status, quota.usage("initech")[1].used) == (200, 7)
 
 

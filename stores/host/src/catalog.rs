@@ -63,7 +63,12 @@ pub fn list(directory: &Path) -> io::Result<Vec<Catalog>> {
 
 fn read_file(directory: &Path, path: &Path) -> io::Result<Option<Catalog>> {
     match read_bytes(path) {
-        Ok(bytes) => Ok(Catalog::parse(&bytes).map(|catalog| valid(directory, catalog, wall_clock_ms()))),
+        Ok(bytes) => match Catalog::parse(&bytes) {
+            None if !bytes.is_empty() => {
+                Err(at(path)(io::Error::other("it is damaged; delete it, and restart the service")))
+            }
+            catalog => Ok(catalog.map(|catalog| valid(directory, catalog, wall_clock_ms()))),
+        },
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(at(path)(error)),
     }
@@ -121,8 +126,8 @@ fn last_used_ms(file: &File, opened_ms: u64, now_ms: u64) -> u64 {
     let mut written = [0; 8];
     let _ = file.read_exact_at(&mut written, (STATE_AT + offset_of!(State, latest_ms)) as u64);
     let times = [opened_ms, u64::from_le_bytes(written)].into_iter();
-    let last_ms = times.filter(|time_ms| !is_future(*time_ms, now_ms)).max().unwrap_or(0);
-    if now_ms.saturating_sub(last_ms) > RECENT_MS && is_in_use(file) { now_ms } else { last_ms }
+    let last_ms = times.filter(|time_ms| !is_future(*time_ms, now_ms)).max().unwrap_or(opened_ms);
+    if now_ms.abs_diff(last_ms) > RECENT_MS && is_in_use(file) { now_ms } else { last_ms }
 }
 
 /// Returns whether a process has a limit's file open.

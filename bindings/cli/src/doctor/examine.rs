@@ -11,8 +11,6 @@ use std::time::Duration;
 
 /// Above this, the store is probably in another region.
 const SLOW: Duration = Duration::from_millis(20);
-/// A store whose clock differs by more starts its windows at noticeably wrong times.
-pub(super) const CLOCK_TOLERANCE_MS: u64 = 60_000;
 
 pub(crate) fn examine(args: &DoctorArgs) -> Result<Report, Failure> {
     let url = args.url.trim();

@@ -1,8 +1,9 @@
 //! The checks of the limits' files in a directory: their clocks, and their caps.
 
-use super::examine::{CLOCK_TOLERANCE_MS, clock_offset};
+use super::examine::clock_offset;
 use super::report::Finding;
 use crate::text::{grouped, list};
+use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_host::{Summary, summary};
 use std::fs::DirEntry;
 
@@ -29,7 +30,7 @@ pub(super) fn examine(files: impl Iterator<Item = DirEntry>) -> [Finding; 2] {
 
 fn clock(files: &[(String, Summary)]) -> Option<Finding> {
     let wrong = Vec::from_iter(files.iter().filter_map(|(name, file)| {
-        let ahead_ms = file.clock_ahead_ms.filter(|ms| ms.unsigned_abs() > CLOCK_TOLERANCE_MS)?;
+        let ahead_ms = file.clock_ahead_ms.filter(|ms| ms.unsigned_abs() > MAX_AHEAD_MS)?;
         Some(format!("{name} is {}", clock_offset(ahead_ms)))
     }));
     let remedy = "if this machine's time is right, stop all processes that use the file, then start them again";

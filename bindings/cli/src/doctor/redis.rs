@@ -1,10 +1,11 @@
 //! The checks of a Redis deployment: judges what its servers report.
 
-use super::examine::{CLOCK_TOLERANCE_MS, clock_offset, round_trip, test_write};
+use super::examine::{clock_offset, round_trip, test_write};
 use super::report::{Finding, Report, Section};
 use crate::failure::Failure;
 use crate::text::{bytes, list, percent};
 use ratelimit_any::{Options, Store, runtime};
+use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_redis::Redis;
 use ratelimit_redis::inspect::{
     Inspection, Memory, Permissions, Persistence, Primary, Security, calendar_limits, inspect,
@@ -190,7 +191,7 @@ fn persistence(persistence: &io::Result<Persistence>) -> Finding {
 
 fn clock(ahead_ms: &io::Result<i64>) -> Finding {
     match *ahead_ms {
-        Ok(ms) if ms.unsigned_abs() <= CLOCK_TOLERANCE_MS => Finding::ok(clock_offset(ms)),
+        Ok(ms) if ms.unsigned_abs() <= MAX_AHEAD_MS => Finding::ok(clock_offset(ms)),
         Ok(ms) => {
             Finding::warning(clock_offset(ms), "decisions use the server's clock, so correct the one that is wrong")
         }

@@ -6,7 +6,8 @@ use crate::calendar;
 use crate::failure::Failure;
 use crate::text::printable;
 use ratelimit_any::Policy;
-use ratelimit_any::catalog::{Entry, policy_string};
+use ratelimit_any::catalog::Entry;
+use ratelimit_core::driver::stack_text;
 
 pub(super) struct Choice {
     pub(super) policies: Vec<Policy>,
@@ -15,8 +16,10 @@ pub(super) struct Choice {
 
 /// What the catalog says about the chosen policies.
 pub(super) enum Evidence {
-    /// It has them, or knows nothing about the name.
+    /// It has only them, or knows nothing about the name.
     None,
+    /// It has them and others, so they may have been abandoned. The text lists all.
+    Ambiguous(String),
     /// It has only others for the name. The text lists them.
     Contradicts(String),
     /// It cannot be read. The text has the cause.
@@ -28,7 +31,8 @@ impl Choice {
         let name = printable(args.name.as_bytes());
         let entries = location.entries(&args.name).map_err(|error| format!("the catalog cannot be read: {error}"));
         let Some(limit) = &args.limit else {
-            return match &entries.map_err(|cause| Failure::Store(format!("{cause}; add --limit to do without it")))?[..]
+            return match &entries
+                .map_err(|cause| Failure::Store(format!("{cause}; if the store itself works, add --limit")))?[..]
             {
                 [entry] => Ok(Choice { policies: entry.policies.clone(), evidence: Evidence::None }),
                 [] => Err(Failure::Usage(format!(
@@ -38,9 +42,12 @@ impl Choice {
             };
         };
         let evidence = match entries {
-            Ok(entries) if entries.is_empty() || entries.iter().any(|it| it.policies == limit.policies) => {
-                Evidence::None
-            }
+            Ok(entries) if entries.iter().all(|it| it.policies == limit.policies) => Evidence::None,
+            Ok(entries) if entries.iter().any(|it| it.policies == limit.policies) => Evidence::Ambiguous(format!(
+                "the key had no counts under this limit, and \"{name}\" has several. Choose the one that the service \
+                 passes to shared, not a view:{}",
+                lines(&entries)
+            )),
             Ok(entries) => {
                 let choices = lines(&entries);
                 Evidence::Contradicts(format!(
@@ -56,7 +63,7 @@ impl Choice {
 /// Returns an option that can be pasted for each entry, each on a new line.
 fn lines(entries: &[Entry]) -> String {
     let line = |Entry { policies, last_used_ms }: &Entry| {
-        format!("\n  --limit \"{}\"  # last used {} UTC", policy_string(policies), calendar::text(*last_used_ms))
+        format!("\n  --limit \"{}\"  # last used {} UTC", stack_text(policies), calendar::text(*last_used_ms))
     };
     entries.iter().map(line).collect()
 }

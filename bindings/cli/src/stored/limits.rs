@@ -5,7 +5,7 @@ use super::listed_key::{printable_json, quoted};
 use super::location::Location;
 use crate::calendar;
 use crate::failure::Failure;
-use ratelimit_any::catalog::policy_string;
+use ratelimit_core::driver::stack_text;
 use serde_json::{Value, json};
 
 pub(crate) fn limits(args: &LimitsArgs) -> Result<String, Failure> {
@@ -13,7 +13,7 @@ pub(crate) fn limits(args: &LimitsArgs) -> Result<String, Failure> {
     let mut catalogs = catalogs.map_err(|error| Failure::Store(format!("the limits cannot be listed: {error}")))?;
     catalogs.sort_by(|one, other| one.name.cmp(&other.name));
     let rows = Vec::from_iter(catalogs.iter().flat_map(|catalog| {
-        catalog.entries.iter().map(|entry| (&catalog.name, policy_string(&entry.policies), entry.last_used_ms))
+        catalog.entries.iter().map(|entry| (&catalog.name, stack_text(&entry.policies), entry.last_used_ms))
     }));
     if args.json {
         let fields = |(name, limit, ms)| json!({ "name": name, "limit": limit, "last_used_ms": ms });

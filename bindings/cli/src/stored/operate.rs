@@ -46,10 +46,15 @@ fn operate(command: &KeyCommand, args: &KeyArgs, handle: &Handle, evidence: &Evi
     let title = printable(format!("{} in {}", args.parts.join(", "), args.limiter.name).as_bytes());
     let mut decision = ask(handle, Operation::Decide { key, cost: 1, take: false })?.decision();
     let usage = handle.usage(key).wait().map_err(|error| Failure::Store(error.to_string()))?;
-    if let Evidence::Contradicts(choices) = evidence
-        && !is_in_use(&usage)
-    {
-        return Err(Failure::Usage(format!("{choices}\nNothing was changed. Choose one of these, or add --force.")));
+    match evidence {
+        _ if is_in_use(&usage) => {}
+        Evidence::Contradicts(choices) => {
+            return Err(Failure::Usage(format!(
+                "{choices}\nNothing was changed. Choose one of these, or add --force."
+            )));
+        }
+        Evidence::Ambiguous(choices) => warn(choices),
+        Evidence::None | Evidence::Unreadable(_) => {}
     }
     if let KeyCommand::Reset(_) = command {
         return Ok(match ask(handle, Operation::Reset(key))?.count() > 0 {
@@ -108,7 +113,11 @@ fn usage_line((policy, usage): (&Policy, &Usage)) -> String {
 
 fn erased(policies: &[Policy], usage: &[Usage]) -> String {
     let line = |(policy, usage): (&Policy, &Usage)| format!("  {policy}: erased {} used\n", grouped(usage.used.into()));
-    let block = if usage.iter().any(|usage| usage.blocked) { "  lifted a block\n" } else { "" };
+    let block = if usage.iter().any(|usage| usage.blocked) {
+        "  lifted a block; the numbers above are those at its end\n"
+    } else {
+        ""
+    };
     String::from_iter(policies.iter().zip(usage).map(line)) + block
 }
 

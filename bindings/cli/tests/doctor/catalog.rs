@@ -60,7 +60,7 @@ fn an_operator_needs_only_the_url(url: &str) {
     }
     assert_eq!(
         ok(url, &["key", "reset", "ada", "--name", "api"]),
-        "ada in api: reset\n  sliding 100/day: erased 7 used\n  sliding 10000/30d by day: erased 7 used\n  lifted a block\n"
+        "ada in api: reset\n  sliding 100/day: erased 7 used\n  sliding 10000/30d by day: erased 7 used\n  lifted a block; the numbers above are those at its end\n"
     );
     let _ = api.charge("bob", 3).wait().unwrap();
     let json: Value = serde_json::from_str(&ok(url, &["key", "reset", "bob", "--name", "api", "--json"])).unwrap();

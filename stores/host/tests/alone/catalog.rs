@@ -1,8 +1,9 @@
 //! The catalog of a name's policy strings. `stores/shared/tests/catalog.rs` has the rules that all stores share.
 
 use crate::common::policies;
+use ratelimit_core::driver::stack_text;
 use ratelimit_host::{HostLimiter, OpenOptions, catalog};
-use ratelimit_shared::catalog::{Catalog, policy_string, updated};
+use ratelimit_shared::catalog::{Catalog, updated};
 use ratelimit_shared::wall_clock_ms;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
@@ -30,7 +31,7 @@ fn warnings_of((limiter, warnings): (HostLimiter, Receiver<String>)) -> Vec<Stri
 }
 
 fn listed(directory: &Path) -> Vec<String> {
-    catalog::read(directory, "login").unwrap().iter().map(|entry| policy_string(&entry.policies)).collect()
+    catalog::read(directory, "login").unwrap().iter().map(|entry| stack_text(&entry.policies)).collect()
 }
 
 /// Pretends that the old limit was opened at another time.
@@ -103,6 +104,7 @@ fn a_catalog_that_is_damaged_locked_or_no_file_is_no_failure() {
     fs::remove_file(&path).unwrap();
 
     fs::write(&path, [0xff; 5000]).unwrap();
+    assert!(catalog::list(directory.path()).unwrap_err().to_string().contains("is damaged"));
     assert_eq!((warnings_of(open(directory.path(), OLD)), listed(directory.path())), (vec![], vec![OLD.to_owned()]));
 
     let paused = File::open(&path).unwrap();

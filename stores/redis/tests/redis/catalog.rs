@@ -3,8 +3,9 @@
 use crate::server::Server;
 use crate::{policies, until};
 use futures_util::future::join_all;
+use ratelimit_core::driver::stack_text;
 use ratelimit_redis::{Redis, catalog};
-use ratelimit_shared::catalog::{Catalog, header, policy_string, updated};
+use ratelimit_shared::catalog::{Catalog, header, updated};
 use ratelimit_shared::{Shared, SharedOptions, wall_clock_ms};
 use redis::{Client, cmd};
 use std::sync::mpsc::{Receiver, channel};
@@ -37,7 +38,7 @@ async fn run(url: &str, name: &str, limit: &str) -> Vec<String> {
 
 async fn listed(url: &str, name: &str) -> Vec<String> {
     let entries = catalog::read(&Redis::new(url).unwrap(), name, 20_000).await.unwrap();
-    entries.iter().map(|entry| policy_string(&entry.policies)).collect()
+    entries.iter().map(|entry| stack_text(&entry.policies)).collect()
 }
 
 fn set(server: &Server, text: &str) {

@@ -3,6 +3,7 @@
 //! A writer never judges another entry by its time, because its own clock may be wrong. Readers skip what has expired.
 
 use super::DAY_MS;
+use ratelimit_core::driver::stack_text;
 use ratelimit_core::{Policy, Records};
 
 /// The first line, with the format version.
@@ -43,14 +44,12 @@ impl Catalog {
         Some(Catalog { name: str::from_utf8(name).ok()?.to_owned(), entries })
     }
 
-    /// Keeps the entries that are valid at the store's time, the most recently used first.
+    /// Keeps the entries that have not expired at the store's time, the most recently used first. One from a clock that
+    /// was ahead stays, because it can be the only one that a service uses.
     #[must_use]
     pub fn at(mut self, now_ms: u64) -> Catalog {
-        self.entries.retain(|Entry { policies, last_used_ms }| {
-            !is_future(*last_used_ms, now_ms) && now_ms.saturating_sub(*last_used_ms) < lifetime_ms(policies)
-        });
-        self.entries.iter_mut().for_each(|entry| entry.last_used_ms = entry.last_used_ms.min(now_ms));
-        self.entries.sort_by_key(|entry| now_ms - entry.last_used_ms);
+        self.entries.retain(|entry| now_ms.saturating_sub(entry.last_used_ms) < lifetime_ms(&entry.policies));
+        self.entries.sort_by_key(|entry| now_ms.saturating_sub(entry.last_used_ms));
         self
     }
 
@@ -78,12 +77,6 @@ pub fn lifetime_ms(policies: &[Policy]) -> u64 {
     longest_window_ms(policies) + DAY_MS
 }
 
-/// Returns the canonical policy string.
-#[must_use]
-pub fn policy_string(policies: &[Policy]) -> String {
-    Vec::from_iter(policies.iter().map(Policy::to_string)).join("; ")
-}
-
 /// Returns the text before the entries of a name.
 #[must_use]
 pub fn header(name: &str) -> String {
@@ -93,7 +86,7 @@ pub fn header(name: &str) -> String {
 /// Returns the text that records a use of `policies`. The Redis store does the same in `catalog.lua`.
 #[must_use]
 pub fn updated(old: &[u8], name: &str, policies: &[Policy], now_ms: u64) -> String {
-    let (header, own) = (header(name), policy_string(policies));
+    let (header, own) = (header(name), stack_text(policies));
     let others = lines(old.strip_prefix(header.as_bytes()).unwrap_or_default());
     let others = others.filter(|line| line.policy_string != own).take(MAX_ENTRIES - 1).map(|line| line.text);
     format!("{header}{now_ms} {} {own}\n{}", lifetime_ms(policies), String::from_iter(others))

@@ -7,7 +7,7 @@ mod format;
 mod recorder;
 mod warning;
 
-pub use format::{Catalog, Entry, MAX_ENTRIES, header, is_future, lifetime_ms, policy_string, updated};
+pub use format::{Catalog, Entry, MAX_ENTRIES, header, is_future, lifetime_ms, updated};
 pub use recorder::{Recorder, expect_several_policies, expects_several_policies};
 
 const HOUR_MS: u64 = 3_600_000;

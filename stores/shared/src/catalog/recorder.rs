@@ -172,7 +172,7 @@ impl Recorder {
             return None;
         }
         has_warned.store(true, SeqCst);
-        Some(warning::text(own, &others))
+        Some(warning::text(own, &others, is_new))
     }
 }
 
