@@ -23,20 +23,37 @@ pub(crate) struct Clamp {
     pub(crate) to_ms: u64,
 }
 
+impl Clamp {
+    /// Moves what was taken from a bucket. Its deficit follows from the age of each entry, so all of them move.
+    fn shift(self, taken: &mut [(u64, u64)]) {
+        let back_ms = self.from_ms.saturating_sub(self.to_ms);
+        taken.iter_mut().for_each(|(full_at_ms, _)| *full_at_ms = full_at_ms.saturating_sub(back_ms));
+    }
+}
+
+impl Backup {
+    fn clamped(&self, clamp: Clamp) -> Backup {
+        let mut debts = self.debts.clone();
+        for (_, buckets) in debts.iter_mut().filter(|(_, buckets)| buckets.clock_ms > clamp.to_ms) {
+            buckets.clock_ms = clamp.to_ms;
+            buckets.taken.iter_mut().for_each(|taken| clamp.shift(taken));
+        }
+        Backup { blocked_until_ms: self.blocked_until_ms.map(|until_ms| until_ms.min(clamp.to_ms)), debts }
+    }
+}
+
 impl Share {
-    /// Keeps what counts at `from_ms`, as of `to_ms`. The backup loses its debts, which the leader sends again.
-    fn clamp(&mut self, rules: &[Rule], Clamp { from_ms, to_ms }: Clamp) {
-        let block = |until_ms: u64| Backup { blocked_until_ms: Some(until_ms.min(to_ms)), debts: Vec::new() };
-        self.set_backup(self.blocked_until_ms().map(block).map(Arc::new));
+    /// Keeps what counts at `from_ms`, as of `to_ms`.
+    fn clamp(&mut self, rules: &[Rule], clamp @ Clamp { from_ms, to_ms }: Clamp) {
+        self.set_backup(self.backup().map(|backup| Arc::new(backup.clamped(clamp))));
         if self.clock_ms <= to_ms {
             return;
         }
         self.advance(rules, from_ms);
-        let back_ms = std::mem::replace(&mut self.clock_ms, to_ms) - to_ms;
+        self.clock_ms = to_ms;
         for (state, rule) in self.states.iter_mut().zip(rules) {
             match state {
-                // A bucket's deficit follows from the age of each entry, so all of them move.
-                State::Bucket(taken) => taken.iter_mut().for_each(|(time, _)| *time = time.saturating_sub(back_ms)),
+                State::Bucket(taken) => clamp.shift(taken),
                 State::Log(grants) => {
                     let time_ms = rule.grant_time_ms(to_ms);
                     let later = grants.drain(grants.partition_point(|(time, _)| *time < time_ms)..);

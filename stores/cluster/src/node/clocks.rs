@@ -41,15 +41,10 @@ impl Node {
         followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(Some(unix_ms))
     }
 
-    /// Makes a follower clamp its share. An older release can only drop it.
+    /// Makes a follower clamp its share. That of an older release stays ahead, and is clamped again if it rejoins.
     pub(super) fn announce_clamp(&mut self, owner: NodeId, limit: &Limit, key: &StoredKey, clamp: Clamp) {
-        if let Some(session) = self.peers.session_of(owner) {
-            let (limit, key) = (limit.clone(), key.clone());
-            let body = match self.peers.get(owner).knows_clocks {
-                true => Body::Clamp { limit, key, clamp },
-                false => Body::Reset { limit, keys: Some(vec![key]) },
-            };
-            self.send(owner, session, body);
+        if let Some(session) = self.peers.session_of(owner).filter(|_| self.peers.get(owner).knows_clocks) {
+            self.send(owner, session, Body::Clamp { limit: limit.clone(), key: key.clone(), clamp });
         }
     }
 

@@ -55,14 +55,14 @@ fn a_block_is_cut_to_366_days_in_every_process() {
 }
 
 #[test]
-fn an_older_follower_causes_no_clamp_and_drops_a_share_that_another_has_clamped() {
+fn an_older_follower_causes_no_clamp_and_keeps_its_share() {
     let (mut group, limit) = (Group::new(2, 10), limit("1/s"));
     group.now.unix_ms += DAY_MS;
     let Reply::Decision(grant) = act(&mut group, 1, &limit, Action::Take { cost: 1 }) else { panic!("no decision") };
     group.now.unix_ms -= DAY_MS;
     assert_eq!(take(&mut group, 1, &limit, "ada").at_ms, grant.at_ms);
     assert_eq!(take(&mut group, 0, &limit, "ada").retry_after_ms, Some(1_000));
-    assert_eq!(group.nodes[1].books.len(), 0);
+    assert_eq!(group.nodes[1].books.len(), 1);
 }
 
 #[test]
