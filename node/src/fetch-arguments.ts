@@ -114,8 +114,15 @@ function copyInit(init: object): RequestInit {
 function copyHeaders<T>(headers: T): T {
   if (!isObject(headers)) return headers;
   if (!(Symbol.iterator in headers)) return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, copyList(value)])) as T;
-  if ("append" in headers) return new (headers.constructor as new (from: T) => T)(headers);
+  if ("append" in headers) return new (libraryClass<typeof Headers>(headers))(headers as unknown as Headers) as T;
   return Array.from(headers as Iterable<unknown>, copyList) as T;
+}
+
+/** Returns the class that a library has defined for a value. The constructor of a subclass may take other arguments. */
+function libraryClass<T>(value: object): T {
+  let prototype: object | null = value;
+  while (prototype && !Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype);
+  return (prototype ?? value).constructor as T;
 }
 
 function copyList(value: unknown): unknown {
@@ -131,7 +138,7 @@ function copyBody(body: unknown): unknown {
   if (kind === "Uint8Array") return Uint8Array.prototype.slice.call(body);
   if (ArrayBuffer.isView(body)) return new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice();
   if ((kind !== "FormData" && kind !== "URLSearchParams") || !(Symbol.iterator in (body as object))) return body;
-  const copy = new ((body as FormData).constructor as typeof FormData)();
+  const copy = new (libraryClass<typeof FormData>(body as object))();
   for (const [name, value] of body as Iterable<[string, string | Blob]>) copy.append(name, value);
   return copy;
 }

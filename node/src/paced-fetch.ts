@@ -135,9 +135,9 @@ export function pacedFetch(limiter: Limiter | SharedLimiter, options: PacedFetch
     const response = await send(...call.list());
     // A mock's response may have no headers.
     if (maxPauseMs === 0 || !response?.headers) return response;
-    const responder = hostAndPort((response.redirected && parse(response.url)) || call.url);
-    if (responder === host) await pause(key, backoffMs, response);
-    else if (givenKey === undefined) await pause(responder, FIRST_BACKOFF_MS, response);
+    const responder = (response.redirected && parse(response.url)) || call.url;
+    if (responder.host === call.url.host) await pause(key, backoffMs, response);
+    else if (givenKey === undefined) await pause(hostAndPort(responder), FIRST_BACKOFF_MS, response);
     return response;
   }
 

@@ -160,6 +160,13 @@ test("after a redirect, another host's 429 pauses only that host", async (contex
   assert.deepEqual(blocked(), [api.key, files.key]);
 });
 
+test("a redirect to HTTPS on the same host keeps the pause", async () => {
+  const limiter = new Limiter("9/day");
+  const fetch = async () => ({ status: 429, headers: new Headers({ "retry-after": "30" }), redirected: true, url: "https://a/" });
+  await pacedFetch(limiter, { timeoutMs: 0, key: "own", fetch })("http://a/");
+  assert.ok(limiter.peek("own").blocked);
+});
+
 test("a batch takes no permit until the caller has built it", async () => {
   const limiter = new Limiter("sliding 5/day");
   const paced = pacedFetch(limiter, { timeoutMs: 0, fetch: async () => new Response() });

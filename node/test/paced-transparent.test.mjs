@@ -22,6 +22,7 @@ function generate(seed, api, { Request, Headers, FormData }) {
   );
   const [headers, changeHeaders] = choose(
     [undefined], [{ "X-User": "ann" }, (all) => (all["X-User"] = "bob")], [[["X-User", "ann"]], (all) => (all[0][1] = "bob")],
+    [new (class extends Headers { constructor(user) { super({ "X-User": user }); } })("ann")],
     [new Headers({ "X-User": "ann", A: "b" }), (all) => all.set("x-user", "bob")], [new Map([["a", "b"]]), (all) => all.clear()],
   );
   const stop = new AbortController();

@@ -1,4 +1,4 @@
-"""A rolling deploy: processes of the last release run beside new ones. OLDER_PYTHON has a real build of that release."""
+"""A rolling deploy: processes of the last release run beside new ones. OLDER_PYTHON has a real build of it."""
 
 import json
 import os
