@@ -171,8 +171,9 @@ async fn probe(backend: Weak<dyn Backend>, key: Option<OwnedKey>, probing: Probi
     let has_failed = |health: Arc<Health>| Arc::ptr_eq(&health, &probing.0) && health.is_troubled();
     while let Some(backend) = backend.upgrade().filter(|backend| has_failed(backend.health(key))) {
         let peek = Operation::Decide { key: key.unwrap_or(KeyRef::plain(&[])), cost: 1, take: false };
-        let sent = backend
-            .send(Query::Apply(peek), Times { at_ms: None, deadline_ms, send_until_ms: clock.now_ms() + deadline_ms });
+        let began_ms = clock.now_ms();
+        let times = Times { at_ms: None, deadline_ms, send_until_ms: began_ms + deadline_ms };
+        let sent = backend.send(Query::Apply(peek), times);
         let (mut deadline, pause) = (backend.sleep(deadline_ms), backend.sleep(PROBE_PAUSE_MS));
         drop(backend);
         if let Sent::Later(mut reply) = sent {
@@ -181,6 +182,10 @@ async fn probe(backend: Weak<dyn Backend>, key: Option<OwnedKey>, probing: Probi
                 Poll::Pending => deadline.as_mut().poll(context),
             })
             .await;
+        }
+        // No call is sent meanwhile, so only a probe's timeout can confirm a failure for which the evidence was weak.
+        if probing.0.is_troubled() && clock.now_ms() >= began_ms + deadline_ms {
+            probing.0.explain(began_ms, deadline_ms, clock.now_ms());
         }
         pause.await;
     }

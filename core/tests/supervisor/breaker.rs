@@ -180,6 +180,24 @@ fn callers_that_cancel_before_the_deadline_open_it_too() {
 }
 
 #[test]
+fn after_cancelled_calls_the_timeout_of_a_probe_lets_the_fallback_pace_waiting_calls() {
+    let world = World::new(LIMIT, Allow);
+    for _ in 0..2 {
+        let mut cancelled = world.check("ada", 1);
+        sleeps(&mut cancelled);
+        world.advance(500);
+    }
+    let mut call = world.wait(1, 60_000);
+    for _ in 0..20 {
+        sleeps(&mut call);
+        world.run_tasks();
+        world.advance(50);
+    }
+    world.run_tasks();
+    assert_eq!(done(&mut call).decided_by, DecidedBy::Local);
+}
+
+#[test]
 fn after_an_old_failure_what_has_no_fallback_goes_with_the_probe() {
     let world = World::over(Transport::Shards(1), LIMIT, Deny);
     fail(&world, "ada", 5);

@@ -169,7 +169,7 @@ impl World {
         all.iter().map(|text| text.strip_prefix("the store of the limit \"api\" (test://) ").unwrap().into()).collect()
     }
 
-    fn run_tasks(&self) {
+    pub(crate) fn run_tasks(&self) {
         let mut tasks = mem::take(&mut *self.server.tasks.lock().unwrap());
         tasks.retain_mut(|task| task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
         self.server.tasks.lock().unwrap().extend(tasks);
