@@ -20,7 +20,13 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         let later = || history.requests_of(call).filter(|it| it.slot() == denial.slot() && it.sent > denial.sent);
         // A block of another length is a resend, which any reply can start.
         let for_ms = lockout_ms(history, call, denial.slot().unwrap());
-        let locks_out = for_ms.is_some() && later().any(|it| it.block_ms() == for_ms && !it.is_background);
+        // So is one of full length, if the fallback has started a lockout for another call in that millisecond.
+        let may_be_resend = |block: &Request| {
+            let has_just_failed = |it: &Request| it.is_check() && !it.is_confirmed() && it.read.ms == block.sent.ms;
+            history.requests_for(denial.slot().unwrap()).any(|it| it.call != call.id && has_just_failed(it))
+        };
+        let is_lockout = |it: &Request| it.block_ms() == for_ms && !it.is_background && !may_be_resend(it);
+        let locks_out = for_ms.is_some() && later().any(is_lockout);
         // A batch can check one key several times.
         violations.require(!locks_out || call.is(&[Verb::CheckMany]), call, "11 fairness: no lockout is provisional");
 
