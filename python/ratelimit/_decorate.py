@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 from types import EllipsisType
@@ -48,6 +49,11 @@ class Permits:
             require(await limiter.acheck(key, cost), key)
         else:
             require(await limiter.aconsume(key, cost, timeout=self._timeout), key)
+
+    def charge(self, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+        """Counts work that is already done. A denial would lose its result."""
+        limiter, key, cost = self._read(args, options)
+        limiter.charge(key, cost)
 
     def _read(self, args: tuple[Any, ...], options: dict[str, Any]) -> "tuple[Handle, Key, int]":
         limiter = self._limiter(*args, **options) if callable(self._limiter) else self._limiter
@@ -109,25 +115,28 @@ def wrap_coroutine(function: Callable[..., Awaitable[Any]], permits: Permits) ->
 def wrap_unknown(function: Callable[..., Any], permits: Permits) -> Any:
     """Wraps a plain function, which may only create its work: a coroutine or an async generator.
 
-    That shows only in a result. From then on, a call in an event loop is deferred until its work is awaited.
+    That shows only in a result. After such a result, the next call takes its permits when the work starts.
     """
-    deferred: Callable[..., Any] | None = None
-
-    async def work(*args: Any, **options: Any) -> Any:
-        result = function(*args, **options)
-        return await result if inspect.isawaitable(result) else result
+    is_lazy = False
 
     def limited(*args: Any, **options: Any) -> Any:
-        nonlocal deferred
-        if deferred is not None and running() is not None:
-            return deferred(*args, **options)
-        permits.take(args, options)
+        nonlocal is_lazy
+        has_permits = not is_lazy
+        if has_permits:
+            permits.take(args, options)
         result = function(*args, **options)
-        if inspect.iscoroutine(result):
-            deferred = wrap_coroutine(work, permits)
-        elif inspect.isasyncgen(result):
-            deferred = wrap_async_generator(function, permits)
-        return result
+        is_lazy = inspect.iscoroutine(result) or inspect.isasyncgen(result)
+        if has_permits:
+            return result
+        if inspect.isasyncgen(result):
+            return wrap_async_generator(lambda *_, **__: result, permits)(*args, **options)
+        if not inspect.iscoroutine(result):
+            permits.charge(args, options)
+            return result
+        paced = wrap_coroutine(lambda *_, **__: result, permits)(*args, **options)
+        # After a denial or a cancellation, Python would warn that the result was never awaited.
+        weakref.finalize(paced, result.close).atexit = False
+        return paced
 
     return limited
 

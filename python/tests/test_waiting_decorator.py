@@ -78,25 +78,16 @@ def test_an_async_call_waits_without_blocking_the_loop(function: Callable[[int],
 @pytest.mark.parametrize("function", [coroutine, generator])
 def test_a_plain_function_that_only_creates_its_work_waits_when_that_starts(function: Callable[[int], Any]) -> None:
     limiter = Limiter("sliding 2/day")
-    called = []
-
-    @limiter.limit(key="all", timeout=60)
-    def limited(value: int) -> Any:
-        called.append(value)
-        return function(value)
+    limited = limiter.limit(key="all", timeout=60)(lambda value: function(value))
 
     async def finish(work: Any) -> Any:
         return [item async for item in work].pop() if function is generator else await work
 
-    async def main() -> None:
-        first, second, third = map(limited, [1, 2, 3])
-        assert limiter.remaining("all") == 1
-        assert [await finish(first), await finish(second)] == [1, 2]
-        with pytest.raises(RateLimited):
-            await finish(third)
-
-    asyncio.run(main())
-    assert called == [1, 2], "nothing runs without a permit"
+    first, second, third = map(limited, [1, 2, 3])
+    assert limiter.remaining("all") == 1
+    assert [asyncio.run(finish(work)) for work in (first, second)] == [1, 2]
+    with pytest.raises(RateLimited):
+        asyncio.run(finish(third))
 
 
 def test_a_function_with_results_of_both_kinds_keeps_them_and_pays_for_each() -> None:
@@ -104,6 +95,10 @@ def test_a_function_with_results_of_both_kinds_keeps_them_and_pays_for_each() ->
     limited = limiter.limit(key="all", timeout=60)(lambda function: function(1))
     assert [asyncio.run(limited(coroutine)), limited(abs), limited(abs), asyncio.run(limited(coroutine))] == [1] * 4
     assert limiter.remaining("all") == 5
+    limiter.charge("all", 5)
+    assert limited(abs) == 1, "work that is done keeps its result"
+    with pytest.raises(RateLimited):
+        limited(abs)
 
 
 SPAWNS = """
