@@ -84,8 +84,6 @@ npm: ## Pack the npm package with this platform's addon, as one archive in targe
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
 
-test-last-release: ## Part of release-check: build the last release, and run its processes beside new ones
-
 ##@ Parts of `make test`
 
 test-rust: ## The Rust crates

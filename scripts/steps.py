@@ -332,7 +332,7 @@ PACKAGES = {
         "build-npm build-wasi build-addon",
         "redis-server",
     ),
-    "test-last-release": Step(
+    "check-last-release": Step(
         f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{LAST_RELEASE}/bin/python"\n'
         + unittest("tests/deploys", "last_release.py", "$BIN/python"),
         "build-wheel build-last-release",
