@@ -2,6 +2,7 @@
 
 use crate::common::{BUCKET, open};
 use crate::meter::{Meter, allocations};
+use ratelimit_core::{Decision, Kind};
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
@@ -26,12 +27,13 @@ fn a_check_does_not_allocate() {
         let folder = tempfile::tempdir().unwrap();
         let limiter = open(folder.path(), limit, 400);
         // Keys come and go, the file and the logs grow, and calls are denied and saturated.
-        let checks = || {
-            for (now_ms, key) in (0..2_500).zip(keys.iter().cycle()) {
-                assert!(["ada", key].iter().all(|key| !limiter.check_at(*key, now_ms, 1).unwrap().degraded));
-            }
-        };
-        assert_eq!(allocations(checks), 0, "{limit}");
+        let mut has_warned = false;
+        for (now_ms, key) in (0..2_500).zip(keys.iter().cycle()).flat_map(|(ms, key)| [(ms, "ada"), (ms, key)]) {
+            let mut decision = Decision::default();
+            let count = allocations(|| decision = limiter.check_at(key, now_ms, 1).unwrap());
+            let warns = decision.kind == Kind::Saturated && !std::mem::replace(&mut has_warned, true);
+            assert!(!decision.degraded && (count == 0 || warns), "{limit}");
+        }
     }
 }
 

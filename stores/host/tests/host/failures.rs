@@ -51,7 +51,7 @@ impl Stopped {
     /// Returns a limiter and its warnings.
     fn open(&self, options: OpenOptions) -> (HostLimiter, Receiver<String>) {
         let (sender, warnings) = mpsc::channel();
-        let options = options.on_warning(move |text| _ = sender.send(text.to_owned()));
+        let options = options.max_identities(100).on_warning(move |text| _ = sender.send(text.to_owned()));
         (options.open(self.folder.path(), "test", &policies(LIMIT)).unwrap(), warnings)
     }
 }

@@ -123,16 +123,16 @@ fn a_manual_clock_wakes_a_waiting_call_when_it_is_due(kind: Kind) {
         }
     }
     let (store, clock) = (Store::start(kind), ManualClock::default());
-    let handle = open_ready(&store.options().clock(clock.clone()), "sliding 2/hour");
-    let view = handle.with_limits("sliding 1/hour").unwrap();
+    let handle = open_ready(&store.options().clock(clock.clone()), "sliding 2/minute");
+    let view = handle.with_limits("sliding 1/minute").unwrap();
     assert!(view.check("ada").wait().is_allowed());
     let (mut call, woken) = (view.wait("ada".as_key(), 1, None), Arc::new(Woken(false.into())));
     until(|| matches!(call.poll(&Arc::clone(&woken).into()), Step::Sleep(None)));
     woken.0.store(false, Ordering::SeqCst);
-    clock.advance(3_599_999).unwrap();
+    clock.advance(59_999).unwrap();
     assert!(!woken.0.load(Ordering::SeqCst));
     clock.advance(1).unwrap();
     assert!(woken.0.load(Ordering::SeqCst));
-    assert_eq!(call.wait().map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 3_600_000)));
+    assert_eq!(call.wait().map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 60_000)));
 }
 for_stores!(a_manual_clock_wakes_a_waiting_call_when_it_is_due);
