@@ -5,7 +5,7 @@ mod wrong_clock;
 
 pub use crate::algorithm::{Action, Back, Grant, GrantList, Log, grant_to_merge};
 pub use unpacked::Unpacked;
-pub use wrong_clock::{EVICTABLE_MS, MAX_AHEAD_MS, WrongClock};
+pub use wrong_clock::{MAX_AHEAD_MS, WrongClock};
 
 use crate::algorithm::{Algorithm, Grants, Stack, Upto4, exceeds_limit, validate};
 use crate::decision::Decision;

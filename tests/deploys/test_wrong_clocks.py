@@ -70,9 +70,9 @@ class InFile(Processes):
             ahead = self.worker(self.clock(NOW + YEAR))
             ahead(f"{opened}.check('ada'), api.block('eve', seconds=1)")
             ahead.stop()
-            self.assertEqual(
-                self.worker(self.clock(NOW))(f"{opened}.check('bob').kind, api.peek('eve').blocked"), expected
-            )
+            worker = self.worker(self.clock(NOW))
+            self.assertEqual(worker(f"{opened}.check('bob').kind, api.peek('eve').blocked"), expected)
+            self.assertEqual(worker.warned(CLAMPED), expected[0] == "allowed")
 
     def test_a_change_of_the_system_time_is_reported_until_a_restart(self):
         clock, advice = self.clock(LAST_MONTH), "behind the system's; to adopt the system time, stop all processes"

@@ -10,7 +10,7 @@ use crate::record::{Reader, Version};
 pub const MAX_AHEAD_MS: u64 = 60_000;
 
 /// The longest period of a limit whose keys can be evicted. A clock that is behind must not cost a week's or a month's counts.
-pub const EVICTABLE_MS: u64 = 86_400_000;
+const EVICTABLE_MS: u64 = 86_400_000;
 
 /// What a store has found out about a key that is too far ahead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,12 +51,20 @@ impl WrongClock {
 }
 
 impl Records {
-    /// Returns whether a full table evicts a record. A key from a wrong clock that is never used again would otherwise
-    /// keep new keys out until its time has come.
+    /// Returns after which time a full table evicts unblocked keys, or `None` if it evicts none.
+    ///
+    /// A key from a wrong clock that is never used again would otherwise keep new keys out until its time has come.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn evicts_after_ms(&self, now_ms: u64) -> Option<u64> {
+        Some(self.period_ms()).filter(|ms| *ms <= EVICTABLE_MS).map(|ms| now_ms + ms.max(MAX_AHEAD_MS))
+    }
+
+    /// Returns whether a full table evicts a record.
     #[doc(hidden)]
     #[must_use]
     pub fn evicts(&self, record: &[u8], now_ms: u64) -> bool {
-        self.period_ms() <= EVICTABLE_MS && clock_of(record).is_some_and(|it| !it.ends_block && is_ahead(it, now_ms))
+        self.evicts_after_ms(now_ms).zip(clock_of(record)).is_some_and(|(ms, clock)| !clock.ends_block && clock.ms > ms)
     }
 }
 

@@ -49,24 +49,29 @@ pub fn read(directory: &Path, name: &str) -> io::Result<Vec<Entry>> {
 /// Returns the catalogs of all names, in no order.
 ///
 /// # Errors
-/// If the directory or a catalog cannot be read.
+/// If the directory or a catalog cannot be read, or all catalogs are damaged.
 pub fn list(directory: &Path) -> io::Result<Vec<Catalog>> {
-    let mut catalogs = Vec::new();
+    let (mut catalogs, mut first_error) = (Vec::new(), None);
     for file in fs::read_dir(directory).map_err(at(directory))? {
         let (path, is_file) = file.and_then(|file| Ok((file.path(), file.file_type()?.is_file())))?;
         if is_file && path.extension().is_some_and(|extension| extension == "catalog") {
-            catalogs.extend(read_file(directory, &path)?);
+            match read_file(directory, &path) {
+                Ok(catalog) => catalogs.extend(catalog),
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => first_error = first_error.or(Some(error)),
+                Err(error) => return Err(error),
+            }
         }
     }
-    Ok(catalogs)
+    first_error.filter(|_| catalogs.is_empty()).map_or(Ok(catalogs), Err)
 }
 
 fn read_file(directory: &Path, path: &Path) -> io::Result<Option<Catalog>> {
     match read_bytes(path) {
         Ok(bytes) => match Catalog::parse(&bytes) {
-            None if !bytes.is_empty() => {
-                Err(at(path)(io::Error::other("it is damaged; delete it, and restart the service")))
-            }
+            None if !bytes.is_empty() => Err(at(path)(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "it is damaged; delete it, and restart the service",
+            ))),
             catalog => Ok(catalog.map(|catalog| valid(directory, catalog, wall_clock_ms()))),
         },
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

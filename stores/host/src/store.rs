@@ -209,7 +209,7 @@ impl Store {
         // A peek takes from the row too, to see whether there would be space. It stores nothing.
         let (action, stores) =
             if let Action::Peek(cost) = action { (Action::Take(cost), false) } else { (action, true) };
-        let (mut time, mut is_first, mut is_clamped) = (at_ms, true, false);
+        let (mut time, mut is_first, mut is_clamped, mut has_evicted) = (at_ms, true, false, false);
         let decision = self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.time_ms(table, None));
             if std::mem::take(&mut is_first) {
@@ -219,6 +219,7 @@ impl Store {
             let at = table.find(&key)?;
             if at == 0 && table.is_full() && at_ms.is_none() {
                 table.evict_future_keys(records, now_ms)?;
+                has_evicted |= !table.is_full();
             }
             if at == 0 && table.is_full() {
                 if !table.sweep_for_room(now_ms)? {
@@ -246,7 +247,7 @@ impl Store {
                 Some(Next::Return(decision))
             })
         });
-        if is_clamped {
+        if is_clamped || has_evicted {
             self.warnings.clamped();
         }
         if let (None, Some(now_ms)) = (at_ms, time) {

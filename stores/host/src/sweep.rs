@@ -7,7 +7,7 @@ use crate::layout::KEY;
 use crate::table::{Record, Table};
 use crate::tree;
 use ratelimit_core::Records;
-use ratelimit_core::records::{EVICTABLE_MS, MAX_AHEAD_MS};
+use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_shared::StoredKey;
 
 pub(crate) const MIN_INTERVAL_MS: u64 = 1_000;
@@ -123,7 +123,7 @@ impl Table<'_> {
     /// Removes the keys that [`Records::evicts`]. It reads all keys, but only once after a wrong clock.
     #[cold]
     pub(crate) fn evict_future_keys(&mut self, records: &Records, now_ms: u64) -> Option<()> {
-        if self.state.latest_ms <= now_ms + MAX_AHEAD_MS || records.period_ms() > EVICTABLE_MS {
+        if records.evicts_after_ms(now_ms).is_none_or(|ms| self.state.latest_ms <= ms) {
             return Some(());
         }
         let mut record = Record::new();

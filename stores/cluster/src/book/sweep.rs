@@ -98,9 +98,11 @@ impl Table {
         for index in (self.sweeps.rows_left..end).rev() {
             let row = &mut self.rows[index];
             let ends_at_ms = row.ends_at_ms(&self.policies);
-            let is_evicted = |now_ms| self.policies.records.evicts(row.record(&self.policies), now_ms);
-            if ends_at_ms > self.sweeps.began_ms && !self.sweeps.evicts_at_ms.is_some_and(is_evicted) {
-                self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(ends_at_ms);
+            let mut evicts = |now_ms| self.policies.records.evicts(row.record(&self.policies), now_ms);
+            if ends_at_ms > self.sweeps.began_ms && !self.sweeps.evicts_at_ms.is_some_and(&mut evicts) {
+                // The next caller may confirm the time, so that the row can be evicted.
+                let room_ms = if !self.has_own_time && evicts(self.sweeps.began_ms) { 0 } else { ends_at_ms };
+                self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(room_ms);
                 self.owners.extend(row.shares.iter().map(|(id, _)| *id));
             } else if let Some((key, row)) = self.rows.swap_remove_index(index) {
                 row.shares.iter().for_each(|(id, _)| self.sweeps.removed.entry(*id).or_default().push(key.clone()));

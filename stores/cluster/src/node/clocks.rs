@@ -28,17 +28,18 @@ impl Node {
         }
     }
 
-    /// Returns the wall clock that tells whether the leader's is right for a call. An older release does not report one.
+    /// Returns the wall clock that tells whether the leader's is right for a call.
     ///
-    /// The leader's clock cannot confirm itself, so its own calls take that of the follower who agrees with it most.
+    /// The leader's clock cannot confirm itself, and an older release reports none. Their calls take the clock of the
+    /// follower who agrees with the leader most.
     pub(super) fn caller_ms(&mut self, caller: NodeId) -> Option<u64> {
-        let Now { unix_ms, mono_ms } = self.now;
+        let (Now { unix_ms, mono_ms }, is_own) = (self.now, caller == self.id);
         let time_ms = |peer: &Peer| Some(mono_ms.wrapping_add_signed(peer.offset_ms?));
-        if caller != self.id {
-            return time_ms(self.peers.get(caller));
+        if !is_own && let Some(reported_ms) = time_ms(self.peers.get(caller)) {
+            return Some(reported_ms);
         }
         let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| time_ms(peer));
-        followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(Some(unix_ms))
+        followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(is_own.then_some(unix_ms))
     }
 
     /// Makes a follower clamp its share. That of an older release stays ahead, and is clamped again if it rejoins.

@@ -77,3 +77,16 @@ fn a_full_table_evicts_keys_from_next_year_unless_they_are_blocked_or_hold_a_mon
         assert_eq!([0, 1].map(|process| group.nodes[process].books.len()), [keys; 2], "{text}");
     }
 }
+
+#[test]
+fn a_call_without_a_clock_does_not_put_off_the_eviction() {
+    let (mut group, limit) = (Group::new(2, 1), limit("5/minute"));
+    group.now.unix_ms += 365 * DAY_MS;
+    assert!(take(&mut group, 0, &limit, "ada").is_allowed());
+    group.now.unix_ms -= 365 * DAY_MS;
+    // This resets the sweep schedule, and needs no room.
+    act(&mut group, 0, &limit, Action::Peek { cost: 1 });
+    assert!(!take(&mut group, 1, &limit, "bob").is_allowed());
+    later(&mut group, 1_000);
+    assert!(take(&mut group, 0, &limit, "bob").is_allowed());
+}
