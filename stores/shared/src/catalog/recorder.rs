@@ -9,9 +9,9 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use ratelimit_core::Policy;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
-use std::sync::{Arc, LazyLock};
 use std::task::Poll;
 
 /// The pause after a failed write. It doubles with each further failure, up to the usual hour.
@@ -27,19 +27,22 @@ type Shard = ArcSwapOption<Vec<Arc<KnownLimit>>>;
 
 /// Sharded by name. A limit stays after it is closed, so that a program that opens it per request still writes hourly.
 static LIMITS: [Shard; SHARDS] = [const { ArcSwapOption::const_empty() }; SHARDS];
-static SEVERAL_POLICIES: LazyLock<ArcSwap<BTreeSet<String>>> = LazyLock::new(ArcSwap::default);
+static SEVERAL_POLICIES: ArcSwapOption<BTreeSet<String>> = ArcSwapOption::const_empty();
 
 /// Declares that this process uses several policy strings under a name on purpose, as a plan function does.
 pub fn expect_several_policies(name: &str) {
     if !expects_several_policies(name) {
-        SEVERAL_POLICIES.rcu(|names| BTreeSet::from_iter(names.iter().cloned().chain([name.to_owned()])));
+        SEVERAL_POLICIES.rcu(|names| {
+            let known = names.iter().flat_map(|names| names.iter().cloned());
+            Some(Arc::new(known.chain([name.to_owned()]).collect()))
+        });
     }
 }
 
 /// Returns whether [`expect_several_policies`] was called for a name.
 #[must_use]
 pub fn expects_several_policies(name: &str) -> bool {
-    SEVERAL_POLICIES.load().contains(name)
+    SEVERAL_POLICIES.load().as_ref().is_some_and(|names| names.contains(name))
 }
 
 #[derive(Debug, Default)]
@@ -84,6 +87,10 @@ fn shard(name: &str) -> &'static Shard {
     &LIMITS[usize::from(hasher.finish().to_le_bytes()[0]) % SHARDS]
 }
 
+fn needed(limits: &Option<Arc<Vec<Arc<KnownLimit>>>>) -> Vec<Arc<KnownLimit>> {
+    limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.is_needed()).cloned().collect()
+}
+
 /// The catalog's side of an open limit. The store does the I/O, and reports here.
 #[derive(Debug)]
 pub struct Recorder(Arc<KnownLimit>);
@@ -98,8 +105,7 @@ impl Recorder {
         new.recorders.store(1, SeqCst);
         let (new, mut known) = (Arc::new(new), None);
         shard(name).rcu(|limits| {
-            let needed = limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.is_needed());
-            let mut limits = Vec::from_iter(needed.cloned());
+            let mut limits = needed(limits);
             known = limits.iter().find(is_same).cloned();
             limits.extend(known.is_none().then(|| Arc::clone(&new)));
             Some(Arc::new(limits))
@@ -179,5 +185,9 @@ impl Recorder {
 impl Drop for Recorder {
     fn drop(&mut self) {
         self.0.recorders.fetch_sub(1, SeqCst);
+        if !self.0.is_needed() {
+            // Otherwise valgrind reports the limit as a leak.
+            shard(&self.0.name).rcu(|limits| Some(Arc::new(needed(limits))).filter(|limits| !limits.is_empty()));
+        }
     }
 }
