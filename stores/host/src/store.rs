@@ -153,6 +153,7 @@ impl Store {
     }
 
     /// Runs an operation under the lock. `operation` returns `None` if it finds the table corrupt.
+    #[inline(always)]
     fn run<T>(
         &self,
         wait: Duration,
