@@ -116,3 +116,16 @@ for (const [name, wrap] of [
     assert.deepEqual([api.bodies.toSorted(), limiter.remaining(api.key)], [["a", "b", "c"], 6]);
   });
 }
+
+test("a global wrapper that awaits the paced client runs once for each call", async (context) => {
+  const [api, paced, wrapped] = [await startApi(context), pace({}), []];
+  const original = globalThis.fetch;
+  context.after(() => (globalThis.fetch = original));
+  globalThis.fetch = async (url, { body }) => {
+    wrapped.push(body);
+    await nextTurn();
+    return await paced(url, { method: "POST", body: `${body}!` });
+  };
+  await Promise.all(["a", "b"].map((body) => fetch(api.url, { body })));
+  assert.deepEqual([wrapped, api.bodies.toSorted()], [["a", "b"], ["a!", "b!"]]);
+});
