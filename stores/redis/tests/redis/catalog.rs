@@ -120,7 +120,7 @@ async fn the_key_lasts_as_long_as_its_longest_entry_and_not_as_a_wrong_date() {
     set(&server, &updated(&[], "login", &policies(OLD), wall_clock_ms() + 365 * DAY_MS));
     assert_eq!(run(&server.url(), "login", "6/second").await, [""; 0]);
     assert!((32..=33).contains(&days_to_live(&server)));
-    assert_eq!(listed(&server.url(), "login").await, ["fixed 6/second"]);
+    assert_eq!(listed(&server.url(), "login").await, [OLD, "fixed 6/second"]);
 }
 
 #[tokio::test]
