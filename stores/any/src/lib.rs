@@ -70,7 +70,7 @@ pub use ratelimit_core::{
 };
 #[cfg(all(feature = "redis", not(target_os = "unknown")))]
 #[doc(hidden)]
-pub use ratelimit_redis::set_runtime_roots;
+pub use ratelimit_shared::net::set_runtime_roots;
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
 pub use ratelimit_shared::{

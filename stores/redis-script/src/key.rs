@@ -12,7 +12,7 @@ const KINDS: [&str; 4] = ["{", "parts{", "sha256{", "parts-sha256{"];
 
 /// Returns the prefix of all keys of a limiter: the format version, the plain letters of the limiter's name, and a part
 /// of the SHA-256 of its name and policies.
-pub(crate) fn prefix(name: &str, policies: &[Policy]) -> String {
+pub fn prefix(name: &str, policies: &[Policy]) -> String {
     ["rl1:", &plain_letters(name), ":", &hex(&identity(name, policies)[..6]), ":"].concat()
 }
 

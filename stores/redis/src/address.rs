@@ -1,12 +1,12 @@
 //! Parses Redis URLs, in the forms that common Redis clients accept.
 
-use crate::login::{File, Login};
+use crate::login::Login;
 use crate::tls::{Names, Tls};
 use percent_encoding::percent_decode_str;
 use ratelimit_shared::OpenError;
+use ratelimit_shared::net::{self, File, Trust};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
@@ -195,11 +195,8 @@ impl Options {
         }
     }
 
-    /// Returns the file that an option names. One that cannot be read is an error now, not at the first call.
     fn file(&self, name: &str) -> Result<Option<File>, OpenError> {
-        let file = self.get(name).map(|path| File::new(name, path));
-        file.as_ref().map(File::read).transpose().map_err(|error| OpenError::Address(error.to_string()))?;
-        Ok(file)
+        self.get(name).map(|path| File::new("the address of the Redis server", name, path)).transpose()
     }
 
     /// Returns the user and the password. Those before the host take precedence over those in the query string.
@@ -235,12 +232,12 @@ impl Options {
         // Public CAs issue certificates to anybody, so with them the name is all that identifies the server.
         let checks_name =
             self.flag("ssl_check_hostname")? || !self.is("ssl_check_hostname", &FALSE) || authorities.is_none();
-        Ok(Tls {
-            is_insecure: fragment == "insecure" || self.is("ssl_cert_reqs", &["none", "cert_none"]),
-            authorities,
-            names: checks_name.then(|| Arc::new(Names::new(seeds))),
-            client: certificate.zip(key),
-        })
+        let trust = match fragment == "insecure" || self.is("ssl_cert_reqs", &["none", "cert_none"]) {
+            true => Trust::Anything,
+            false => authorities.map_or(Trust::System { option: "ssl_ca_certs" }, Trust::File),
+        };
+        let certificates = net::Tls { trust, client: certificate.zip(key) };
+        Ok(Tls { certificates, names: checks_name.then(|| Names::new(seeds)) })
     }
 
     /// Describes the TLS options that have no effect, if there are any.
@@ -251,7 +248,7 @@ impl Options {
             return (!names.is_empty()).then_some(text);
         };
         let text = "ignores ssl_check_hostname=false and checks the name; to skip that, also set ssl_ca_certs";
-        (self.is("ssl_check_hostname", &FALSE) && tls.names.is_some() && !tls.is_insecure).then(|| text.to_owned())
+        (self.is("ssl_check_hostname", &FALSE) && tls.names.is_some() && !tls.is_insecure()).then(|| text.to_owned())
     }
 }
 
@@ -313,7 +310,7 @@ mod tests {
 
     #[test]
     fn tls_is_checked_unless_the_address_says_no() {
-        let insecure = |url| parse(url).tls.map(|tls| tls.is_insecure);
+        let insecure = |url| parse(url).tls.map(|tls| tls.is_insecure());
         assert_eq!(insecure("redis://h?ssl=True"), Some(false));
         assert_eq!(insecure("redis://h?ssl=false"), None);
         assert_eq!(insecure("rediss://h?ssl=false"), Some(false));

@@ -4,7 +4,6 @@
 //! reaches a single server before a short-lived process has its first decision.
 
 use crate::Redis;
-use crate::attempts::within;
 use crate::call::Job;
 use crate::link::Link;
 use crate::scan::Scan;
@@ -12,6 +11,7 @@ use futures_util::future::try_join_all;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis_script::errors::UNEXPECTED_REPLY;
 use ratelimit_shared::catalog::{Catalog, Entry, MAX_ENTRIES, Recorder, header, lifetime_ms};
+use ratelimit_shared::net::within;
 use ratelimit_shared::{StoreError, Times, hex, identity, now_ms, plain_letters, wall_clock_ms};
 use redis::{Cmd, Value, cmd, from_redis_value};
 use std::collections::BTreeSet;

@@ -1,10 +1,10 @@
 //! Deletes all keys of a limiter.
 
 use crate::address::{Address, Node};
-use crate::attempts::{reconnect_after_ms, within};
 use crate::lookup::look_up;
 use crate::scan::Scan;
 use futures_util::future::join_all;
+use ratelimit_shared::net::{reconnect_after_ms, within};
 use redis::cmd;
 use std::collections::BTreeSet;
 use std::io;

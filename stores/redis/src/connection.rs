@@ -4,20 +4,16 @@
 //! whether a command was written, and only an unwritten command is safe to retry.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::first_success;
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, unfold};
-use ratelimit_redis_script::errors::without_arguments;
-use ratelimit_shared::{above_standard_streams_async, run_blocking};
+use ratelimit_redis_script::errors::{is_exhausted, without_arguments};
+use ratelimit_shared::net::{connect_tcp, first_success, resolve};
 use redis::{Cmd, FromRedisValue, ServerError, Value, cmd, from_redis_value, parse_redis_value_async};
-use socket2::{SockRef, TcpKeepalive};
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 pub(crate) struct Connection {
     pub(crate) writer: Pin<Box<dyn AsyncWrite + Send>>,
@@ -85,7 +81,8 @@ impl Connection {
             Node::Tcp(host, port) => (host.as_str(), *port),
             #[cfg(unix)]
             Node::Unix(path) => {
-                let socket = above_standard_streams_async(tokio::net::UnixStream::connect(path)).await?;
+                let socket =
+                    ratelimit_shared::above_standard_streams_async(tokio::net::UnixStream::connect(path)).await?;
                 return query(Connection::over(socket)).await;
             }
             #[cfg(not(unix))]
@@ -101,14 +98,11 @@ impl Connection {
         query: &impl Fn(Connection) -> F,
     ) -> io::Result<T> {
         let attempt = |ip| async move { query(Connection::over_tcp(address, host, ip).await?).await };
-        first_success(ips.into_iter().map(attempt).collect()).await
+        first_success(ips.into_iter().map(attempt).collect(), is_exhausted).await
     }
 
     async fn over_tcp(address: &Address, host: &str, ip: SocketAddr) -> io::Result<Connection> {
-        let socket = above_standard_streams_async(TcpStream::connect(ip)).await?;
-        socket.set_nodelay(true)?;
-        let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(5));
-        SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
+        let socket = connect_tcp(ip).await?;
         let Some(tls) = &address.tls else { return Ok(Connection::over(socket)) };
         tls.connect(host, ip.port(), socket).await.map(Connection::over)
     }
@@ -158,18 +152,10 @@ pub(crate) fn error_text(error: &ServerError) -> String {
     format!("{} {}", error.code(), without_arguments(error.details().unwrap_or_default()))
 }
 
-/// Unlike tokio's `lookup_host`, it returns an error if no thread can be started.
-async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match host.parse() {
-        Ok(ip) => Ok(vec![SocketAddr::new(ip, port)]),
-        Err(_) => Ok(run_blocking(move || (host, port).to_socket_addrs()).await??.collect()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::{Address, Connection};
-    use crate::attempts::within;
+    use ratelimit_shared::net::within;
     use redis::cmd;
     use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;

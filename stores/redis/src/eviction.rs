@@ -1,12 +1,12 @@
 //! Warns about a server that evicts counters when it is full, because no reply reveals an eviction.
 
 use crate::address::Node;
-use crate::attempts::{lifetime_ms, within};
 use crate::connection::Connection;
 use crate::info::Info;
 use crate::pipeline::Peer;
 use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_shared::PerProcess;
+use ratelimit_shared::net::{lifetime_ms, within};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::{Mutex, PoisonError, Weak};

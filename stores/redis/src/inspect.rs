@@ -149,7 +149,7 @@ pub async fn inspect(redis: &Redis) -> Inspection {
     };
     let security = match &address.tls {
         None => Security::Plaintext,
-        Some(tls) if tls.is_insecure => Security::Unverified,
+        Some(tls) if tls.is_insecure() => Security::Unverified,
         Some(tls) if tls.names.is_none() => Security::AnyName,
         Some(_) => Security::Verified,
     };

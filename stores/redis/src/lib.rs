@@ -5,8 +5,6 @@
 #![forbid(unsafe_code)]
 
 mod address;
-mod attempts;
-mod backoff;
 mod call;
 #[doc(hidden)]
 pub mod catalog;
@@ -27,8 +25,6 @@ mod router;
 mod scan;
 mod server;
 mod tls;
-
-pub use tls::set_runtime_roots;
 
 use address::Address;
 use counts::RedisCounts;

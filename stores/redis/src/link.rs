@@ -1,13 +1,13 @@
 //! The channel from a store's limiters to the router task.
 
 use crate::address::{Address, Node};
-use crate::attempts::lifetime_ms;
 use crate::call::{Job, RedisCall};
 use crate::router::{Router, Routes};
 use arc_swap::ArcSwap;
 use futures_util::{FutureExt, TryFutureExt};
 use ratelimit_core::driver::{Health, Reply};
 use ratelimit_redis_script::{Script, ScriptRequest};
+use ratelimit_shared::net::lifetime_ms;
 use ratelimit_shared::{Answer, PerProcess, StoreError, Times, deferred, now_ms};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};

@@ -1,13 +1,13 @@
 //! Reads the usage of all keys of a limiter, for `ratelimit key list`. Nothing here writes to a server.
 
 use crate::Redis;
-use crate::attempts::within;
 use crate::info::Info;
 use crate::scan::Scan;
 use futures_util::future::try_join_all;
 use ratelimit_core::{Policy, Usage};
 use ratelimit_redis_script::{Script, ScriptRequest, key};
 use ratelimit_shared::Times;
+use ratelimit_shared::net::within;
 use std::io;
 use std::sync::Arc;
 

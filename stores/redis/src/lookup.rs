@@ -1,8 +1,9 @@
 //! Topology discovery: finds the primaries through Sentinels or the nodes of a Redis Cluster.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::{first_success, lifetime_ms, within};
 use crate::connection::Connection;
+use ratelimit_redis_script::errors::is_exhausted;
+use ratelimit_shared::net::{first_success, lifetime_ms, within};
 use redis::{Value, cmd, from_redis_value_ref};
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -34,7 +35,7 @@ impl Topology {
 /// Returns the topology from the first node that reports it. If a Sentinel names the `working` primary, that server need
 /// not confirm its role.
 pub(crate) async fn look_up(address: Arc<Address>, nodes: Vec<Node>, working: Option<Node>) -> io::Result<Topology> {
-    first_success(nodes.iter().map(|node| query(&address, node, working.as_ref())).collect()).await
+    first_success(nodes.iter().map(|node| query(&address, node, working.as_ref())).collect(), is_exhausted).await
 }
 
 async fn query(address: &Address, node: &Node, working: Option<&Node>) -> io::Result<Topology> {

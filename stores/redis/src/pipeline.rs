@@ -3,13 +3,13 @@
 //! A call is retried only if it was not written, or the server reported that it did not execute it.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::{lifetime_ms, reconnect_after_ms};
 use crate::call::{Job, Redirect, RedisCall, fail};
 use crate::connection::{Connection, error_text};
 use crate::lookup::UNKNOWN_HOST;
 use ratelimit_core::driver::Health;
 use ratelimit_redis_script::errors::{UNEXPECTED_REPLY, is_exhausted, is_forbidden, is_unknown_script};
 use ratelimit_redis_script::{DECISION_BYTES, Verb};
+use ratelimit_shared::net::{lifetime_ms, reconnect_after_ms};
 use ratelimit_shared::{StoreError, now_ms, wall_clock_ms};
 use redis::{Cmd, Value, cmd};
 use std::collections::{HashMap, HashSet, VecDeque};

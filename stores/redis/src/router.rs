@@ -1,15 +1,15 @@
 //! The single task of a store. It owns the sockets, and routes each call to the server that owns its key.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::Attempts;
-use crate::backoff::Backoff;
 use crate::call::{RedisCall, fail, fail_expired};
 use crate::lookup::{SentinelEvent, Topology, look_up, watch};
 use crate::pipeline::Peer;
 use crate::server::{RoutingHints, Server};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::Health;
+use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_redis_script::key;
+use ratelimit_shared::net::{Attempts, Backoff};
 use ratelimit_shared::{StoreError, now_ms};
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -90,7 +90,7 @@ impl Router {
             inbox,
             servers: Vec::new(),
             hints: RoutingHints::default(),
-            lookups: Attempts::new(),
+            lookups: Attempts::default(),
             lookup_backoff: Backoff::default(),
             needs_lookup: false,
             refreshes,
@@ -184,7 +184,7 @@ impl Router {
         while let Poll::Ready(Some(events)) = self.events.poll_recv(context) {
             self.needs_lookup = true;
             if let SentinelEvent::Failover(index) = events {
-                (self.discovery_index, self.lookups) = (index, Attempts::new());
+                (self.discovery_index, self.lookups) = (index, Attempts::default());
             }
         }
         if self.needs_lookup || !self.hints.unrouted.is_empty() {
@@ -230,7 +230,9 @@ impl Router {
     /// The known servers stay in use.
     fn lookup_failed(&mut self, error: &io::Error) {
         let search = &self.routes.load().search;
-        if let Some(rejection) = self.lookup_backoff.start_if_exhausted(&error.to_string()) {
+        if is_exhausted(&error.to_string()) {
+            let rejection = StoreError::exhausted(error);
+            self.lookup_backoff.start(rejection.clone());
             search.answered(now_ms(), false);
             return fail(self.hints.unrouted.drain(..), &rejection);
         }

@@ -1,12 +1,12 @@
 //! Iterates over the keys of one server. It has its own connection, because some proxies close one that sends `SCAN`.
 
 use crate::address::{Address, Kind, Node};
-use crate::attempts::within;
 use crate::connection::Connection;
 use crate::link::Link;
 use crate::lookup::look_up;
 use futures_util::future::try_join_all;
 use ratelimit_redis_script::key::tag_of;
+use ratelimit_shared::net::within;
 use redis::{Value, cmd, from_redis_value_ref};
 use std::collections::BTreeSet;
 use std::io;

@@ -1,12 +1,12 @@
 //! The calls for one server. Its connection is opened on the first call, and replaced when it is lost or stalls.
 
 use crate::address::Kind;
-use crate::attempts::{Attempts, lifetime_ms, timeout_error};
-use crate::backoff::Backoff;
 use crate::call::{RedisCall, fail, fail_expired};
 use crate::connection::Connection;
 use crate::eviction::warn_if_evicting;
 use crate::pipeline::{Peer, Pipeline};
+use ratelimit_redis_script::errors::is_exhausted;
+use ratelimit_shared::net::{Attempts, Backoff, lifetime_ms, timeout_error};
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl Server {
         Server {
             peer,
             waiting: VecDeque::new(),
-            connecting: Attempts::new(),
+            connecting: Attempts::default(),
             current: None,
             retired: Vec::new(),
             backoff: Backoff::default(),
@@ -132,7 +132,9 @@ impl Server {
     }
 
     fn not_connected(&mut self, cause: &io::Error, hints: &mut RoutingHints) -> StoreError {
-        if let Some(rejection) = self.backoff.start_if_exhausted(&self.describe(cause)) {
+        if is_exhausted(&self.describe(cause)) {
+            let rejection = StoreError::exhausted(self.describe(cause));
+            self.backoff.start(rejection.clone());
             self.peer.health.answered(now_ms(), false);
             fail(self.waiting.drain(..), &rejection);
             return rejection;

@@ -17,6 +17,9 @@ mod error;
 #[cfg(feature = "network")]
 mod increment;
 mod legacy;
+#[cfg(feature = "connections")]
+#[doc(hidden)]
+pub mod net;
 mod process;
 #[cfg(feature = "network")]
 mod remote;

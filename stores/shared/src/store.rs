@@ -149,6 +149,13 @@ impl StoreError {
     }
 }
 
+#[doc(hidden)]
+impl From<Failure> for StoreError {
+    fn from(failure: Failure) -> StoreError {
+        StoreError(failure)
+    }
+}
+
 impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0.cause())

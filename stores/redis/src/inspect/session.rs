@@ -2,9 +2,9 @@
 
 use super::TIMEOUT;
 use crate::address::{Address, Node};
-use crate::attempts::within;
 use crate::connection::Connection;
 use crate::info::Info;
+use ratelimit_shared::net::within;
 use redis::{Cmd, FromRedisValue};
 use std::io;
 

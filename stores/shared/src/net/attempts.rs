@@ -1,11 +1,10 @@
 //! Overlapping attempts, so that one unresponsive server does not delay the next attempt.
 
+use crate::now_ms;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use ratelimit_core::driver::Health;
-use ratelimit_redis_script::errors::is_exhausted;
-use ratelimit_shared::now_ms;
 use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -23,26 +22,26 @@ tokio::task_local! {
 
 /// Reports progress to the health of the current attempt, because its calls can time out before it ends. Does nothing
 /// outside [`Attempts`].
-pub(crate) fn with_health(report: impl FnOnce(&Health)) {
+pub fn with_health(report: impl FnOnce(&Health)) {
     let _ = HEALTH.try_with(|health| report(health));
 }
 
 /// Returns how long a connection may stall before it is replaced. The floor keeps a very short deadline from causing a
 /// reconnect for each call.
-pub(crate) fn reconnect_after_ms(deadline_ms: u64) -> u64 {
+pub fn reconnect_after_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(500)
 }
 
 /// Returns the timeout for connecting, and for waiting for a late reply.
-pub(crate) fn lifetime_ms(deadline_ms: u64) -> u64 {
+pub fn lifetime_ms(deadline_ms: u64) -> u64 {
     deadline_ms.max(10_000)
 }
 
-pub(crate) fn timeout_error(time_ms: u64) -> io::Error {
+pub fn timeout_error(time_ms: u64) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, format!("no answer after {time_ms} ms"))
 }
 
-pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+pub async fn within<T>(time_ms: u64, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     timeout(Duration::from_millis(time_ms), work).await.unwrap_or_else(|_| Err(timeout_error(time_ms)))
 }
 
@@ -51,7 +50,10 @@ pub(crate) async fn within<T>(time_ms: u64, work: impl Future<Output = io::Resul
 ///
 /// Once a server has said that it is exhausted, the others get only as long as a working one would need, so that calls
 /// do not wait for a hung one.
-pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<T>>>) -> io::Result<T> {
+pub async fn first_success<T>(
+    tries: Vec<impl Future<Output = io::Result<T>>>,
+    is_exhausted: fn(&str) -> bool,
+) -> io::Result<T> {
     let mut tries = tries.into_iter().map(|attempt| async { (Instant::now(), attempt.await) });
     let mut running = FuturesUnordered::new();
     let (mut cause, mut grace) = (None, None);
@@ -78,28 +80,31 @@ pub(crate) async fn first_success<T>(tries: Vec<impl Future<Output = io::Result<
 }
 
 /// Concurrent attempts at the same operation. They outlive the calls that started them.
-pub(crate) struct Attempts<T> {
+#[derive(Debug)]
+pub struct Attempts<T> {
     running: FuturesUnordered<BoxFuture<'static, io::Result<T>>>,
     began_ms: u64,
 }
 
-impl<T: 'static> Attempts<T> {
-    pub(crate) fn new() -> Attempts<T> {
+impl<T> Default for Attempts<T> {
+    fn default() -> Attempts<T> {
         Attempts { running: FuturesUnordered::new(), began_ms: 0 }
     }
+}
 
-    pub(crate) fn is_running(&self) -> bool {
+impl<T: 'static> Attempts<T> {
+    pub fn is_running(&self) -> bool {
         !self.running.is_empty()
     }
 
     /// Returns whether to start another attempt: none is running and the last began `pause_ms` ago, or the last has
     /// stalled.
-    pub(crate) fn is_due(&self, pause_ms: u64, deadline_ms: u64) -> bool {
+    pub fn is_due(&self, pause_ms: u64, deadline_ms: u64) -> bool {
         now_ms().saturating_sub(self.began_ms)
             >= if self.is_running() { reconnect_after_ms(deadline_ms) } else { pause_ms }
     }
 
-    pub(crate) fn start(
+    pub fn start(
         &mut self,
         deadline_ms: u64,
         health: &Arc<Health>,
@@ -110,7 +115,7 @@ impl<T: 'static> Attempts<T> {
     }
 
     /// Returns the result of a finished attempt. A success cancels the others.
-    pub(crate) fn poll(&mut self, context: &mut Context<'_>) -> Option<io::Result<T>> {
+    pub fn poll(&mut self, context: &mut Context<'_>) -> Option<io::Result<T>> {
         let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) else { return None };
         if result.is_ok() {
             self.running.clear();

@@ -11,12 +11,27 @@ use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use std::time::Duration;
 
 #[derive(Debug)]
-pub(super) struct Verifier {
+pub(super) struct Issuers {
     pub(super) roots: RootCertStore,
-    /// The certificates in `ssl_ca_certs` or `NODE_EXTRA_CA_CERTS`. A server that presents one of them needs no issuer.
+    /// The certificates that the user has named. A server that presents one of them needs no issuer.
     pub(super) pinned: Vec<CertificateDer<'static>>,
+}
+
+impl Issuers {
+    pub(super) fn pinning(pinned: Vec<CertificateDer<'static>>) -> Issuers {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(pinned.iter().cloned());
+        Issuers { roots, pinned }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Verifier {
+    /// `None` accepts every certificate.
+    pub(super) issuers: Option<Issuers>,
     /// The names that are accepted besides the host. `None` accepts every name.
     pub(super) aliases: Option<Vec<ServerName<'static>>>,
+    pub(super) verifies_signature: bool,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -48,17 +63,12 @@ impl ServerCertVerifier for Verifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        let Some(Issuers { roots, pinned }) = &self.issuers else { return Ok(ServerCertVerified::assertion()) };
         let certificate = ParsedCertificate::try_from(presented)?;
-        if self.pinned.contains(presented) {
+        if pinned.contains(presented) {
             self.verify_validity(&certificate, now)?;
         } else {
-            verify_server_cert_signed_by_trust_anchor(
-                &certificate,
-                &self.roots,
-                intermediates,
-                now,
-                self.algorithms.all,
-            )?;
+            verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, self.algorithms.all)?;
         }
         if let Some(aliases) = &self.aliases
             && !aliases.iter().any(|alias| verify_server_name(&certificate, alias).is_ok())
@@ -74,7 +84,10 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        match self.verifies_signature {
+            true => verify_tls12_signature(message, certificate, signature, &self.algorithms),
+            false => Ok(HandshakeSignatureValid::assertion()),
+        }
     }
 
     fn verify_tls13_signature(
@@ -83,49 +96,13 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        match self.verifies_signature {
+            true => verify_tls13_signature(message, certificate, signature, &self.algorithms),
+            false => Ok(HandshakeSignatureValid::assertion()),
+        }
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
-    }
-}
-
-/// For `ssl_cert_reqs=none`. It does not even read the certificate, because rustls rejects those of X.509 version 1.
-#[derive(Debug)]
-pub(super) struct AnyCertificate(pub(super) WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
     }
 }

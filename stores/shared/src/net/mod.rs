@@ -1,0 +1,13 @@
+//! What the stores with connections of their own have in common: sockets, TLS, and the pacing of attempts.
+
+mod attempts;
+mod backoff;
+mod file;
+mod socket;
+mod tls;
+
+pub use attempts::{Attempts, first_success, lifetime_ms, reconnect_after_ms, timeout_error, with_health, within};
+pub use backoff::Backoff;
+pub use file::File;
+pub use socket::{connect_tcp, resolve};
+pub use tls::{Tls, Trust, set_runtime_roots};

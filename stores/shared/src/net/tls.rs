@@ -1,0 +1,77 @@
+//! TLS configuration. Its files are reread for each connection, so renewed certificates are picked up.
+
+mod roots;
+mod verifier;
+
+pub use roots::set_runtime_roots;
+
+use super::File;
+use crate::run_blocking;
+use rustls::ClientConfig;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use std::io;
+use std::sync::Arc;
+use verifier::{Issuers, Verifier};
+
+/// Which certificates a server may present.
+#[derive(Clone, Debug)]
+pub enum Trust {
+    /// Any. It is not even read, because rustls rejects those of X.509 version 1.
+    Anything,
+    /// Any whose private key the server has. Channel binding relies on that proof.
+    AnyIssuer,
+    /// Those from the CAs of the system. `option` is how a URL names other CAs.
+    System { option: &'static str },
+    /// Those in this file, or from its CAs.
+    File(File),
+}
+
+#[derive(Clone, Debug)]
+pub struct Tls {
+    pub trust: Trust,
+    /// The client's certificate and key.
+    pub client: Option<(File, File)>,
+}
+
+impl Tls {
+    /// Builds the configuration for one connection. `aliases` are the names that a certificate may have instead of the
+    /// host's. `None` accepts every name.
+    pub async fn configure(&self, aliases: Option<Vec<ServerName<'static>>>) -> io::Result<ClientConfig> {
+        let tls = self.clone();
+        run_blocking(move || tls.read_files(aliases)).await?
+    }
+
+    fn read_files(&self, aliases: Option<Vec<ServerName<'static>>>) -> io::Result<ClientConfig> {
+        let provider = provider();
+        let issuers = match &self.trust {
+            Trust::Anything | Trust::AnyIssuer => None,
+            Trust::System { option } => Some(roots::of_system(option)?),
+            Trust::File(file) => Some(Issuers::pinning(certificates(file)?)),
+        };
+        let verifies_signature = !matches!(self.trust, Trust::Anything);
+        let algorithms = provider.signature_verification_algorithms;
+        let verifier: Arc<dyn ServerCertVerifier> =
+            Arc::new(Verifier { issuers, aliases, verifies_signature, algorithms });
+        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let builder = builder.map_err(io::Error::other)?.dangerous().with_custom_certificate_verifier(verifier);
+        let Some((certificate, key)) = &self.client else { return Ok(builder.with_no_client_auth()) };
+        let private =
+            PrivateKeyDer::from_pem_slice(&key.read()?).map_err(|_| key.invalid("has no private key as PEM"))?;
+        let config = builder.with_client_auth_cert(certificates(certificate)?, private);
+        config.map_err(|error| key.invalid(&format!("cannot be used with the certificate: {error}")))
+    }
+}
+
+/// Returns the program's default crypto provider if it has installed one, and ring otherwise.
+#[allow(deprecated, reason = "the other provider of rustls takes minutes to build and needs CMake on some systems")]
+fn provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+fn certificates(file: &File) -> io::Result<Vec<CertificateDer<'static>>> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&file.read()?).collect();
+    found.ok().filter(|found| !found.is_empty()).ok_or_else(|| file.invalid("has no certificate as PEM"))
+}
