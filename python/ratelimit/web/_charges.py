@@ -28,62 +28,59 @@ Correction: TypeAlias = tuple[AnyLimiter, Key, Decision, int | None]
 class Charge:
     """What one limit has decided about a request. `Rule` sets the fields: an `__init__` would double the time."""
 
-    __slots__ = ("decision", "entry", "is_served", "key", "limiter", "owners", "rule", "state")
-
     rule: "Rule"
     owners: tuple[object, ...]
     """The RateLimits through which a handler can correct it."""
     limiter: AnyLimiter
     key: Key
-    decision: Decision | None
+    decision: Decision | None = None
     """None if the request costs 0."""
-    entry: int
-    """The index of its header entry, if it is allowed and not a dry run."""
-    state: State
-    is_served: bool
+    state: State = "held"
+    is_served = False
     """Whether the decorated function that it paid for has run, which rules out a rollback."""
 
 
 class Charges:
-    """The charges of one request."""
+    """The charges of one request. Most requests leave most fields at their defaults, so those are class attributes."""
 
-    __slots__ = ("_locks", "all", "due", "has_dry_run", "may_refund", "will_flush")
+    due: tuple[Correction, ...] = ()
+    """The corrections that wait for `flush`."""
+    will_flush = False
+    """Whether a middleware or hook will still call `flush`."""
+    may_refund = False
+    """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
+    has_dry_run = False
 
     def __init__(self) -> None:
-        self.all: list[Charge] = []
+        self.charges: list[Charge] = []
         """Outermost first."""
-        self.due: tuple[Correction, ...] = ()
-        """The corrections that wait for `flush`."""
-        self.will_flush = False
-        """Whether a middleware or hook will still call `flush`."""
-        self.may_refund = False
-        """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
-        self.has_dry_run = False
-        self._locks: dict[None, Lock] = {}
+        self.attached: list[Entry] = []
+        """The limits that the headers of an allowed request show."""
 
     def mark_served(self, first: int) -> None:
         """Records that a decorated function has run, whose charges begin at `first`.
 
         Otherwise a request that tries passwords until a route's limit denies it would get all its attempts back.
         """
-        for charge in self.all[first:]:
+        for charge in self.charges[first:]:
             charge.is_served = True
 
-    async def roll_back(self, entries: list[Entry], can_wait: bool) -> None:
+    async def roll_back(self, can_wait: bool) -> None:
         """Rolls back the held charges, even if the task is cancelled while one rollback is in flight."""
-        for charge in reversed(self.all):
+        for charge in reversed(self.charges):
             can_roll_back = not charge.is_served and not only_counts(charge.limiter)
             if charge.decision and can_roll_back and self._change(charge, ("held",), "closed"):
                 try:
                     shown = await roll_back(charge.limiter, charge.key, charge.decision, can_wait)
-                    if not charge.rule.dry_run:
-                        entries[charge.entry] = entries[charge.entry][0], shown
+                    for index, (terms, decision) in enumerate(self.attached):
+                        if decision is charge.decision:
+                            self.attached[index] = terms, shown
                 finally:
-                    await self.roll_back(entries, can_wait)
+                    await self.roll_back(can_wait)
 
     async def refund_by_status(self, status: int, can_wait: bool) -> None:
         """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
-        for charge in self.all:
+        for charge in self.charges:
             refund_if = charge.rule.refund_if
             if refund_if is None or not charge.decision or charge.state != "held":
                 continue
@@ -92,7 +89,7 @@ class Charges:
 
     def correct(self, limit: object, cost: int | None) -> None:
         """Settles the charges of a limit at `cost`, or refunds them if that is None."""
-        for charge in self.all:
+        for charge in self.charges:
             if limit in charge.owners and (before := self._change(charge, ("held", "refunded"), "closed")):
                 self._correct(charge, cost, is_refunded=before == "refunded")
 
@@ -147,7 +144,8 @@ class Charges:
 
     def _lock(self) -> Lock:
         """Returns the lock against a handler's other threads. Most requests need none, so it is created late."""
-        return self._locks.get(None) or self._locks.setdefault(None, Lock())
+        lock: Lock = vars(self).setdefault("_created_lock", Lock())
+        return lock
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:

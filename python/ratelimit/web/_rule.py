@@ -56,17 +56,16 @@ class Rule:
 
     async def decide(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
         """Checks the request and records the decision in the exchange under `owners`. Returns the denial, if any."""
-        can_wait = request.can_wait
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
             return await self.bypass(exchange)
         if self._skip is not None:
-            skipped = await self._skip.call(can_wait, request.given())
+            skipped = await self._skip.call(request.can_wait, request.given())
             self._skip.warn_if_not_bool(skipped)
             if skipped:
                 return await self.bypass(exchange)
         attached = self._attached
         if attached is None:
-            chosen = await cast(Callback, self.limit).call(can_wait, request.given())
+            chosen = await cast(Callback, self.limit).call(request.can_wait, request.given())
             plan = self._read_plan(chosen)
             if not isinstance(plan, tuple):
                 if plan is None:
@@ -74,7 +73,7 @@ class Rule:
                 return await (plan.try_out if plan.dry_run else plan.decide)(request, exchange, (*owners, chosen))
             attached = plan
         limiter, terms, is_shared = attached
-        if not is_shared and not self._has_seen_workers:
+        if not self._has_seen_workers and not is_shared:
             self._has_seen_workers = True
             warn_of_workers()
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
@@ -84,43 +83,41 @@ class Rule:
             key = (request.route().name, *key) if isinstance(key, tuple) else (request.route().name, key)
         cost = self._cost
         if not isinstance(cost, int):
-            cost = await cost.call(can_wait, request.given())
-        charges, charge = exchange.charges, Charge()
+            cost = await cost.call(request.can_wait, request.given())
+        charge = Charge()
         charge.rule, charge.owners = self, owners
-        charge.state, charge.is_served = "held", False
-        charge.limiter, charge.key, charge.decision = limiter, key, None
+        charge.limiter, charge.key = limiter, key
         if cost == 0 and type(cost) is int:
             self._reserve_names(exchange, terms)
-            charges.all.append(charge)
+            exchange.charges.append(charge)
             return None
         if type(limiter) is SharedLimiter:
             # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
             is_async = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
         else:
             is_async = type(limiter) is not Limiter and isinstance(limiter, SharedLimiter)
-        if can_wait and is_async:
+        if is_async and request.can_wait:
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
         charge.decision = decision
-        charges.all.append(charge)
+        exchange.charges.append(charge)
         if self.refund_if is not None:
-            charges.may_refund = True
-        if self.dry_run or charges.has_dry_run:
-            charges.has_dry_run = True
-            warn_of_shared_counters(charges.all)
+            exchange.may_refund = True
+        if self.dry_run or exchange.has_dry_run:
+            exchange.has_dry_run = True
+            warn_of_shared_counters(exchange.charges)
         if self.dry_run:
             if not decision:
                 self._dry_run_log.write(self.name_of(limiter, decision), request, decision)
             return None
         if decision:
-            charge.entry = len(exchange.attached)
             exchange.attached.append((terms, decision))
             return None
         charge.state = "closed"
         denial = await exchange.deny(request, (terms, decision), key)
         if self._on_denied is not None:
-            custom = await self._on_denied.call(can_wait, request.given(), decision)
+            custom = await self._on_denied.call(request.can_wait, request.given(), decision)
             denial = exchange.denial = denial._replace(custom=custom)
         return denial
 

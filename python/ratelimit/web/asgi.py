@@ -185,7 +185,7 @@ class RateLimitMiddleware:
             return
         if is_outermost := NAME not in scope:
             exchange = scope[NAME] = Exchange()
-            exchange.charges.will_flush = True
+            exchange.will_flush = True
             send = add_headers(exchange, send)
         else:
             exchange = scope[NAME]
@@ -209,19 +209,19 @@ class RateLimitMiddleware:
         except Exception as raised:
             if not is_outermost:
                 raise
-            await exchange.charges.flush(True)
+            await exchange.flush(True)
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
             denial = exchange.deny_raised(raised, ScopeRequest(scope))
             await self._responder(denial, scope)(scope, receive, send)
         else:
-            if exchange.charges.due and is_outermost:
-                await exchange.charges.flush(True)
+            if exchange.due and is_outermost:
+                await exchange.flush(True)
         finally:
             if is_outermost:
-                exchange.charges.will_flush = False
-                if exchange.charges.due:
-                    exchange.charges.stop_flushing()
+                exchange.will_flush = False
+                if exchange.due:
+                    exchange.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
 
     def _responder(self, denial: Denial, scope: Scope) -> App:
@@ -238,13 +238,14 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
     async def send_with_headers(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            if exchange.charges.may_refund:
+            if exchange.may_refund:
                 await exchange.refund(message.get("status", 101), True)
-            message = {**message, "headers": exchange.merge(exchange.finalize(), message.get("headers", ()))}
+            message = {**message}
+            message["headers"] = exchange.merge(exchange.finalize(), message.get("headers", ()))
         elif kind == "websocket.close" and not exchange.is_finalized:
             await exchange.refund(REJECTED_HANDSHAKE, True)
-        elif exchange.charges.due:
-            await exchange.charges.flush(True)
+        elif exchange.due:
+            await exchange.flush(True)
         await send(message)
 
     return send_with_headers

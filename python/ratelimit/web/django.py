@@ -232,14 +232,14 @@ async def handle_request(
     request, can_wait, is_default = checked.given(), checked.can_wait, results is None
     held = carrier(request)
     exchange = held.get(NAME) or held.setdefault(NAME, Exchange())
-    charges, is_outermost, is_nested = exchange.charges, not exchange.has_sender, exchange.is_in_django
+    is_outermost, is_nested = not exchange.has_sender, exchange.is_in_django
     exchange.is_in_django = True
     if is_outermost:
-        exchange.has_sender = charges.will_flush = True
+        exchange.has_sender = exchange.will_flush = True
         if not is_default:
             check_setting_is_used()
     try:
-        denial, earlier, first_charge = None, exchange.denial, len(charges.all)
+        denial, earlier, first_charge = None, exchange.denial, len(exchange.charges)
         if limit is not None:
             denial = await limit.decide(checked, exchange, is_default)
         if denial is None:
@@ -258,7 +258,7 @@ async def handle_request(
                 raise
             finally:
                 if not is_default:
-                    charges.mark_served(first_charge)
+                    exchange.mark_served(first_charge)
             if exchange.withdrawn and not is_nested:
                 exchange.recognize(response)
             if is_suspect(response):
@@ -284,7 +284,7 @@ async def handle_request(
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()
         if is_outermost:
-            if charges.may_refund:
+            if exchange.may_refund:
                 await exchange.refund(response.status_code, can_wait)
             for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
                 response[name] = value
@@ -292,9 +292,9 @@ async def handle_request(
     finally:
         exchange.is_in_django = is_nested
         if is_outermost:
-            if charges.due:
-                await charges.flush(can_wait)
-            charges.stop_flushing()
+            if exchange.due:
+                await exchange.flush(can_wait)
+            exchange.stop_flushing()
 
 
 @functools.cache

@@ -79,39 +79,24 @@ class Withdrawn(NamedTuple):
     """None if any response with the status counts as this denial."""
 
 
-class Exchange:
+class Exchange(Charges):
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
-    __slots__ = (
-        "attached",
-        "charges",
-        "denial",
-        "has_default",
-        "has_sender",
-        "is_finalized",
-        "is_in_django",
-        "withdrawn",
-    )
-
-    def __init__(self) -> None:
-        self.attached: list[Entry] = []
-        """The limits that the headers of an allowed request show."""
-        self.charges = Charges()
-        self.denial: Denial | None = None
-        """The denial that is the request's response."""
-        self.withdrawn: tuple[Withdrawn, ...] = ()
-        self.has_default = False
-        """Whether an overridable application-wide limit applies."""
-        self.has_sender = False
-        """Whether a middleware or hook will add the headers to the response."""
-        self.is_in_django = False
-        """Whether Django's middleware or a decorated function is running, and will see the response."""
-        self.is_finalized = False
+    denial: Denial | None = None
+    """The denial that is the request's response."""
+    withdrawn: tuple[Withdrawn, ...] = ()
+    has_default = False
+    """Whether an overridable application-wide limit applies."""
+    has_sender = False
+    """Whether a middleware or hook will add the headers to the response."""
+    is_in_django = False
+    """Whether Django's middleware or a decorated function is running, and will see the response."""
+    is_finalized = False
 
     async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
         """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
         if not self.is_finalized and request.is_on_way_in():
-            await self.charges.roll_back(self.attached, request.can_wait)
+            await self.roll_back(request.can_wait)
         return self._deny(request, entry, key)
 
     def deny_raised(self, raised: Exception, request: Request) -> Denial:
@@ -130,7 +115,7 @@ class Exchange:
         """Takes back a denial, until `recognize` or `refund` finds that it has become the response."""
         self.denial = earlier
         self.withdrawn += (withdrawn,)
-        self.charges.may_refund = True
+        self.may_refund = True
 
     def recognize(self, response: T) -> T:
         """Restores a withdrawn denial if this is its response. Returns the argument."""
@@ -140,7 +125,7 @@ class Exchange:
         return response
 
     async def refund(self, status: int, can_wait: bool) -> None:
-        """Applies the refunds for a response with this status. If `charges.may_refund`, call it before `finalize`."""
+        """Applies the refunds for a response with this status. If `may_refund`, call it before `finalize`."""
         # A WSGI application may call `start_response` again.
         if not self.is_finalized:
             self.is_finalized = True
@@ -148,8 +133,8 @@ class Exchange:
                 if each.response is None and each.status == status:
                     self.denial = each.denial
             if self.denial is None:
-                await self.charges.refund_by_status(status, can_wait)
-        await self.charges.flush(can_wait)
+                await self.refund_by_status(status, can_wait)
+        await self.flush(can_wait)
 
     def finalize(self) -> list[HeaderPair]:
         """Records that the response has started, and returns its rate limit headers."""
@@ -204,14 +189,14 @@ def decisions(request: object) -> list[Decision]:
         request: The framework's request object, an ASGI scope or a WSGI environ.
     """
     exchange = carrier(request).get(NAME)
-    return [charge.decision for charge in exchange.charges.all if charge.decision is not None] if exchange else []
+    return [charge.decision for charge in exchange.charges if charge.decision is not None] if exchange else []
 
 
 def close_charges(request: object, limit: object, cost: int | None) -> None:
     """Implements `RateLimit.settle`, and `RateLimit.refund` if `cost` is None."""
     held = carrier(request)
     if exchange := held.get(NAME) or held.get(FINISHED):
-        exchange.charges.correct(limit, cost)
+        exchange.correct(limit, cost)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

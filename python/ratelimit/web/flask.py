@@ -179,7 +179,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             name = getattr(view, "__qualname__", view)
             raise RuntimeError(f"{name} has @limit.flask, but was called outside a Flask request. {FOR_ONE_VIEW}")
         exchange, flask_request = current(function=view)
-        first_charge, earlier = len(exchange.charges.all), exchange.denial
+        first_charge, earlier = len(exchange.charges), exchange.denial
         if denial := run(limit.decide(flask_request, exchange)):
             # The limit may have been attached after this request started.
             bypass_error_handlers(cast(Any, current_app)._get_current_object())
@@ -195,7 +195,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             # In an async view, the caller awaits an async function itself.
             return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
         finally:
-            exchange.charges.mark_served(first_charge)
+            exchange.mark_served(first_charge)
 
     request_started.connect(bypass_error_handlers)
     limit._mark(limited)
@@ -251,7 +251,7 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
     exchange = environ.get(NAME)
     if exchange is None:
         exchange = environ[NAME] = Exchange()
-        exchange.has_sender = exchange.charges.will_flush = True
+        exchange.has_sender = exchange.will_flush = True
         after_this_request(functools.partial(add_headers, exchange))
     flask_request = FlaskRequest(environ, request)
     flask_request.group, flask_request.function = group, function
@@ -261,10 +261,10 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
 def add_headers(exchange: Exchange, response: Response) -> Response:
     if exchange.withdrawn:
         exchange.recognize(response)
-    if exchange.charges.may_refund:
+    if exchange.may_refund:
         run(exchange.refund(response.status_code, False))
     limit_headers = as_text(exchange.finalize())
-    exchange.charges.stop_flushing()
+    exchange.stop_flushing()
     if any(name.lower() in NAMES for name, _ in response.headers):
         limit_headers = exchange.merge(limit_headers, response.headers)
         response.headers.clear()
@@ -277,7 +277,7 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
 def settle_due_charges(_: Flask, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
     if exchange := request.environ.get(NAME):
-        exchange.charges.stop_flushing()
+        exchange.stop_flushing()
 
 
 def response_of(denial: Denial) -> Response:

@@ -50,7 +50,7 @@ class WsgiMiddleware:
         try:
             return self.app(environ, start_response)
         except Exception as raised:
-            run(exchange.charges.flush(False))
+            run(exchange.flush(False))
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
             denial = exchange.deny_raised(raised, EnvironRequest(environ, environ))
@@ -59,13 +59,13 @@ class WsgiMiddleware:
 
 def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:
     """Wraps `start_response` to add the rate limit headers."""
-    exchange.has_sender = exchange.charges.will_flush = True
+    exchange.has_sender = exchange.will_flush = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-        if exchange.charges.may_refund:
+        if exchange.may_refund:
             run(exchange.refund(int(status[:3]), False))
         limit_headers = as_text(exchange.finalize())
-        exchange.charges.stop_flushing()
+        exchange.stop_flushing()
         return start_response(status, exchange.merge(limit_headers, headers), *exc_info)
 
     return start_with_headers
