@@ -174,10 +174,6 @@ function pairs(text: string): Header[] {
   return fields;
 }
 
-/** Placeholders for the numbers of a decision. */
-const REMAINING = "1234567890";
-const SECONDS = "987654321";
-
 /** The largest integer that a structured header can hold (RFC 9651). */
 const MAX_INTEGER = 999_999_999_999_999;
 
@@ -189,18 +185,22 @@ export type Template = (decision: Decision) => Header[];
  * once. Later requests only substitute the numbers, which saves a call into the engine.
  */
 export function template(terms: number, decision: Decision, warn: (code: string, message: string) => void): Template {
-  const probe = { ...decision, remaining: Number(REMAINING), resetAfterMs: 1000 * Number(SECONDS) };
+  // In the headers, 0 then stands for the remaining permits, and 1 for the seconds.
+  const probe = { ...decision, remaining: 0, resetAfterMs: 1000 };
   const { fields, warning } = respond([{ terms, decision: probe }], () => []);
   if (warning !== "") warn("duplicate_policy_name", warning);
   const split = fields.map(([name, value]) => {
-    // The policy and the quoted name could contain the placeholder digits themselves.
-    const numbers = name === "ratelimit-policy" ? value.length : value.lastIndexOf('"') + 1;
-    return [name, value.slice(0, numbers), value.slice(numbers).split(/(1234567890|987654321)/)] as const;
+    // The digits of the policy, the limit and the quoted name are constant.
+    const texts = /policy|-limit/.test(name) ? [value] : value.split(/(\d)(?!.*")/);
+    return [name, texts.map((text, index) => (index % 2 ? +text : text))] as const;
   });
   return ({ remaining, resetAfterMs }) => {
-    const seconds = Math.min(Math.ceil(resetAfterMs / 1000), MAX_INTEGER);
-    return split.map(([name, value, rest]) => {
-      for (const part of rest) value += part === REMAINING ? remaining : part === SECONDS ? seconds : part;
+    // Each number appears several times, and is converted only once.
+    const permits = `${remaining}`;
+    const seconds = `${Math.min(Math.ceil(resetAfterMs / 1000), MAX_INTEGER)}`;
+    return split.map(([name, parts]) => {
+      let value = "";
+      for (const part of parts) value += part === 0 ? permits : part === 1 ? seconds : part;
       return [name, value];
     });
   };

@@ -35,6 +35,18 @@ for (const [name, limited] of Object.entries(LIMITED)) {
   });
 }
 
+test("digits in a limit and in its name are sent unchanged", async () => {
+  const options = { key, name: '0"1', fields: "legacy", clock: new ManualClock(0) };
+  const { headers } = await rateLimit("1234567890/minute", options)(() => new Response())(request());
+  assert.deepEqual(Object.fromEntries(headers), {
+    "ratelimit-policy": '"0\\"1";q=1234567890;w=60',
+    ratelimit: '"0\\"1";a=1234567889;w=60;r=1234567889;t=60',
+    "x-ratelimit-limit": "1234567890",
+    "x-ratelimit-remaining": "1234567889",
+    "x-ratelimit-reset": "60",
+  });
+});
+
 test("a symbol of another library is not taken for the body that @hono/node-server caches", async () => {
   const own = Object.assign(new Response("hello"), { [Symbol("cache")]: ["tag", "other"] });
   assert.equal(await (await rateLimit("1/day", { key })(() => own)(request())).text(), "hello");

@@ -9,7 +9,7 @@ import { type KeyReader, headerOf, keyReader } from "./key.js";
 import { type Usage, isInMemory, makeLimiter, onlyCounts, usageOf } from "./limiters.js";
 import { type Options, type RefundIf, type RequestLimiter, namesOf } from "./options.js";
 import { takeFallback } from "./plans.js";
-import { type MaybePromise, type Platform, then } from "./platform.js";
+import { type MaybePromise, type Platform, isPromise } from "./platform.js";
 import { type Warn, warnOnce } from "./warnings.js";
 
 /** Why a request is denied. */
@@ -75,19 +75,16 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     onlyCounts(limiter, options, warn);
   }
 
-  /** Computes the key and the cost of a request, and checks it. Returns `null` if it may proceed. */
-  evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
-    return then(this.#key(request, context), (key) => {
-      if (key === null) return this.#onMissingKey(request);
-      const { cost = 1 } = this.#options;
-      if (typeof cost === "number") return this.#check(request, context, key, cost);
-      return then(cost(request, context), (cost) => {
-        if (cost === 0) return this.pass(request, "free");
-        if (cost !== undefined) return this.#check(request, context, key, cost);
-        this.warn("wrong_result", "cost returned nothing, so the request takes 1 permit. Return 0 or more", "cost");
-        return this.#check(request, context, key, 1);
-      });
-    });
+  /**
+   * Computes the key and the cost of a request, and checks it. Returns `null` if it may proceed.
+   *
+   * A step that gets a promise binds itself to it. With `then` and a closure, every request would allocate for each step.
+   */
+  evaluate(request: R, context: C, key = this.#key(request, context)): MaybePromise<Denial<O> | null> {
+    if (isPromise(key)) return key.then(this.evaluate.bind(this, request, context));
+    if (key === null) return this.#onMissingKey(request);
+    const { cost = 1 } = this.#options;
+    return this.#check(request, context, key, typeof cost === "number" ? cost : cost(request, context));
   }
 
   /** Lets a request through without checking the limiter. The limit's policy names stay reserved. */
@@ -105,19 +102,26 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** The only place where middleware checks a limiter. */
-  #check(request: R, context: C, key: Key, cost: number): MaybePromise<Denial<O> | null> {
+  #check(request: R, context: C, key: Key, cost: MaybePromise<number>): MaybePromise<Denial<O> | null> {
+    if (isPromise(cost)) return cost.then(this.#check.bind(this, request, context, key));
+    if (cost === 0) return this.pass(request, "free");
+    if (cost === undefined) {
+      this.warn("wrong_result", "cost returned nothing, so the request takes 1 permit. Return 0 or more", "cost");
+      cost = 1;
+    }
     this.#usage.note();
-    const decided = this.limiter.check(key, this.#onlyCounts ? 1 : cost);
-    return then(decided, (decision) => {
-      const limiter = decision.allowed && decision.decidedBy === "local" ? takeFallback(this.limiter) : undefined;
-      if (limiter === undefined) return this.#onDecision(request, context, key, decision, this);
-      usageOf(limiter); // Registers it for `clearLimits`.
-      const local = { ...(limiter.check(key, decision.cost) as Decision), degraded: true, decidedBy: "local" } as const;
-      return this.#onDecision(request, context, key, local, { ...this, limiter, publish: this.publish.bind(this) });
-    });
+    return this.#onDecision(request, context, key, this.limiter.check(key, this.#onlyCounts ? 1 : cost));
   }
 
-  #onDecision(request: R, context: C, key: Key, decision: Decision, limit: Charged): Denial<O> | null {
+  #onDecision(request: R, context: C, key: Key, decision: MaybePromise<Decision>): MaybePromise<Denial<O> | null> {
+    if (isPromise(decision)) return decision.then(this.#onDecision.bind(this, request, context, key));
+    let limit: Charged = this;
+    const limiter = decision.allowed && decision.decidedBy === "local" ? takeFallback(this.limiter) : undefined;
+    if (limiter !== undefined) {
+      usageOf(limiter); // Registers it for `clearLimits`.
+      decision = { ...(limiter.check(key, decision.cost) as Decision), degraded: true, decidedBy: "local" };
+      limit = { ...this, limiter, publish: this.publish.bind(this) };
+    }
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
     if (!decision.allowed && !dryRun) charges.rollBack();
