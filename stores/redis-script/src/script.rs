@@ -1,7 +1,7 @@
 //! The Lua script: encodes its argument and decodes its replies.
 
 use crate::key;
-use crate::source::{BINARY, Form, PLAIN, Source, parts_of};
+use crate::source::{BINARY, Form, PAGE, PLAIN, Source, parts_of};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -10,16 +10,18 @@ use ratelimit_core::driver::{Operation, Query, Reply, decimal};
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
-/// Bytes of a number in binary form.
+/// Bytes of a number in a binary reply.
 const NUMBER_BYTES: usize = 7;
-/// Bytes of a decision in binary form.
-pub const DECISION_BYTES: usize = 6 * NUMBER_BYTES;
+/// The most bytes of a decision in binary form.
+pub const DECISION_BYTES: usize = 4 * NUMBER_BYTES;
 /// Larger numbers are clamped to this. Only a decision that no limiter made can contain one.
 const LARGEST: u64 = (1 << 53) - 1;
 
 /// The flags of a reply for the two kinds of [`WrongClock`].
 const CLAMPED: u8 = 4;
 const STORE_BEHIND: u8 = 8;
+/// The flag of the usage of a key that the server does not have.
+const NOT_STORED: u8 = 128;
 
 /// How an operation is carried out.
 #[derive(Debug)]
@@ -119,6 +121,11 @@ impl Script {
         Script::new(&BINARY, name, policies)
     }
 
+    /// Returns the binary script for keys that follow the argument, undeclared. A server may forbid that.
+    pub fn for_pages(name: &str, policies: &[Policy]) -> Script {
+        Script::new(&PAGE, name, policies)
+    }
+
     /// Returns the script for a client that only carries strings.
     pub(crate) fn plain(name: &str, policies: &[Policy]) -> Script {
         Script::new(&PLAIN, name, policies)
@@ -183,25 +190,32 @@ impl Script {
     pub fn binary_argument(&self, request: ScriptRequest, times: u8, caller_ms: u64) -> Vec<u8> {
         let mut argument = Vec::with_capacity(64);
         argument.push(request.verb as u8);
-        self.numbers(request, times, caller_ms)
-            .for_each(|number| argument.extend(&number.to_be_bytes()[8 - NUMBER_BYTES..]));
+        self.numbers(request, times, caller_ms, |number, bytes| argument.extend(&number.to_be_bytes()[8 - bytes..]));
         argument
     }
 
     pub(crate) fn plain_argument(&self, request: ScriptRequest, caller_ms: u64) -> String {
-        let verb = String::from(char::from(request.verb as u8));
-        self.numbers(request, 1, caller_ms).fold(verb, |argument, number| argument + " " + &*decimal(number))
+        let mut argument = String::from(char::from(request.verb as u8));
+        self.numbers(request, 1, caller_ms, |number, _| {
+            argument += " ";
+            argument += &decimal(number);
+        });
+        argument
     }
 
-    fn numbers(
-        &self,
-        ScriptRequest { cost, given_ms, now_ms, .. }: ScriptRequest,
-        times: u8,
-        caller_ms: u64,
-    ) -> impl Iterator<Item = u64> {
-        let call = [times.into(), now_ms.is_some().into(), now_ms.unwrap_or(caller_ms), cost.into(), given_ms];
-        let policy = |policy: &ScriptPolicy| [policy.algorithm, policy.limit, policy.window_ms, policy.detail];
-        call.into_iter().chain(self.policies.iter().flat_map(policy)).map(|number| number.min(LARGEST))
+    /// Calls `write` with each number of the argument and its size in bytes, as `begin.lua` lists them.
+    fn numbers(&self, request: ScriptRequest, times: u8, caller_ms: u64, mut write: impl FnMut(u64, usize)) {
+        write(times.into(), 1);
+        write(request.now_ms.is_some().into(), 1);
+        write(request.cost.into(), 4);
+        for policy in &self.policies {
+            write(policy.algorithm, 1);
+            write(policy.limit, 4);
+            write(policy.window_ms, 5);
+            write(policy.detail, 5);
+        }
+        write(request.now_ms.unwrap_or(caller_ms).min(LARGEST), 7);
+        write(request.given_ms.min(LARGEST), 7);
     }
 
     /// Decodes the replies to `calls` calls. Returns `None` if the response is not in the script's format.
@@ -210,6 +224,13 @@ impl Script {
         let mut numbers = response.chunks_exact(NUMBER_BYTES).map(number);
         let replies = (0..calls).map(|_| self.reply(request, || numbers.next())).collect::<Option<_>>();
         replies.filter(|_| numbers.next().is_none())
+    }
+
+    /// Decodes the replies to a usage request for several keys. A key that the server does not have gets `None`.
+    pub fn stored_usages(&self, request: ScriptRequest, response: &[u8]) -> impl Iterator<Item = Option<Reply>> {
+        response.chunks_exact(DECISION_BYTES).map(move |reply| {
+            self.binary_replies(request, 1, reply)?.pop().filter(|_| reply[NUMBER_BYTES - 1] & NOT_STORED == 0)
+        })
     }
 
     pub(crate) fn plain_reply(&self, request: ScriptRequest, response: &str) -> Option<Reply> {
@@ -229,16 +250,19 @@ impl Script {
         if let Verb::Refund | Verb::Release | Verb::Reset = request.verb {
             return next().map(Reply::Count);
         }
-        let flags = u8::try_from(next()?).ok()?;
+        let first = next()?;
+        let [low, ..] = first.to_le_bytes();
+        let (policy, flags) = (low >> 4 & 3, low & 15);
         if flags >= CLAMPED {
             self.clock_flag.store(flags & (CLAMPED | STORE_BEHIND), Relaxed);
         }
         let kind = if flags & 1 == 1 { Kind::Allowed } else { Kind::Denied };
-        let mut decision = self.decision(kind, next()?.try_into().ok()?, request.cost)?;
-        (decision.blocked, decision.remaining) = (flags & 2 == 2, next()?.try_into().ok()?);
-        (decision.reset_after_ms, decision.retry_after_ms, decision.at_ms) = (next()?, Some(next()?), next()?);
+        let mut decision = self.decision(kind, policy, request.cost)?;
+        (decision.blocked, decision.remaining) = (flags & 2 == 2, (first >> 8).try_into().ok()?);
+        (decision.reset_after_ms, decision.at_ms) = (next()?, next()?);
+        decision.retry_after_ms = Some(if kind == Kind::Denied { next()? } else { 0 });
         if request.verb == Verb::Usage {
-            decision.cost = decision.retry_after_ms.replace(0)?.try_into().ok()?;
+            decision.cost = next()?.try_into().ok()?;
         }
         let reply = Reply::Decision(decision);
         Some(if request.verb == Verb::Remaining { Reply::Count(reply.count()) } else { reply })

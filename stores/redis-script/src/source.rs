@@ -9,16 +9,16 @@ use ratelimit_core::driver::hex;
 use ratelimit_core::{Policy, Window};
 use sha1_smol::Sha1;
 
-/// The files that only some policies need: the algorithms in the order of their numbers, then the calendar.
-const PARTS: [&str; 4] = [lua!("fixed_window"), lua!("token_bucket"), lua!("sliding_window"), lua!("calendar")];
+/// The files of functions that only some policies need.
+const PARTS: [&str; 2] = [lua!("sliding_window"), lua!("calendar")];
 
 /// Returns the parts that policies need, one bit each.
 pub(crate) fn parts_of(policies: &[Policy]) -> usize {
-    let calendar = |policy: &Policy| usize::from(matches!(policy.window(), Window::Calendar { .. })) << 3;
-    policies.iter().fold(0, |parts, policy| parts | 1 << (policy.data().number - 1) | calendar(policy))
+    let calendar = |policy: &Policy| usize::from(matches!(policy.window(), Window::Calendar { .. })) << 1;
+    policies.iter().fold(0, |parts, policy| parts | usize::from(policy.data().number == 3) | calendar(policy))
 }
 
-/// What precedes the algorithms, for one kind of connection.
+/// What precedes `begin.lua`, for one kind of connection.
 pub(crate) struct Form {
     shebang: &'static str,
     encoding: &'static str,
@@ -28,6 +28,8 @@ pub(crate) struct Form {
 
 /// For a binary-safe connection.
 pub(crate) static BINARY: Form = Form::new("", lua!("binary"));
+/// For reading a page of `SCAN` on such a connection.
+pub(crate) static PAGE: Form = Form::new("", lua!("page"));
 /// For a client that only carries strings.
 pub(crate) static PLAIN: Form = Form::new("", lua!("plain"));
 /// Makes Upstash lock only the command's key instead of the database. Other servers reject the flag.
@@ -46,7 +48,7 @@ impl Form {
         Form { shebang, encoding, sources: [const { OnceBox::new() }; 1 << PARTS.len()] }
     }
 
-    /// Returns the script with only these [parts](parts_of), because the server runs all of it at each call.
+    /// Returns the script with only these [parts](parts_of), because the server creates their functions at each call.
     pub(crate) fn source(&self, parts: usize) -> &Source {
         self.sources[parts].get_or_init(|| {
             let used = PARTS.into_iter().enumerate().filter(|(bit, _)| parts >> bit & 1 == 1).map(|(_, text)| text);

@@ -1,10 +1,14 @@
 -- The encoding for a user's client, one call at a time: each number is a space and digits. A reply starts with a word,
 -- because some clients parse anything that looks like JSON.
-local keys = KEYS
-local argument = string.gsub(ARGV[1], ' (%d+)', function(digits)
-  return pack('>I7', tonumber(digits))
-end)
-local write_answer, DECISION, COUNT = string.format, 'ok %d %d %.0f %.0f %.0f %.0f', 'ok %.0f'
+local keys, text = KEYS, ARGV[1]
+local _, count = string.gsub(text, ' ', '')
+local numbers = { string.match(text, string.rep(' (%d+)', count)) }
+for index = 1, count do
+  numbers[index] = numbers[index] + 0
+end
+local format = '>I1I1I4' .. string.rep('I1I4I5I5', (count - 5) / 4) .. 'I7I7'
+local argument = string.sub(text, 1, 1) .. pack(format, unpack(numbers))
+local write_answer, COUNT, SHORT, LONG = string.format, 'ok %.0f', 'ok %.0f %.0f %.0f', 'ok %.0f %.0f %.0f %.0f'
 
 -- A key that is not UTF-8 arrives as an alias in the same slot, with its tail in hexadecimal.
 if string.sub(keys[1], -1) ~= '}' then

@@ -141,7 +141,7 @@ if not gives_back then
     sum = sum + cost
     local left, more_at = sum < limit and limit - sum or 0, sum == 0 and 0 or (oldest or now) + window
     if cost == 0 then
-      return left, more_at, 0, now + window, clock + window
+      return left, more_at, now + window, clock + window
     end
 
     local kept, from = chunk, 15
@@ -167,7 +167,7 @@ if not gives_back then
       end
     end
     log = pack('>I5I4I4I1', sum, chunk, last, index) .. grants .. pack('>I7I4', now, same + cost)
-    return left, more_at, 0, now + window, clock + window, field, log, write_chunks
+    return left, more_at, now + window, clock + window, field, log, write_chunks
   end
 else
   -- Returns the number and value of the last chunk from `low` to `chunk` that has grants, if any. Each empty chunk on the
@@ -205,7 +205,7 @@ else
   function sliding_window(_, window, step, state, _, now, cost, _, key, policy)
     local granted_at = step > 0 and given_ms - given_ms % step or given_ms
     if granted_at <= now - window then
-      return 0, 0
+      return 0
     end
     local field = string.char(48 + policy)
     local log, sum, first, last, skip = read_log(key, field, state)
@@ -233,9 +233,9 @@ else
           call('HDEL', key, name)
         end
         call('HSET', key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
-        return back, 0
+        return back
       end
     end
-    return 0, 0
+    return 0
   end
 end

@@ -106,7 +106,7 @@ async fn the_capacity_and_quota_errors_of_upstash_and_dragonfly_are_exhaustion()
 #[tokio::test]
 async fn an_answer_of_another_form_is_an_error() {
     let server = Server::start("redis-server", &[]);
-    for answer in ["OK", "ok 1 0 1 0 0", "ok 1 0 1 0 0 0 0", "ok 1 2 1 0 0 0"] {
+    for answer in ["OK", "ok 1 0", "ok 0 0 0", "ok 1 0 0 0", "ok 33 0 0"] {
         let mut client = TextClient::new([&server]);
         client.change = Box::new(move |command| command[1] = format!("return '{answer}'"));
         let (backend, error) = (client.open("login", LIMIT), Failure::Error("the answer is none of the script".into()));
