@@ -3,11 +3,14 @@
 use crate::Redis;
 use crate::info::Info;
 use crate::scan::Scan;
+use futures_util::TryFutureExt;
 use futures_util::future::try_join_all;
+use ratelimit_core::driver::Reply;
 use ratelimit_core::{Policy, Usage};
 use ratelimit_redis_script::{Script, ScriptRequest, key};
-use ratelimit_shared::Times;
 use ratelimit_shared::net::within;
+use ratelimit_shared::{Times, wall_clock_ms};
+use redis::cmd;
 use std::io;
 use std::sync::Arc;
 
@@ -36,21 +39,31 @@ pub async fn list_keys(
     }
 
     let times = Times { at_ms: None, deadline_ms: timeout_ms, send_until_ms: u64::MAX };
-    let usage_of = |name: &Vec<u8>| {
-        let query = |(policy, _)| link.query(&script, name[..].into(), ScriptRequest::usage(policy, None), times);
-        try_join_all((0..).zip(view).map(query))
-    };
+    let requests = Vec::from_iter((0..).zip(view).map(|(policy, _)| ScriptRequest::usage(policy, None)));
+    let page_script = Script::for_pages(name, policies).with_policies(view);
     let pattern = format!("{}*", script.prefix);
     for mut scan in scans {
+        let mut reader = Some(PageReader { script: &page_script, requests: &requests, is_loaded: false });
         while let Some(names) = scan.next_page(&pattern, PAGE).await? {
-            let replies = async { try_join_all(names.iter().map(usage_of)).await.map_err(io::Error::other) };
-            for (name, replies) in names.iter().zip(within(timeout_ms, replies).await?) {
+            let mut page = vec![Vec::new(); names.len()];
+            if let Some(pages) = &mut reader {
+                match within(timeout_ms, pages.read(&mut scan, &names, &mut page)).await {
+                    Ok(()) => {}
+                    Err(error) if error.kind() == io::ErrorKind::TimedOut => return Err(error),
+                    // The server may forbid undeclared keys.
+                    Err(_) => reader = None,
+                }
+            }
+            // Behind a proxy, a key that the page lacks may be on another server.
+            let rest = names.iter().zip(&mut page).filter(|(_, replies)| replies.len() < requests.len());
+            let rest = try_join_all(rest.map(|(name, replies)| {
+                let query = |request: &ScriptRequest| link.query(&script, name[..].into(), *request, times);
+                try_join_all(requests.iter().map(query)).map_ok(|found| *replies = found)
+            }));
+            within(timeout_ms, rest.map_err(io::Error::other)).await?;
+            for (name, replies) in names.iter().zip(page) {
                 if let Some((kind, bytes)) = key::parse(&script.prefix, name) {
-                    on_key(
-                        kind,
-                        bytes,
-                        replies.into_iter().map(|reply| Usage::from_reply(&reply.decision())).collect(),
-                    );
+                    on_key(kind, bytes, replies.iter().map(|reply| Usage::from_reply(&reply.decision())).collect());
                 }
             }
             scanned += PAGE;
@@ -58,4 +71,29 @@ pub async fn list_keys(
         }
     }
     Ok(())
+}
+
+/// Reads the pages of one scan, with one command for each page and policy.
+struct PageReader<'a> {
+    script: &'a Script,
+    requests: &'a [ScriptRequest],
+    is_loaded: bool,
+}
+
+impl PageReader<'_> {
+    /// Adds the replies for those of `names` that the server has to `page`.
+    async fn read(&mut self, scan: &mut Scan, names: &[Vec<u8>], page: &mut [Vec<Reply>]) -> io::Result<()> {
+        let (script, Some(first)) = (self.script, names.first()) else { return Ok(()) };
+        for request in self.requests {
+            let (name, source) = if self.is_loaded { ("EVALSHA", &script.hash) } else { ("EVAL", &script.text) };
+            let argument = script.binary_argument(*request, 1, wall_clock_ms());
+            let command = cmd(name).arg(&**source).arg(1).arg(first).arg(argument).arg(names).take();
+            let response: Vec<u8> = scan.connection.query(command).await?;
+            self.is_loaded = true;
+            for (replies, reply) in page.iter_mut().zip(script.stored_usages(*request, &response)) {
+                replies.extend(reply);
+            }
+        }
+        Ok(())
+    }
 }
