@@ -45,7 +45,7 @@ docs: check-docs ## Build the documentation site, with API references and the pl
 	@echo "To view it, run this and open http://127.0.0.1:8000/"
 	@echo "  $(PYTHON) -m http.server --bind 127.0.0.1 --directory $(TARGET)/site"
 
-test: ## Test Rust, C, Python and JavaScript, with Redis
+test: ## Test Rust, C, Python and JavaScript, with Redis and PostgreSQL
 	@$(RUN) test
 
 test-all: ## Run every test
@@ -89,6 +89,7 @@ release-check: ## Build and pack the release artifacts, and test them. Publishes
 test-rust: ## The Rust crates
 test-rust-docs: ## The Rust examples in doc comments and in the manual
 test-redis: ## The Redis store, against servers that the tests start
+test-postgres: ## The PostgreSQL store: its tables, and a part of the conformance suite
 test-c: ## C and C++ programs, and the header as FFI tools parse it
 test-c-host: ## The C library with every store, in programs that daemonize, block signals or cancel threads
 test-c-install: ## The installed C library, found by pkg-config and CMake
@@ -121,7 +122,7 @@ test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
 test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
-test-postgres: ## A custom store in PostgreSQL
+test-postgres-all: ## The PostgreSQL store: the whole conformance suite, PgBouncer, TLS and failures
 test-cluster: ## The cluster store, with killed, paused and partitioned processes
 test-deploys: ## The stores while their clocks jump, and the runbook
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events

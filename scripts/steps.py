@@ -120,7 +120,10 @@ INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-de
 
 # Rust's test programs that start Redis, and words in the names of tests that need other servers.
 WITH_REDIS = "ratelimit-redis/redis ratelimit-testkit/stores ratelimit-cli/doctor"
-OTHER_SERVERS = ["valkey", "behind_a_proxy"]
+OTHER_SERVERS = ["valkey", "behind_a_proxy", "::postgres", "::pgbouncer"]
+POSTGRES = "ratelimit-postgres/postgres"
+# The tests of the conformance suite that `make test` runs with PostgreSQL.
+SHORT_POSTGRES = ["every_world_holds::postgres", "a_burst_does_not_turn_the_limit_off::postgres"]
 LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
@@ -195,12 +198,15 @@ if IS_RELEASE:
 
 # In each group the longest steps come first.
 TEST = {
-    "test-rust": Step(f"{RUST} --except {WITH_REDIS} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"),
+    "test-rust": Step(f"{RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"),
     "test-javascript": Step(node_test(JS.keys() - JS_RUNTIMES - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"),
     "test-python": Step(pytest("--ignore tests/web -m 'not postgres'"), "build-wheel", wants="redis-server openssl"),
     "test-python-web": Step(pytest("tests/web"), "build-wheel", wants="redis-server"),
     "test-redis": Step(
         f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS)} $ARGS", "build-native", "redis-server openssl"
+    ),
+    "test-postgres": Step(
+        f"{RUST} {POSTGRES} -- $ARGS\n{RUST} {WITH_REDIS} -- {' '.join(SHORT_POSTGRES)}", "build-native", "postgresql"
     ),
     "test-rust-docs": Step(f"cargo test {ALL} --doc --no-fail-fast", "build-native"),
     "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server openssl"),
@@ -238,6 +244,12 @@ TEST = {
 
 REST = {
     "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm build-wheel", "redis-server", wants="chromium"),
+    "test-postgres-all": Step(
+        f"{RUST} {WITH_REDIS} -- ::postgres ::pgbouncer --skip {' --skip '.join(SHORT_POSTGRES)}\n"
+        + pytest("-m postgres"),
+        "build-wheel",
+        "postgresql pgbouncer redis-server openssl",
+    ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
     "test-deploys": Step(
@@ -271,7 +283,6 @@ REST = {
     "test-languages-page": over_c('"$PYTHON" examples/tests/pages.py', "ruby php luajit"),
     "test-valkey": Step(f"{RUST} {WITH_REDIS} -- valkey", "build-native", "redis-server valkey-server openssl"),
     "test-redis-proxy": Step(f"{RUST} {WITH_REDIS} -- behind_a_proxy", "build-native", "redis-server nutcracker"),
-    "test-postgres": Step(pytest("-m postgres"), "build-wheel", "postgresql"),
 }
 
 PLATFORMS = {

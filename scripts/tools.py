@@ -46,6 +46,7 @@ JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java juni
     libmaven-jar-plugin-java libmaven-install-plugin-java libjackson2-databind-java"""
 DEBIAN_RUST = "rustc-web cargo-web rust-web-src lld-19"
 NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(a * 1000 + +b < 20019 ? 1 : 0)'"
+HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
 
 TOOLS = {
@@ -69,9 +70,10 @@ TOOLS = {
     "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
     "nutcracker": Tool("nutcracker", "nutcracker"),
     "openssl": Tool("openssl", "openssl"),
+    "pgbouncer": Tool("pgbouncer", "pgbouncer"),
     "php": Tool("php-cli", "php"),
     "pkg-config": Tool("pkg-config", "pkgconf"),
-    "postgresql": Tool("postgresql", "postgresql", "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"),
+    "postgresql": Tool("postgresql procps", "postgresql", f"command -v pgrep && {{ {HAS_POSTGRES}; }}"),
     "python3.11": Tool(probe='"$PYTHON" -c "import tomllib"', advice="Python 3.11 or later"),
     "qemu": Tool("qemu-user", probe="command -v qemu-aarch64"),
     "redis-server": Tool("redis-server", "redis"),

@@ -99,7 +99,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with: { python-version: "3.14t" }
-      - run: make tools FOR="test-python test-postgres"
+      - run: make tools FOR="test-python test-postgres-all"
       - run: pip install --requirement python/requirements.txt
       - run: maturin build --release --locked --features pyo3/macros --interpreter python --out dist
         working-directory: python

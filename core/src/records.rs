@@ -252,6 +252,15 @@ impl Records {
         &self.policies
     }
 
+    /// Decodes a record, which is empty for a new key, for a store that applies several calls to it.
+    ///
+    /// # Errors
+    /// If the record is damaged.
+    #[doc(hidden)]
+    pub fn unpack<'a>(&'a self, record: &[u8]) -> Result<Unpacked<'a, impl GrantList + use<>>, RecordError> {
+        self.read(record)
+    }
+
     /// Returns the denial of an action that exceeds a limit, which is the same for every record.
     pub(crate) fn exceeds_limit(&self, action: Action, now_ms: u64) -> Decision {
         exceeds_limit(&self.algorithm, action, now_ms)

@@ -10,7 +10,6 @@ import sys
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -97,26 +96,9 @@ def client(redis: Redis) -> Iterator[Client]:
 
 
 @pytest.fixture(scope="session")
-def postgres(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """Runs PostgreSQL, which refuses to run as root. Returns its address."""
-    port, folder = free_port(), tmp_path_factory.mktemp("postgres")
-    of_debian = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[-3]))
-    programs = Path(shutil.which("initdb") or of_debian[-1]).parent
-    other_user = []
-    if os.geteuid() == 0:
-        other_user = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
-        for parent in (folder, *folder.parents[:2]):
-            parent.chmod(0o755)
-        subprocess.run(["chown", "postgres:", folder], check=True)
+def postgres() -> Iterator[object]:
+    """Runs PostgreSQL. The module needs Unix, so it is imported only here."""
+    from postgres import running
 
-    def run(program: str, *options: str) -> None:
-        command = [*other_user, str(programs / program), "-D", f"{folder}/data", *options]
-        subprocess.run(command, check=True, cwd="/", stdout=subprocess.DEVNULL)
-
-    run("initdb", "-U", "test", "-A", "trust", "-E", "UTF8", "--no-sync")
-    settings = f"-c listen_addresses=127.0.0.1 -p {port} -k {folder} -c fsync=off -c full_page_writes=off"
-    run("pg_ctl", "-w", "-l", f"{folder}/log", "-o", settings, "start")
-    try:
-        yield f"postgresql://test@127.0.0.1:{port}/postgres"
-    finally:
-        run("pg_ctl", "-m", "immediate", "stop")
+    with running("fsync=off") as server:
+        yield server

@@ -61,6 +61,6 @@ def test_a_store_that_fails_is_an_error(verb):
 
 
 def test_wrong_arguments_say_what_to_write():
-    advice = "write redis:// or file://" if sys.platform == "linux" else "write redis://\n"
+    advice = "write redis://, postgres:// or file://" if sys.platform == "linux" else "write redis:// or postgres://\n"
     assert advice in key("show", "ada", store="memory://", name="api", status=2)
     assert "such as 30s" in key("block", "ada", "--for", "15", store="memory://", name="api", status=2)

@@ -27,9 +27,9 @@ def test_counts_in_sqlite_go_on_in_the_next_process(tmp_path: Path) -> None:
     assert run("own-store-python/in_sqlite.py", tmp_path / "counts.db") == ["denied, 0 left"] * 7
 
 
-def test_counts_in_postgres(postgres: str) -> None:
+def test_counts_in_postgres(postgres) -> None:
     time.sleep(max(0, 10 - 60 + time.time() % 60))
-    said = [run("own-store-python/in_postgres.py", postgres) for _ in range(2)]
+    said = [run("own-store-python/in_postgres.py", postgres.url) for _ in range(2)]
     assert said == [["5 of 7 logins are allowed"], ["0 of 7 logins are allowed"]]
 
 

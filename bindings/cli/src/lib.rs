@@ -78,6 +78,7 @@ fn execute(command: Command) -> Result<(), Failure> {
         Command::Explain(args) => print(&explanation(&args)?),
         Command::Limits(args) => print(&stored::limits(&args)?),
         Command::Key(command) => print(&stored::run(&command)?),
+        Command::Doctor(args) if args.sql => print(&doctor::migration()?),
         Command::Doctor(args) => examine(&args),
         Command::Completions { shell } => {
             let mut script = Vec::new();

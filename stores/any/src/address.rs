@@ -10,9 +10,12 @@ use std::sync::Arc;
 pub const HAS_FILE_STORE: bool = cfg!(all(target_os = "linux", target_endian = "little"));
 
 const EXAMPLES: &str = match HAS_FILE_STORE {
-    true => "write memory://, file:///run/app/limits, redis://host:6379 or cluster://host:7946",
-    false => "write memory://, redis://host:6379 or cluster://host:7946",
+    true => "write memory://, file:///run/app/limits, redis://host:6379, postgres://host/db or cluster://host:7946",
+    false => "write memory://, redis://host:6379, postgres://host/db or cluster://host:7946",
 };
+
+/// The schemes that libpq, Django and PHP frameworks use.
+const POSTGRES: [&str; 4] = ["postgres", "postgresql", "postgis", "pgsql"];
 
 /// The kind of store that a URL names.
 #[doc(hidden)]
@@ -21,6 +24,7 @@ pub enum StoreUrl {
     Memory,
     Folder(PathBuf),
     Redis,
+    Postgres,
     Cluster,
 }
 
@@ -30,7 +34,8 @@ impl StoreUrl {
         let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
             |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
-        let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
+        let url = text.strip_prefix("jdbc:").filter(|url| url.starts_with("postgresql:")).unwrap_or(text);
+        let Some((scheme, rest)) = url.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
             return invalid(if text.is_empty() { "is empty" } else { "has no scheme" });
         };
         match scheme.to_ascii_lowercase().as_str() {
@@ -44,22 +49,31 @@ impl StoreUrl {
             },
             "cluster" => Ok(StoreUrl::Cluster),
             scheme if ["redis", "valkey", "unix"].iter().any(|known| scheme.starts_with(known)) => Ok(StoreUrl::Redis),
+            // SQLAlchemy appends its driver, as in `postgresql+psycopg`.
+            scheme if POSTGRES.contains(&scheme.split_once('+').map_or(scheme, |(name, _)| name)) => {
+                Ok(StoreUrl::Postgres)
+            }
             _ => invalid(&format!("begins with {scheme}://, which is unknown")),
         }
     }
 
-    /// Creates the Redis or cluster store for the URL `text`.
-    #[cfg_attr(not(any(feature = "redis", feature = "cluster")), allow(unused_variables, reason = "there is none"))]
+    /// Creates the remote store for the URL `text`.
+    #[cfg_attr(
+        not(any(feature = "redis", feature = "postgres", feature = "cluster")),
+        allow(unused_variables, reason = "there is none")
+    )]
     pub(crate) fn connect(&self, text: &str) -> Result<Arc<dyn Store>, OpenError> {
         match self {
             #[cfg(feature = "redis")]
             StoreUrl::Redis => Ok(Arc::new(ratelimit_redis::Redis::new(text)?)),
+            #[cfg(feature = "postgres")]
+            StoreUrl::Postgres => Ok(Arc::new(ratelimit_postgres::Postgres::new(text)?)),
             #[cfg(feature = "cluster")]
             StoreUrl::Cluster => {
                 let config = ratelimit_cluster::ClusterConfig::from_address(text)?;
                 Ok(Arc::new(ratelimit_cluster::Cluster::join(config)?))
             }
-            _ => Err(missing_feature(if matches!(self, StoreUrl::Cluster) { "cluster" } else { "redis" })),
+            _ => Err(missing_feature(&format!("{self:?}").to_lowercase())),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Distributed rate limiting with one API for every store: memory, a file, Redis or a cluster.
+//! Distributed rate limiting with one API for every store: memory, a file, Redis, PostgreSQL or a cluster.
 //!
 //! [`Handle`] is the limiter and [`Options`] configures it. A URL selects the store, so the same code runs in tests and
 //! in production.
@@ -20,10 +20,11 @@
 //! | `memory://` | the handles of this process | |
 //! | `file:///run/app/limits` | the processes of this machine | `folder` |
 //! | `redis://cache:6379` | all processes that reach the server | `redis` |
+//! | `postgres://app@db/app` | all processes that reach the database | `postgres` |
 //! | `cluster://a:7946,b:7946?listen=0.0.0.0:7946&secret_file=/run/secret` | connected processes | `cluster` |
 //!
-//! All features are enabled by default. The crate starts its own two threads for connections and timers on first use,
-//! so it works with any async runtime, or none.
+//! All features but `postgres` are enabled by default. The crate starts its own two threads for connections and timers
+//! on first use, so it works with any async runtime, or none.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(target_os = "unknown", no_std)]

@@ -87,7 +87,7 @@ impl Options {
         self
     }
 
-    /// Selects the store by URL: `memory://`, `file://`, `redis://` or `cluster://`.
+    /// Selects the store by URL: `memory://`, `file://`, `redis://`, `postgres://` or `cluster://`.
     pub fn address(self, address: &str) -> Options {
         self.source(Source::url(address))
     }
@@ -271,7 +271,7 @@ impl Options {
     }
 }
 
-/// Warns about limiter options in a Redis URL, where unknown options are silently ignored.
+/// Warns about limiter options in a server's URL, where unknown options are silently ignored.
 #[cfg(not(target_os = "unknown"))]
 pub(crate) fn warn_of_misplaced_options(address: &str, request: &OpenRequest<'_>) {
     let query = address.rsplit_once('?').map_or("", |(_, query)| query);

@@ -138,7 +138,7 @@ impl Handle {
             Some(Source::Folder(_)) => None,
             Some(Source::Url(text)) => match StoreUrl::parse(text).ok()? {
                 StoreUrl::Memory => in_memory,
-                StoreUrl::Folder(_) | StoreUrl::Redis => None,
+                StoreUrl::Folder(_) | StoreUrl::Redis | StoreUrl::Postgres => None,
                 StoreUrl::Cluster => Some("each process joins a cluster by itself"),
             },
             Some(Source::Store(_)) | None => Some("its store is an object of this process, such as a cluster"),

@@ -86,9 +86,11 @@ fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenErro
         (StoreUrl::Folder(path), _) => Counts::External { backend: request.open_file_store(&path)?, _store: None },
         // The child of a fork may have left the directory of the URL's relative paths. Its parent's backend has
         // resolved them, and opens separate connections in each process.
-        (StoreUrl::Redis, Some(inherited)) => Counts::External { backend: Arc::clone(inherited), _store: None },
+        (StoreUrl::Redis | StoreUrl::Postgres, Some(inherited)) => {
+            Counts::External { backend: Arc::clone(inherited), _store: None }
+        }
         (address, _) => {
-            if let StoreUrl::Redis = address {
+            if let StoreUrl::Redis | StoreUrl::Postgres = address {
                 warn_of_misplaced_options(text, request);
             }
             let store = store(&address, text)?;
@@ -103,7 +105,7 @@ pub(crate) fn cluster(text: &str) -> Option<Arc<dyn Store>> {
     CLUSTERS.load().get(text).cloned()
 }
 
-/// Returns the Redis or cluster store of a URL, which all its limits share.
+/// Returns the remote store of a URL, which all its limits share.
 fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     if let StoreUrl::Cluster = address {
         // With the lock, because a process must not join twice.

@@ -10,7 +10,7 @@ use crate::scan::Scan;
 use futures_util::future::try_join_all;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis_script::errors::UNEXPECTED_REPLY;
-use ratelimit_shared::catalog::{Catalog, Entry, MAX_ENTRIES, Recorder, header, lifetime_ms};
+use ratelimit_shared::catalog::{Catalog, Entry, MAX_ENTRIES, Recorder, clocks_agree, header, lifetime_ms};
 use ratelimit_shared::net::within;
 use ratelimit_shared::{StoreError, Times, hex, identity, now_ms, plain_letters, wall_clock_ms};
 use redis::{Cmd, Value, cmd, from_redis_value};
@@ -22,8 +22,6 @@ use tokio::sync::oneshot;
 const SCRIPT: &str = include_str!("catalog.lua");
 /// No limiter's keys start like this, because the plain letters of a name have no dot.
 const PREFIX: &str = "rl1:.catalog:";
-/// Clocks that differ by less do not matter to an entry, which is only written hourly.
-const MAX_SKEW_MS: u64 = 3_600_000;
 /// The `COUNT` of each `SCAN`.
 const PAGE: u64 = 1000;
 
@@ -52,8 +50,7 @@ impl CatalogCall {
         match (self, reply) {
             (CatalogCall::Record(recorder), Ok((server_ms, text, is_written))) => {
                 recorder.found(Catalog::entries_of(valid(&text, server_ms), recorder.name()), server_ms);
-                // An entry with a wrong time may look expired, so it is written again until the clocks agree.
-                recorder.end_write(is_written && server_ms.abs_diff(wall_clock_ms()) <= MAX_SKEW_MS, now_ms());
+                recorder.end_write(is_written && clocks_agree(server_ms), now_ms());
             }
             (CatalogCall::Record(recorder), Err(_)) => recorder.end_write(false, now_ms()),
             (CatalogCall::Read(sender), reply) => {

@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::text::span;
 use ratelimit_any::{HAS_FILE_STORE, Handle, Options, Policy, StoreUrl};
 use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
+use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_redis::inspect::{NAME, TIMEOUT};
 use std::time::Duration;
 
@@ -13,14 +14,16 @@ use std::time::Duration;
 const SLOW: Duration = Duration::from_millis(20);
 
 pub(crate) fn examine(args: &DoctorArgs) -> Result<Report, Failure> {
-    let url = args.url.trim();
-    let or_file = if HAS_FILE_STORE { " or file:///run/app/limits" } else { "" };
-    let usage = |what: &str| Failure::Usage(format!("{what}; write redis://host:6379{or_file}"));
+    let url = args.url.as_deref().unwrap_or_default().trim();
+    let others =
+        if HAS_FILE_STORE { ", postgres://host/db or file:///run/app/limits" } else { " or postgres://host/db" };
+    let usage = |what: &str| Failure::Usage(format!("{what}; write redis://host:6379{others}"));
     // The parser's own examples include stores that cannot be checked.
     let invalid = |error: String| usage(error.rsplit_once("; ").map_or(&error, |(what, _)| what));
     match StoreUrl::parse(url).map_err(|error| invalid(error.to_string()))? {
         StoreUrl::Memory => Err(usage("store is memory://, which exists only inside the service")),
         StoreUrl::Cluster => Err(usage("store is cluster://, which exists only inside the service")),
+        StoreUrl::Postgres => super::postgres::examine(url),
         StoreUrl::Redis => super::redis::examine(url),
         #[cfg(target_os = "linux")]
         StoreUrl::Folder(path) => Ok(super::directory::examine(&path)),
@@ -44,6 +47,13 @@ pub(super) fn test_write(options: Options) -> Result<Handle, String> {
 /// Describes a store's clock.
 pub(super) fn clock_offset(ahead_ms: i64) -> String {
     format!("{} {} this machine", span(ahead_ms.unsigned_abs()), if ahead_ms < 0 { "behind" } else { "ahead of" })
+}
+
+pub(super) fn server_clock(ahead_ms: i64) -> Finding {
+    if ahead_ms.unsigned_abs() <= MAX_AHEAD_MS {
+        return Finding::ok(clock_offset(ahead_ms));
+    }
+    Finding::warning(clock_offset(ahead_ms), "decisions use the server's clock, so correct the one that is wrong")
 }
 
 pub(super) fn round_trip(time: Duration) -> Finding {

@@ -1,4 +1,4 @@
-//! `ratelimit doctor`: checks whether a Redis deployment or a directory is fit to be a store.
+//! `ratelimit doctor`: checks whether a Redis deployment, a PostgreSQL database or a directory is fit to be a store.
 
 #![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
 
@@ -9,15 +9,17 @@ mod examine;
 #[cfg(all(feature = "stores", target_os = "linux", target_endian = "little"))]
 mod files;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod postgres;
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod redis;
 mod report;
 
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
-pub(crate) use examine::examine;
+pub(crate) use {examine::examine, postgres::migration};
 
 use clap::Args;
 
-/// Check whether a Redis deployment or a directory is fit to be a store
+/// Check whether a Redis deployment, a PostgreSQL database or a directory is fit to be a store
 ///
 /// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence, free
 /// space, the store's clock, files near their cap and stuck locks. Run it where the service runs, as its user. The exit
@@ -26,15 +28,24 @@ use clap::Args;
 pub(crate) struct DoctorArgs {
     /// The store, such as `redis://cache:6379`
     #[cfg_attr(all(target_os = "linux", target_endian = "little"), doc = "or `file:///run/app/limits`")]
-    #[arg(value_name = "URL", env = "RATELIMIT_STORE", hide_env_values = true)]
-    url: String,
+    #[arg(value_name = "URL", env = "RATELIMIT_STORE", hide_env_values = true, required_unless_present = "sql")]
+    url: Option<String>,
 
     /// Print the result as JSON
     #[arg(long)]
     pub(crate) json: bool,
+
+    /// Only print the SQL that creates the tables of the PostgreSQL store, for a migration
+    #[arg(long, conflicts_with = "json")]
+    pub(crate) sql: bool,
 }
 
 #[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
 pub(crate) fn examine(_: &DoctorArgs) -> Result<report::Report, crate::failure::Failure> {
+    Err(crate::failure::Failure::no_stores())
+}
+
+#[cfg(not(all(feature = "stores", not(target_family = "wasm"))))]
+pub(crate) fn migration() -> Result<String, crate::failure::Failure> {
     Err(crate::failure::Failure::no_stores())
 }

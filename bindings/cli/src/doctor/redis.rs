@@ -1,11 +1,10 @@
 //! The checks of a Redis deployment: judges what its servers report.
 
-use super::examine::{clock_offset, round_trip, test_write};
+use super::examine::{round_trip, server_clock, test_write};
 use super::report::{Finding, Report, Section};
 use crate::failure::Failure;
 use crate::text::{bytes, list, percent};
 use ratelimit_any::{Options, Store, runtime};
-use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_redis::Redis;
 use ratelimit_redis::inspect::{
     Inspection, Memory, Permissions, Persistence, Primary, Security, calendar_limits, inspect,
@@ -52,7 +51,7 @@ const REMEDIES: &[(&str, &str)] = &[
     ("ERR ", "see the server's log"),
 ];
 const ASSIGN_SLOTS: &str = "assign every slot to a running primary";
-const UNREACHABLE: &str = "check the host and port, the firewall, and that the server is running";
+pub(super) const UNREACHABLE: &str = "check the host and port, the firewall, and that the server is running";
 
 pub(super) fn examine(url: &str) -> Result<Report, Failure> {
     let redis = Redis::new(url).map_err(|error| Failure::Usage(error.to_string()))?;
@@ -191,10 +190,7 @@ fn persistence(persistence: &io::Result<Persistence>) -> Finding {
 
 fn clock(ahead_ms: &io::Result<i64>) -> Finding {
     match *ahead_ms {
-        Ok(ms) if ms.unsigned_abs() <= MAX_AHEAD_MS => Finding::ok(clock_offset(ms)),
-        Ok(ms) => {
-            Finding::warning(clock_offset(ms), "decisions use the server's clock, so correct the one that is wrong")
-        }
+        Ok(ms) => server_clock(ms),
         Err(ref error) => Finding::unknown(error, "allow EVAL and TIME"),
     }
 }

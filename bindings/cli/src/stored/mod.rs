@@ -1,4 +1,4 @@
-//! `ratelimit limits` and `ratelimit key`: inspect or change the limits and keys of a running service, in Redis or the file store.
+//! `ratelimit limits` and `ratelimit key`: inspect or change the limits and keys of a running service, in its store.
 
 #![cfg_attr(not(all(feature = "stores", not(target_family = "wasm"))), allow(dead_code, reason = "nothing is opened"))]
 
@@ -22,7 +22,7 @@ use crate::limit::Limit;
 use clap::{Args, Subcommand};
 use ratelimit_core::{Policy, Window};
 
-/// List the limits in Redis or a folder: their names, policy strings and last use
+/// List the limits in Redis, PostgreSQL or a folder: their names, policy strings and last use
 #[derive(Args, Debug)]
 pub(crate) struct LimitsArgs {
     /// The store, such as `redis://cache:6379`
@@ -35,7 +35,7 @@ pub(crate) struct LimitsArgs {
     json: bool,
 }
 
-/// List, show, reset or block the keys of a running service, in Redis or a folder
+/// List, show, reset or block the keys of a running service, in Redis, PostgreSQL or a folder
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyCommand {
     /// List the blocked keys, then those that have used the largest share of a limit

@@ -8,7 +8,7 @@ use crate::address::write_key;
 use crate::calendar;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
-use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, Options, Policy, Usage};
+use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, Policy, Usage};
 use ratelimit_core::driver::{Operation, Reply};
 use serde_json::{Value, json};
 use std::io::{Write, stderr};
@@ -22,7 +22,7 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
     };
     let location = Location::parse("--store", &limiter.store)?;
     let Choice { policies, evidence } = Choice::new(limiter, &location)?;
-    let handle = open(limiter, &policies).map_err(|failure| match (failure, &evidence) {
+    let handle = open(limiter, &location, &policies).map_err(|failure| match (failure, &evidence) {
         (Failure::Usage(text), Evidence::Contradicts(choices)) => Failure::Usage(format!("{text}\n{choices}")),
         (failure, _) => failure,
     })?;
@@ -121,8 +121,8 @@ fn erased(policies: &[Policy], usage: &[Usage]) -> String {
     String::from_iter(policies.iter().zip(usage).map(line)) + block
 }
 
-fn open(args: &LimiterArgs, policies: &[Policy]) -> Result<Handle, Failure> {
-    let options = Options::new().name(&args.name).address(&args.store).deadline(Duration::from_millis(DEADLINE_MS));
+fn open(args: &LimiterArgs, location: &Location, policies: &[Policy]) -> Result<Handle, Failure> {
+    let options = location.options(&args.store).name(&args.name).deadline(Duration::from_millis(DEADLINE_MS));
     let handle = options.existing_only().on_warning(warn).open(policies).map_err(Failure::of_opening)?;
     let Some(view) = &args.with_limits else { return Ok(handle) };
     handle.with_policies(&view.policies).map_err(|error| Failure::Usage(format!("--with-limits: {error}")))

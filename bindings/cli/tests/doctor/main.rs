@@ -84,7 +84,7 @@ fn a_url_that_cannot_be_checked_is_a_usage_error() {
         (&["memory://"][..], "store is memory://, which exists only inside the service; write redis://"),
         (&["cluster://127.0.0.1:1?secret=hidden"], "store is cluster://, which exists only inside the service"),
         (&["/run/app/limits"], "has no scheme; write redis://host:6379"),
-        (&["postgres://ada:hidden@127.0.0.1"], "begins with postgres://, which is unknown"),
+        (&["mysql://ada:hidden@127.0.0.1"], "begins with mysql://, which is unknown"),
         (&["file://limits"], if is_linux { "needs its whole path" } else { "need Linux" }),
         (&["redis://:hidden/1@127.0.0.1"], "write / as %2F"),
         (&["redis://:a", "hidden@127.0.0.1"], "doctor takes one URL"),

@@ -8,7 +8,7 @@ mod recorder;
 mod warning;
 
 pub use format::{Catalog, Entry, MAX_ENTRIES, header, is_future, lifetime_ms, updated};
-pub use recorder::{Recorder, expect_several_policies, expects_several_policies};
+pub use recorder::{Recorder, clocks_agree, expect_several_policies, expects_several_policies};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;

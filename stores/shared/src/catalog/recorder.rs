@@ -4,7 +4,7 @@
 
 use super::format::Entry;
 use super::{HOUR_MS, warning};
-use crate::clock::now_ms;
+use crate::clock::{now_ms, wall_clock_ms};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use ratelimit_core::Policy;
 use std::collections::BTreeSet;
@@ -43,6 +43,13 @@ pub fn expect_several_policies(name: &str) {
 #[must_use]
 pub fn expects_several_policies(name: &str) -> bool {
     SEVERAL_POLICIES.load().as_ref().is_some_and(|names| names.contains(name))
+}
+
+/// Returns whether an entry with a server's time counts as written. One with a wrong time may look expired, so it is
+/// written again until the clocks agree. Less than an hour does not matter, because entries are written hourly.
+#[must_use]
+pub fn clocks_agree(server_ms: u64) -> bool {
+    server_ms.abs_diff(wall_clock_ms()) <= HOUR_MS
 }
 
 #[derive(Debug, Default)]

@@ -23,7 +23,7 @@ fn a_short_pause_releases_nobody(kind: Kind) {
     assert_eq!(decisions.iter().flatten().filter(|decision| decision.is_allowed()).count(), 3);
     assert_eq!(handle.stats().failed, 0);
 }
-for_stores!(a_short_pause_releases_nobody: redis, cluster);
+for_stores!(a_short_pause_releases_nobody: redis, cluster, postgres, pgbouncer);
 
 #[test]
 fn a_cluster_goes_on_without_the_process_that_decided() {

@@ -36,7 +36,7 @@ fn a_wrong_address_says_what_to_write() {
     for (address, start) in [
         ("", "store is empty; write memory://, "),
         (":hunter2@localhost", "store has no scheme; "),
-        ("postgres://ada:hunter2@localhost", "store begins with postgres://, which is unknown; "),
+        ("mysql://ada:hunter2@localhost", "store begins with mysql://, which is unknown; "),
         ("memory://api", "store has text after memory://; "),
         #[cfg(target_os = "linux")]
         ("file://limits", "store is \"file://limits\", but a folder needs its whole path"),

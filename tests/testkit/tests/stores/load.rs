@@ -43,7 +43,7 @@ fn a_store_far_away_holds_its_limit(kind: Kind) {
         burst(&store, 1);
     }
 }
-for_stores!(a_store_far_away_holds_its_limit: redis, cluster);
+for_stores!(a_store_far_away_holds_its_limit: redis, cluster, postgres, pgbouncer);
 
 fn free_permits_do_not_wait_for_each_other(kind: Kind) {
     let store = Store::start_away(kind, 80);
@@ -53,7 +53,7 @@ fn free_permits_do_not_wait_for_each_other(kind: Kind) {
     let left: Vec<_> = decisions.iter().flatten().map(|made| made.is_allowed().then_some(made.remaining)).collect();
     assert_eq!(left, (0..1_000).rev().map(Some).chain([None]).collect::<Vec<_>>());
 }
-for_stores!(free_permits_do_not_wait_for_each_other: redis, cluster);
+for_stores!(free_permits_do_not_wait_for_each_other: redis, cluster, postgres, pgbouncer);
 
 fn thousands_of_waiting_calls_keep_the_pace(kind: Kind) {
     let store = Store::start_away(kind, 5);
@@ -74,9 +74,9 @@ fn the_first_calls_of_new_processes_are_counted(kind: Kind) {
     assert!((5..=5 + busy).contains(&allowed), "{allowed} allowed, {busy} busy");
 }
 #[cfg(target_os = "linux")]
-for_stores!(the_first_calls_of_new_processes_are_counted: folder, redis, cluster);
+for_stores!(the_first_calls_of_new_processes_are_counted: folder, redis, cluster, postgres, pgbouncer);
 #[cfg(not(target_os = "linux"))]
-for_stores!(the_first_calls_of_new_processes_are_counted: redis, cluster);
+for_stores!(the_first_calls_of_new_processes_are_counted: redis, cluster, postgres, pgbouncer);
 
 fn many_keys_keep_their_order(kind: Kind) {
     let store = Store::start(kind);

@@ -33,9 +33,9 @@ macro_rules! for_stores {
     };
     ($test:ident) => {
         #[cfg(target_os = "linux")]
-        crate::for_stores!($test: memory, folder, redis, cluster);
+        crate::for_stores!($test: memory, folder, redis, cluster, postgres, pgbouncer);
         #[cfg(not(target_os = "linux"))]
-        crate::for_stores!($test: memory, redis, cluster);
+        crate::for_stores!($test: memory, redis, cluster, postgres, pgbouncer);
     };
 }
 use for_stores;

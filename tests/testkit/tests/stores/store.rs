@@ -3,6 +3,7 @@
 use crate::proxy::delayed;
 use crate::until;
 use ratelimit_any::{Handle, Options, Policy};
+use ratelimit_testkit::PostgresServer;
 use std::io::{BufRead, BufReader, stdin};
 use std::net::{TcpListener, TcpStream};
 use std::process::{self, Child, Command, Stdio};
@@ -21,11 +22,15 @@ pub(crate) enum Kind {
     Redis,
     Valkey,
     Cluster,
+    Postgres,
+    /// PostgreSQL behind PgBouncer in transaction mode.
+    Pgbouncer,
 }
 
 impl Kind {
     pub(crate) fn named(name: &str) -> Kind {
-        let all = [Kind::Memory, Kind::Folder, Kind::Redis, Kind::Valkey, Kind::Cluster];
+        let all =
+            [Kind::Memory, Kind::Folder, Kind::Redis, Kind::Valkey, Kind::Cluster, Kind::Postgres, Kind::Pgbouncer];
         all.into_iter().find(|kind| format!("{kind:?}").eq_ignore_ascii_case(name)).unwrap()
     }
 
@@ -39,6 +44,7 @@ pub(crate) struct Store {
     pub(crate) address: String,
     /// The server, or the process of a cluster that decides.
     pub(crate) server: Option<Process>,
+    database: Option<PostgresServer>,
     pub(crate) folder: TempDir,
     /// The port of the server, and the one at which clients reach it.
     ports: (u16, u16),
@@ -55,8 +61,8 @@ impl Store {
         serve_if_asked();
         let (port, round_trip) = (free_port(), Duration::from_millis(round_trip_ms));
         let (ports, folder) = ((port, delayed(port, round_trip)), tempfile::tempdir().unwrap());
-        let (address, server, warnings) = Default::default();
-        let mut store = Store { kind, address, server, folder, ports, round_trip, warnings };
+        let (address, server, database, warnings) = Default::default();
+        let mut store = Store { kind, address, server, database, folder, ports, round_trip, warnings };
         store.start_server();
         store.address = store.address_for_a_process();
         store
@@ -70,6 +76,12 @@ impl Store {
                 let address =
                     format!("cluster://127.0.0.1:{far}?listen=127.0.0.1:{port}&announce=127.0.0.1:{far}&name={port}");
                 self.server = Some(Process::checking(&address, 0).0);
+                return;
+            }
+            Kind::Postgres | Kind::Pgbouncer => {
+                let arguments = ["--port", &port.to_string(), "--pooler"];
+                self.database =
+                    Some(PostgresServer::start(&arguments[..if self.kind == Kind::Postgres { 2 } else { 3 }]));
                 return;
             }
             Kind::Redis => "redis-server".to_owned(),
@@ -87,6 +99,7 @@ impl Store {
             Kind::Memory => "memory://".to_owned(),
             Kind::Folder => format!("file://{}", self.folder.path().display()),
             Kind::Redis | Kind::Valkey => format!("redis://:hunter2@127.0.0.1:{far}"),
+            Kind::Postgres | Kind::Pgbouncer => format!("postgres://test:hunter2@127.0.0.1:{far}/postgres"),
             Kind::Cluster => {
                 let own = free_port();
                 let announced = delayed(own, self.round_trip);
@@ -116,6 +129,9 @@ impl Store {
 
     /// Sends the server a signal, such as -STOP.
     pub(crate) fn signal(&self, signal: &str) {
+        if let Some(database) = &self.database {
+            return drop(database.run(signal));
+        }
         let server = self.server.as_ref().unwrap().0.id().to_string();
         assert!(Command::new("kill").args([signal, &server]).status().unwrap().success());
     }

@@ -69,4 +69,4 @@ fn usage_of_a_store_that_replies_too_late_is_an_error(kind: Kind) {
     let usage = handle.usage("ada").wait();
     assert!(matches!(usage, Err(CallError::NotReady(_))), "{usage:?}");
 }
-for_stores!(usage_of_a_store_that_replies_too_late_is_an_error: redis, cluster);
+for_stores!(usage_of_a_store_that_replies_too_late_is_an_error: redis, cluster, postgres, pgbouncer);

@@ -80,6 +80,9 @@ fn every_vector_holds(kind: Kind) {
     let remote: Option<Arc<dyn shared::Store>> = match kind {
         Kind::Memory | Kind::Folder => None,
         Kind::Redis | Kind::Valkey => Some(Arc::new(AtOnce(ratelimit_redis::Redis::new(&store.address).unwrap()))),
+        Kind::Postgres | Kind::Pgbouncer => {
+            Some(Arc::new(AtOnce(ratelimit_postgres::Postgres::new(&store.address).unwrap())))
+        }
         Kind::Cluster => {
             let config = ClusterConfig::from_address(&store.address).unwrap();
             Some(Arc::new(AtOnce(Cluster::join(config).unwrap())))

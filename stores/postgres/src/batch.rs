@@ -1,0 +1,140 @@
+//! One transaction: lock and read in one round trip, decide in this process, then write and commit in a second.
+
+use crate::call::Call;
+use crate::connection::{Connection, last_row};
+use crate::errors::{MISSING_TABLE, classify, code, not_created, read_only, with_code};
+use crate::record::Record;
+use crate::scan::catalogs;
+use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, NOW_MS, RowKey};
+use crate::worker::Context;
+use ratelimit_core::driver::Failure;
+use ratelimit_shared::catalog::{Catalog, clocks_agree};
+use ratelimit_shared::{StoreError, now_ms, wall_clock_ms};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::{io, mem};
+
+/// All sessions of a server share one lock table, which has room for 64 locks each by default.
+const MAX_KEYS: usize = 64;
+/// Bounds the time for which this process decides while it holds locks.
+const MAX_CALLS: usize = 4_096;
+
+pub(crate) struct Batch {
+    /// The calls that have no reply yet, FIFO for each key.
+    calls: BTreeMap<RowKey, Vec<Call>>,
+    /// The shortest deadline of its calls.
+    pub(crate) deadline_ms: u64,
+    /// Whether the second message may have been sent. From then on, only the server knows if the calls were counted.
+    pub(crate) may_have_written: bool,
+}
+
+impl Batch {
+    /// Takes calls from the front of a queue, and ends those that may no longer be sent.
+    pub(crate) fn take(queue: &mut VecDeque<Call>) -> Option<Batch> {
+        let (mut calls, mut deadline_ms, mut count) = (BTreeMap::<_, Vec<_>>::new(), u64::MAX, 0);
+        while count < MAX_CALLS
+            && let Some(call) = queue.pop_front()
+        {
+            if !call.can_wait(0) {
+                call.end(Err(StoreError::not_sent()));
+            } else if calls.len() == MAX_KEYS && !calls.contains_key(&call.key) {
+                queue.push_front(call);
+                break;
+            } else {
+                (deadline_ms, count) = (deadline_ms.min(call.times.deadline_ms), count + 1);
+                calls.entry(call.key.clone()).or_default().push(call);
+            }
+        }
+        (count > 0).then_some(Batch { calls, deadline_ms, may_have_written: false })
+    }
+
+    /// Returns the calls that have no reply.
+    pub(crate) fn into_calls(self) -> Vec<Call> {
+        self.calls.into_values().flatten().collect()
+    }
+
+    /// Runs the calls and replies to them. After an error they have no reply, unless nothing had to be written.
+    pub(crate) async fn run(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
+        let mut result = self.transact(connection, context).await;
+        if context.creates_tables && result.as_ref().is_err_and(|error| code(error) == MISSING_TABLE) {
+            result = connection.query(&sql::create_tables()).await.map(drop).map_err(not_created);
+            if result.is_ok() {
+                return self.transact(connection, context).await;
+            }
+        }
+        // No decision depends on the catalog. The server has aborted the transaction, so it can be repeated without it.
+        let has_entries = self.calls.values().flatten().any(|call| call.recorder.is_some());
+        if has_entries && result.as_ref().is_err_and(|error| matches!(classify(error), Failure::Stuck(_))) {
+            self.calls.values_mut().flatten().for_each(|call| call.end_recording(false));
+            return self.transact(connection, context).await.or_else(|error| match code(&error) {
+                MISSING_TABLE => result,
+                _ => Err(error),
+            });
+        }
+        result
+    }
+
+    async fn transact(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
+        let recorders = Vec::from_iter(self.calls.values().flatten().filter_map(|call| call.recorder.clone()));
+        let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms());
+        read += &sql::lock_and_read(self.calls.keys());
+        read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
+        read += &format!("SELECT {NOW_MS}, current_setting('transaction_read_only')");
+        let began_ms = now_ms();
+        self.may_have_written = false;
+        let mut sets = connection.query(&read).await?;
+        let status = last_row(&mut sets)?;
+        // A standby has locks of its own, and its records are stale.
+        if status.text(1)? == "on" {
+            return Err(read_only());
+        }
+        context.health.answered(now_ms(), true);
+
+        let (server_ms, mut sets) = (status.number(0)?, sets.into_iter().skip(1));
+        let rows = sets.next().unwrap_or_default();
+        let stored = rows.iter().map(|row| Ok((row.text(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
+        let (mut results, mut changed) = (Vec::new(), Vec::new());
+        for (key, calls) in &self.calls {
+            let old = stored.get(&*key.hex).map_or(&[][..], Vec::as_slice);
+            let mut record = Record { bytes: old.to_vec(), expires_ms: 0 };
+            record.apply(calls, server_ms, &mut results);
+            changed.extend((record.bytes != old).then_some((key, record)));
+        }
+        let mut entries = BTreeSet::new();
+        for (recorder, rows) in recorders.iter().zip(sets) {
+            recorder.found(Catalog::entries_of(catalogs(&rows, server_ms)?.pop(), recorder.name()), server_ms);
+            entries.insert(sql::write_catalog(recorder.name(), recorder.policies(), server_ms));
+        }
+        let write = sql::write(&changed) + &String::from_iter(entries);
+
+        let writes = !write.is_empty();
+        if writes {
+            let held_ms = now_ms() - began_ms;
+            self.may_have_written = true;
+            // The server ends a session that holds its locks for too long, and its reason can be lost with the connection.
+            let explain = |error: io::Error| match classify(&error) {
+                Failure::Error(_) if held_ms >= HOLD_MS => {
+                    with_code("25P03", "this process held its locks for too long")
+                }
+                _ => error,
+            };
+            connection.query(&(write + "COMMIT")).await.map_err(explain)?;
+        }
+        for (mut call, result) in mem::take(&mut self.calls).into_values().flatten().zip(results) {
+            call.end_recording(clocks_agree(server_ms));
+            call.end(result);
+        }
+        if writes { Ok(()) } else { connection.query("COMMIT").await.map(drop) }
+    }
+
+    /// Deletes expired rows in a transaction of its own. Returns whether there may be more.
+    pub(crate) async fn clean(&self, connection: &mut Connection) -> io::Result<bool> {
+        let [catalog, records] = ["catalog_v1", "records_v1"].map(|table| sql::clean(table, wall_clock_ms()));
+        let sql = sql::begin("off", self.timeout_ms()) + &catalog + &records + "COMMIT";
+        Ok(connection.row(&sql).await?.number(0)? == CLEANUP_ROWS)
+    }
+
+    /// Half the deadline, so that a busy server says so in time. The setting is a 32-bit number, and 0 turns it off.
+    fn timeout_ms(&self) -> u64 {
+        (self.deadline_ms / 2).clamp(1, i32::MAX.unsigned_abs().into())
+    }
+}

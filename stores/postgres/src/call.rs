@@ -1,0 +1,62 @@
+//! One operation on its way to the server.
+
+use crate::sql::RowKey;
+use ratelimit_core::Records;
+use ratelimit_core::driver::{Query, Reply};
+use ratelimit_core::records::WrongClock;
+use ratelimit_shared::catalog::Recorder;
+use ratelimit_shared::{StoreError, Times, now_ms};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU8;
+use std::sync::atomic::Ordering::Relaxed;
+use tokio::sync::oneshot;
+
+/// What a call needs of its limiter or view.
+pub(crate) struct Rules {
+    pub(crate) records: Records,
+    /// The index in `WRONG_CLOCKS` of what a batch has found. Views share it. A lock would not survive a fork.
+    pub(crate) wrong_clock: Arc<AtomicU8>,
+}
+
+const WRONG_CLOCKS: [Option<WrongClock>; 3] = [None, Some(WrongClock::Clamped), Some(WrongClock::StoreBehind)];
+
+impl Rules {
+    pub(crate) fn report(&self, found: WrongClock) {
+        self.wrong_clock.store(if found == WrongClock::Clamped { 1 } else { 2 }, Relaxed);
+    }
+
+    pub(crate) fn take_wrong_clock(&self) -> Option<WrongClock> {
+        WRONG_CLOCKS[usize::from(self.wrong_clock.swap(0, Relaxed))]
+    }
+}
+
+pub(crate) struct Call {
+    pub(crate) key: RowKey,
+    pub(crate) query: Query<()>,
+    pub(crate) rules: Arc<Rules>,
+    pub(crate) times: Times,
+    /// Set if the limit's catalog entry is due. It is written in the same transaction, so it adds no round trip.
+    pub(crate) recorder: Option<Arc<Recorder>>,
+    pub(crate) reply: oneshot::Sender<Result<Reply, StoreError>>,
+}
+
+impl Call {
+    /// Returns whether the call may still be sent after this many milliseconds.
+    pub(crate) fn can_wait(&self, ms: u64) -> bool {
+        now_ms().saturating_add(ms) <= self.times.send_until_ms
+    }
+
+    /// Schedules the next write of the catalog entry, if this call had one.
+    pub(crate) fn end_recording(&mut self, is_written: bool) {
+        self.recorder.take().iter().for_each(|recorder| recorder.end_write(is_written, now_ms()));
+    }
+
+    pub(crate) fn end(mut self, result: Result<Reply, StoreError>) {
+        self.end_recording(false);
+        let _ = self.reply.send(result);
+    }
+}
+
+pub(crate) fn fail(calls: impl IntoIterator<Item = Call>, error: &StoreError) {
+    calls.into_iter().for_each(|call| call.end(Err(error.clone())));
+}

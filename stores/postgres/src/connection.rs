@@ -1,0 +1,156 @@
+//! Connects, logs in, and runs simple queries.
+//!
+//! The driver does not open the socket, because this library must resolve names and create descriptors in its own way.
+
+use crate::errors::{code, convert, is_exhausted, read_only};
+use crate::stream::{Negotiated, Stream};
+use crate::url::{Server, Url};
+use futures_util::future::{BoxFuture, Either, FutureExt, select};
+use ratelimit_shared::net::{connect_tcp, first_success, resolve, within};
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow};
+
+pub(crate) struct Connection {
+    client: Client,
+    /// Does the I/O while it is polled. `None` once the connection is lost.
+    driver: Option<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
+    pub(crate) is_encrypted: bool,
+}
+
+impl Connection {
+    /// Returns the first connection to any server of the URL. Of several servers, it must be one that accepts writes.
+    pub(crate) async fn open(url: &Url) -> io::Result<Connection> {
+        let attempt = async |server| {
+            let mut connection = Connection::to_server(url, server).await?;
+            if url.servers.len() > 1 && connection.row("SHOW transaction_read_only").await?.text(0)? == "on" {
+                return Err(read_only());
+            }
+            Ok(connection)
+        };
+        first_success(url.servers.iter().map(attempt).collect(), is_exhausted).await
+    }
+
+    async fn to_server(url: &Url, server: &Server) -> io::Result<Connection> {
+        match server {
+            Server::Tcp { host, address, port } => {
+                let ips = resolve(address.clone(), *port).await?.into_iter();
+                first_success(ips.map(|ip| Connection::over_tcp(url, host, ip)).collect(), is_exhausted).await
+            }
+            #[cfg(unix)]
+            Server::Unix(path) => {
+                let socket = ratelimit_shared::above_standard_streams_async(tokio::net::UnixStream::connect(path));
+                Connection::log_in(url, Stream::plain(socket.await?)).await
+            }
+            #[cfg(not(unix))]
+            Server::Unix(_) => Err(io::Error::other("this system has no Unix sockets; write postgres://host/db")),
+        }
+    }
+
+    /// Under `allow` and `prefer`, a rejected attempt is followed by one of the other kind.
+    async fn over_tcp(url: &Url, host: &str, ip: SocketAddr) -> io::Result<Connection> {
+        let security = &url.security;
+        let plain = || async { Connection::log_in(url, Stream::plain(connect_tcp(ip).await?)).await };
+        let may_differ = |error: &io::Error| matches!(code(error), "" | "28000" | "08P01");
+        if matches!(security.mode, "disable" | "allow") {
+            match plain().await {
+                Err(error) if security.mode == "allow" && may_differ(&error) => {}
+                result => return result,
+            }
+        }
+        let mut socket = connect_tcp(ip).await?;
+        if !security.request(&mut socket).await? {
+            return Connection::log_in(url, Stream::plain(socket)).await;
+        }
+        let encrypted = async {
+            let (stream, binding) = security.handshake(host, socket).await?;
+            Connection::log_in(url, Stream { io: Box::pin(stream), binding, is_encrypted: true }).await
+        };
+        match encrypted.await {
+            Err(error) if security.mode == "prefer" && may_differ(&error) => plain().await.or(Err(error)),
+            result => result,
+        }
+    }
+
+    async fn log_in(url: &Url, stream: Stream) -> io::Result<Connection> {
+        let is_encrypted = stream.is_encrypted;
+        let (client, driver) = url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
+        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted })
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.driver.is_none()
+    }
+
+    /// Runs statements in one round trip, and returns the rows of each that has columns. An error rolls back.
+    pub(crate) async fn query(&mut self, sql: &str) -> io::Result<Vec<Vec<Row>>> {
+        let result = self.send(sql).await;
+        if result.is_err() && self.send("ROLLBACK").await.is_err() {
+            self.driver = None;
+        }
+        let mut sets: Vec<Vec<Row>> = Vec::new();
+        for message in result? {
+            match (message, sets.last_mut()) {
+                (SimpleQueryMessage::RowDescription(_), _) => sets.push(Vec::new()),
+                (SimpleQueryMessage::Row(row), Some(rows)) => rows.push(Row(row)),
+                _ => {}
+            }
+        }
+        Ok(sets)
+    }
+
+    /// Returns the last row of the last statement that has columns.
+    pub(crate) async fn row(&mut self, sql: &str) -> io::Result<Row> {
+        last_row(&mut self.query(sql).await?)
+    }
+
+    async fn send(&mut self, sql: &str) -> io::Result<Vec<SimpleQueryMessage>> {
+        let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        let (ending, reply) = match select(pin!(self.client.simple_query(sql)), driver).await {
+            Either::Left((reply, _)) => return reply.map_err(convert),
+            Either::Right((ending, reply)) => {
+                self.driver = None;
+                (ending, reply.await)
+            }
+        };
+        // The server's reason for closing goes to the query if that was sent by then, and otherwise to the driver.
+        reply.map_err(|error| convert(ending.err().filter(|_| error.is_closed()).unwrap_or(error)))
+    }
+
+    /// Says goodbye, so that the server logs no error.
+    pub(crate) async fn close(self) {
+        drop(self.client);
+        if let Some(driver) = self.driver {
+            let _ = within(100, driver.map(Ok)).await;
+        }
+    }
+}
+
+pub(crate) struct Row(SimpleQueryRow);
+
+impl Row {
+    pub(crate) fn text(&self, column: usize) -> io::Result<&str> {
+        self.0.try_get(column).ok().flatten().ok_or_else(unexpected)
+    }
+
+    pub(crate) fn number(&self, column: usize) -> io::Result<u64> {
+        self.text(column)?.parse().map_err(|_| unexpected())
+    }
+
+    /// Decodes hexadecimal digits.
+    pub(crate) fn bytes(&self, column: usize) -> io::Result<Vec<u8>> {
+        let text = self.text(column)?;
+        let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+        (0..text.len()).step_by(2).map(byte).collect::<Option<_>>().ok_or_else(unexpected)
+    }
+}
+
+/// Removes the last set of rows, and returns its last row.
+pub(crate) fn last_row(sets: &mut Vec<Vec<Row>>) -> io::Result<Row> {
+    sets.pop().and_then(|mut rows| rows.pop()).ok_or_else(unexpected)
+}
+
+fn unexpected() -> io::Error {
+    io::Error::other("the server's reply has an unexpected form")
+}

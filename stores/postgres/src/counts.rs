@@ -1,0 +1,147 @@
+//! The PostgreSQL backend of one limiter.
+
+use crate::call::Rules;
+use crate::errors::classify;
+use crate::link::Link;
+use crate::scan::Scan;
+use crate::sql::RowKey;
+use futures_util::FutureExt;
+use futures_util::future::try_join_all;
+use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, Query, Reply, Sent, Task, Transport};
+use ratelimit_core::records::WrongClock;
+use ratelimit_core::{KeyRef, Policy, Records, WindowStep};
+use ratelimit_redis_script::key;
+use ratelimit_shared::catalog::Recorder;
+use ratelimit_shared::net::lifetime_ms;
+use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
+use std::future::ready;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
+use tokio::runtime::Handle;
+
+/// Each write rewrites a key's whole log. Above this many entries, that takes a large part of a check's time.
+const LONG_LOG: u64 = 1_000;
+
+#[derive(Clone)]
+pub(crate) struct PostgresCounts {
+    link: Arc<Link>,
+    prefix: Arc<str>,
+    rules: Arc<Rules>,
+    context: BackendContext,
+    recorder: Option<Arc<Recorder>>,
+    has_reviewed_logs: Arc<AtomicBool>,
+}
+
+impl PostgresCounts {
+    pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+        let rules = Arc::new(Rules { records: Records::new(policies)?, wrong_clock: Arc::default() });
+        let (prefix, name) = (Arc::<str>::from(key::prefix(name, policies)), name.to_owned());
+        Ok(built_in(move |context| {
+            let recorder = context.recorder(&link.url.to_string(), &name, rules.records.policies());
+            let (link, prefix, rules) = (Arc::clone(&link), Arc::clone(&prefix), Arc::clone(&rules));
+            PostgresCounts { link, prefix, rules, context, recorder, has_reviewed_logs: Arc::default() }
+        }))
+    }
+
+    fn start(&self, query: Query<()>, key: Option<RowKey>, times: Times) -> Answer<Reply> {
+        match (key, query) {
+            (Some(key), _) => {
+                let recorder = self.recorder.as_ref().filter(|recorder| recorder.begin_write(now_ms())).cloned();
+                self.link.send(query, key, Arc::clone(&self.rules), recorder, times)
+            }
+            // A task keeps running if the caller cancels, because a partial clear is useless.
+            (None, Query::Apply(Operation::Clear)) => {
+                let counts = self.clone();
+                let task = tokio::spawn(deferred(move || counts.clear(times.deadline_ms)));
+                async { task.await.map_err(StoreError::new)? }.boxed()
+            }
+            (None, _) => ready(Ok(Reply::Count(0))).boxed(),
+        }
+    }
+
+    /// Resets the keys in ordinary batches. A plain `DELETE` takes no advisory lock, so a batch could restore a row.
+    async fn clear(self, deadline_ms: u64) -> Result<Reply, StoreError> {
+        let failure = |error: io::Error| StoreError::from(classify(&error));
+        let times = Times { at_ms: None, deadline_ms, send_until_ms: u64::MAX };
+        let mut scan = Scan::start(&self.link.url, lifetime_ms(deadline_ms)).await.map_err(failure)?;
+        while let Some((rows, _)) = scan.next_page(&self.prefix).await.map_err(failure)? {
+            let keys = rows.iter().map(|row| row.bytes(0)).collect::<io::Result<Vec<_>>>().map_err(failure)?;
+            let reset = |key: Vec<u8>| self.start(Query::Apply(Operation::Reset(())), Some(RowKey::new(&key)), times);
+            try_join_all(keys.into_iter().map(reset)).await?;
+        }
+        scan.close().await;
+        Ok(Reply::Done)
+    }
+}
+
+impl Backend for PostgresCounts {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::Remote
+    }
+
+    fn transport(&self) -> Transport {
+        Transport::Connections
+    }
+
+    fn describe(&self) -> String {
+        self.context.describe()
+    }
+
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        let key = query.operation().key().map(|key| RowKey::new(&key::name(&self.prefix, *key)));
+        let query = query.map(|_| ());
+        self.context.send(|| {
+            if Handle::try_current().is_err() {
+                // The future was created outside the runtime, as in `runtime.block_on(counts.reset(key))`.
+                let counts = self.clone();
+                return async move { counts.start(query, key, times).await }.boxed();
+            }
+            self.start(query, key, times)
+        })
+    }
+
+    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
+        self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
+        let Rules { records, wrong_clock } = &*self.rules;
+        let rules = Rules { records: records.with_policies(policies).ok()?, wrong_clock: Arc::clone(wrong_clock) };
+        Some(Arc::new(PostgresCounts { rules: Arc::new(rules), ..self.clone() }))
+    }
+
+    fn poll_warning(&self) -> Poll<Option<String>> {
+        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning()).map(|changed| {
+            let is_first = !self.has_reviewed_logs.swap(true, Ordering::Relaxed);
+            let long_log = self.rules.records.policies().iter().find_map(long_log_warning).filter(|_| is_first);
+            changed.into_iter().chain(long_log).reduce(|changed, long_log| format!("{changed}. It also {long_log}"))
+        })
+    }
+
+    fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.link.health()
+    }
+
+    fn take_wrong_clock(&self) -> Option<WrongClock> {
+        self.rules.take_wrong_clock()
+    }
+
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.context.sleep(ms)
+    }
+
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.context.spawn(task, at_most_ms);
+    }
+}
+
+fn long_log_warning(policy: &Policy) -> Option<String> {
+    let Policy::SlidingWindow { limit, .. } = *policy else { return None };
+    let length_ms = policy.window().length_ms();
+    let entries = |step_ms: u64| limit.min(length_ms / step_ms + 1);
+    let fits = |step: &WindowStep| length_ms % step.ms() == 0 && (3..=LONG_LOG).contains(&entries(step.ms()));
+    let step = [WindowStep::Second, WindowStep::Minute, WindowStep::Hour, WindowStep::Day].into_iter().find(fits);
+    let advice = step.map_or("use a token bucket".into(), |step| format!("end it with \"by {}\"", step.name()));
+    let entries = entries(policy.window().step_ms());
+    (entries > LONG_LOG)
+        .then(|| format!("rewrites a log of up to {entries} entries for each call under {policy}; {advice}"))
+}

@@ -1,0 +1,103 @@
+//! What an error means for a call.
+
+use ratelimit_core::driver::Failure;
+use std::error::Error;
+use std::{fmt, io};
+
+pub(crate) const MISSING_TABLE: &str = "42P01";
+const READ_ONLY: &str = "25006";
+/// A server says this before TLS only if it cannot start a process. Its own text is not authenticated, so it is not shown.
+pub(crate) const REJECTED_EARLY: &str = "the server cannot accept another connection";
+const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
+
+/// An error with an SQLSTATE. It leaves out the server's details, which can quote a key.
+#[derive(Debug)]
+struct ServerError {
+    code: String,
+    message: String,
+}
+
+impl fmt::Display for ServerError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (SQLSTATE {})", self.message, self.code)?;
+        if self.code.starts_with("42") { write!(f, "; {MIGRATE}") } else { Ok(()) }
+    }
+}
+
+impl Error for ServerError {}
+
+pub(crate) fn with_code(code: &str, message: &str) -> io::Error {
+    io::Error::other(ServerError { code: code.into(), message: message.into() })
+}
+
+pub(crate) fn read_only() -> io::Error {
+    with_code(READ_ONLY, "the database is read-only, as a standby is")
+}
+
+/// Returns the error for tables that are missing because their creation has failed with `error`.
+pub(crate) fn not_created(error: io::Error) -> io::Error {
+    match server_error(&error) {
+        Some(cause) if is_lasting(&error) && cause.code != READ_ONLY && !is_exhausted(&error.to_string()) => {
+            with_code(MISSING_TABLE, &format!("the tables are missing and cannot be created: {}", cause.message))
+        }
+        _ => error,
+    }
+}
+
+pub(crate) fn convert(error: tokio_postgres::Error) -> io::Error {
+    match (error.as_db_error(), error.source()) {
+        (Some(error), _) => with_code(error.code().code(), error.message()),
+        (None, Some(cause)) => io::Error::other(format!("{error}: {cause}")),
+        (None, None) => io::Error::other(error.to_string()),
+    }
+}
+
+/// Returns the SQLSTATE, or an empty string if the server has not sent the error.
+pub(crate) fn code(error: &io::Error) -> &str {
+    server_error(error).map_or("", |error| &error.code)
+}
+
+fn server_error(error: &io::Error) -> Option<&ServerError> {
+    error.get_ref()?.downcast_ref()
+}
+
+pub(crate) fn classify(error: &io::Error) -> Failure {
+    let text = error.to_string();
+    match code(error) {
+        _ if is_exhausted(&text) => Failure::Exhausted(text),
+        "57014" | "55P03" | "40P01" | "25P03" | "25P04" => Failure::Busy(text),
+        code if code.starts_with("42") => Failure::Stuck(text),
+        _ => Failure::Error(text),
+    }
+}
+
+/// Returns whether the server has rejected something that it would reject again at once, also on a new connection.
+pub(crate) fn is_lasting(error: &io::Error) -> bool {
+    match classify(error) {
+        Failure::Error(_) => !matches!(code(error).get(..2), None | Some("08" | "57")),
+        failure => !matches!(failure, Failure::Busy(_)),
+    }
+}
+
+/// Returns whether a server or pooler is up, but lacks a resource. Poolers have no SQLSTATE of their own for that.
+pub(crate) fn is_exhausted(text: &str) -> bool {
+    const SIGNS: [&str; 11] = [
+        "(sqlstate 53",
+        REJECTED_EARLY,
+        // PgBouncer.
+        "no more connections allowed",
+        "query_wait_timeout",
+        "client connections exceeded",
+        // Supavisor.
+        "max client",
+        "unable to check out",
+        // RDS Proxy.
+        "waiting to acquire database connection",
+        // Neon.
+        "too many connections",
+        "too many database connection attempts",
+        " quota",
+    ];
+    let text = text.to_ascii_lowercase();
+    SIGNS.iter().any(|sign| text.contains(sign))
+}

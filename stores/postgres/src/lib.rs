@@ -1,0 +1,74 @@
+//! The PostgreSQL store: distributed rate limiting in a database that you already have.
+//!
+//! To use it, enable the feature `postgres` of the `ratelimit-any` crate, and open a `Handle` with a `postgres://` URL.
+
+#![forbid(unsafe_code)]
+
+mod batch;
+mod call;
+mod connection;
+mod counts;
+mod errors;
+#[doc(hidden)]
+pub mod inspect;
+mod link;
+mod parameters;
+mod record;
+mod scan;
+mod sql;
+mod stream;
+mod tls;
+mod url;
+mod worker;
+
+use counts::PostgresCounts;
+use link::Link;
+use ratelimit_core::Policy;
+use ratelimit_shared::{Counts, OpenError, Store};
+use std::fmt;
+use std::sync::Arc;
+use url::Url;
+
+/// A store in PostgreSQL 13 or later. It creates its tables in the schema `ratelimit` when it finds them missing.
+///
+/// All limiters of a store share one connection. It is opened on the first call, and closed after a minute without
+/// calls. Calls need a tokio runtime with I/O and timers enabled.
+///
+/// Clones share the connection.
+#[derive(Clone)]
+pub struct Postgres {
+    link: Arc<Link>,
+}
+
+impl Postgres {
+    /// Creates a store from a URL in libpq's syntax, such as `postgres://app:password@db:5432/app?sslmode=verify-full`.
+    /// Does not connect yet.
+    ///
+    /// # Errors
+    /// If the URL is invalid. The message says how to correct it, and never includes the password.
+    pub fn new(url: &str) -> Result<Postgres, OpenError> {
+        Ok(Postgres { link: Arc::new(Link::new(Url::parse(url)?, true)) })
+    }
+
+    /// Creates a store that never creates tables. An operator's role would own them, and lock the service out.
+    #[doc(hidden)]
+    pub fn existing(url: &str) -> Result<Postgres, OpenError> {
+        Ok(Postgres { link: Arc::new(Link::new(Url::parse(url)?, false)) })
+    }
+}
+
+impl Store for Postgres {
+    fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+        PostgresCounts::open(Arc::clone(&self.link), name, policies)
+    }
+
+    fn describe(&self) -> String {
+        self.link.url.to_string()
+    }
+}
+
+impl fmt::Debug for Postgres {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Postgres").field(&self.describe()).finish()
+    }
+}

@@ -1,0 +1,132 @@
+//! Splits a URL into libpq's connection parameters.
+
+use percent_encoding::percent_decode_str;
+use ratelimit_shared::OpenError;
+use std::collections::BTreeMap;
+
+/// What messages call the URL.
+pub(crate) const SUBJECT: &str = "the URL of the PostgreSQL server";
+const ESCAPES: &str = "in a password, write / as %2F, ? as %3F and @ as %40";
+
+/// The parameters that libpq takes from the environment if the URL lacks them. Only these may have an unescaped `@`.
+const VARIABLES: [(&str, &str); 14] = [
+    ("host", "PGHOST"),
+    ("hostaddr", "PGHOSTADDR"),
+    ("port", "PGPORT"),
+    ("dbname", "PGDATABASE"),
+    ("user", "PGUSER"),
+    ("password", "PGPASSWORD"),
+    ("options", "PGOPTIONS"),
+    ("application_name", "PGAPPNAME"),
+    ("sslmode", "PGSSLMODE"),
+    ("sslnegotiation", "PGSSLNEGOTIATION"),
+    ("sslrootcert", "PGSSLROOTCERT"),
+    ("sslcert", "PGSSLCERT"),
+    ("sslkey", "PGSSLKEY"),
+    ("channel_binding", "PGCHANNELBINDING"),
+];
+
+/// Values by name. Unknown names are ignored, so that a URL written for another client works.
+pub(crate) struct Parameters(BTreeMap<String, String>);
+
+impl Parameters {
+    /// Errors never include a part that could be the password.
+    pub(crate) fn parse(url: &str) -> Result<Parameters, OpenError> {
+        let (_, rest) =
+            url.trim().split_once("://").ok_or_else(|| invalid("has no scheme; write postgres://host/db"))?;
+        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (userinfo, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
+        let pairs = Vec::from_iter(query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, ""))));
+        // An unescaped / or ? would make a part of the password pass for a host or a database, which messages show.
+        let is_known = |name: &str| VARIABLES.iter().any(|(known, _)| *known == name);
+        let is_stray = |(name, value): &(&str, &str)| name.contains('@') || (value.contains('@') && !is_known(name));
+        if userinfo.contains('/') || pairs.iter().any(is_stray) {
+            return Err(invalid(&format!("has @ after / or ?; {ESCAPES}")));
+        }
+        let (user, password) = userinfo.split_once(':').unwrap_or((userinfo, ""));
+        let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+        // SQLAlchemy repeats `host` for several servers.
+        let repeated =
+            Vec::from_iter(pairs.iter().filter(|(name, _)| *name == "host").map(|(_, host)| *host)).join(",");
+        let parts = [("user", user), ("password", password), ("host", hosts), ("dbname", database)];
+        let mut values = BTreeMap::new();
+        for (name, value) in parts.into_iter().chain(pairs).chain([("host", &*repeated)]) {
+            let (name, value) = translate(name, decode(value)?);
+            if !value.is_empty() {
+                values.insert(name.to_owned(), value);
+            }
+        }
+        // In `user@:6432/db?host=…`, the port applies to the hosts of the query.
+        if let Some((_, port)) = hosts.rsplit_once(':').filter(|(_, port)| !port.ends_with(']') && !repeated.is_empty())
+        {
+            values.entry("port".into()).or_insert(port.into());
+        }
+        for (name, variable) in VARIABLES {
+            if let Some(value) = std::env::var(variable).ok().filter(|value| !value.is_empty()) {
+                values.entry(name.into()).or_insert(value);
+            }
+        }
+        Ok(Parameters(values))
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    /// Returns a value that must be one of `allowed`.
+    pub(crate) fn choice(&self, name: &str, allowed: &[&'static str]) -> Result<Option<&'static str>, OpenError> {
+        let find = |value: &str| {
+            let found = allowed.iter().copied().find(|known| known.eq_ignore_ascii_case(value));
+            found.ok_or_else(|| invalid(&format!("has {value:?} as {name}; write one of {}", allowed.join(", "))))
+        };
+        self.get(name).map(find).transpose()
+    }
+
+    /// Returns each host with its port. An empty host is the local server.
+    pub(crate) fn hosts(&self) -> Result<Vec<(&str, u16)>, OpenError> {
+        let ports = Vec::from_iter(self.get("port").unwrap_or("5432").split(','));
+        let parse = |(index, host)| {
+            let (host, port) = split_port(host);
+            let port = port.or(ports.get(index).copied()).filter(|port| !port.is_empty()).unwrap_or(ports[0]);
+            let port = port.parse().ok().filter(|port| *port > 0);
+            Ok((
+                host,
+                port.ok_or_else(|| invalid(&format!("has a port that is no number from 1 to 65535; {ESCAPES}")))?,
+            ))
+        };
+        self.get("host").unwrap_or_default().split(',').enumerate().map(parse).collect()
+    }
+}
+
+/// Converts the spellings of other drivers: JDBC, asyncpg, node-postgres, pg8000, Prisma and SQLAlchemy.
+fn translate(name: &str, value: String) -> (&str, String) {
+    match (name, &*value) {
+        ("ssl", "true" | "1") | ("sslmode", "no-verify") => ("sslmode", "require".into()),
+        ("ssl", "false" | "0") => ("sslmode", String::new()),
+        ("ssl", _) => ("sslmode", value),
+        ("unix_sock", _) => ("host", value),
+        // Form encoding writes a space as +, which a time zone can also contain.
+        ("options", _) => (name, value.replace("-c+", "-c ").replace("+-", " -")),
+        _ => (name, value),
+    }
+}
+
+fn split_port(host: &str) -> (&str, Option<&str>) {
+    let is_number = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
+    match (host.strip_prefix('[').and_then(|host| host.split_once(']')), host.rsplit_once(':')) {
+        (Some((host, port)), _) => (host, port.strip_prefix(':')),
+        // The directory of a Cloud SQL socket contains colons, and so does an IPv6 address in the query.
+        (_, Some((_, port))) if host.starts_with('/') && !is_number(port) => (host, None),
+        (_, Some((name, port))) if host.parse::<std::net::Ipv6Addr>().is_err() => (name, Some(port)),
+        _ => (host, None),
+    }
+}
+
+fn decode(text: &str) -> Result<String, OpenError> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    decoded.map(String::from).map_err(|_| invalid("has an escape such as %FF that is not UTF-8; write % as %25"))
+}
+
+pub(crate) fn invalid(what: &str) -> OpenError {
+    OpenError::Address(format!("{SUBJECT} {what}"))
+}

@@ -1,0 +1,142 @@
+//! The statements. Values enter them only as integers or hexadecimal digits, so no key or name can become SQL.
+//!
+//! They keep no session state, and so work through a pooler in transaction mode. `docs/internals/postgres-tables.md`
+//! describes the stored format.
+
+use crate::record::Record;
+use ratelimit_core::Policy;
+use ratelimit_core::driver::stack_text;
+use ratelimit_shared::catalog::{MAX_ENTRIES, lifetime_ms};
+use ratelimit_shared::{hex, identity};
+use sha2::{Digest, Sha256};
+
+pub(crate) const TABLES: &str = "\
+CREATE TABLE IF NOT EXISTS ratelimit.records_v1 (
+  key bytea PRIMARY KEY, record bytea NOT NULL, expires_ms bigint NOT NULL
+) WITH (fillfactor = 70);
+ALTER TABLE ratelimit.records_v1 ALTER record SET STORAGE EXTERNAL;
+CREATE INDEX IF NOT EXISTS records_v1_expires ON ratelimit.records_v1 (expires_ms);
+CREATE TABLE IF NOT EXISTS ratelimit.catalog_v1 (
+  key bytea PRIMARY KEY, name bytea NOT NULL, policies text NOT NULL,
+  last_used_ms bigint NOT NULL, expires_ms bigint NOT NULL
+);";
+
+pub(crate) const NOW_MS: &str = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+pub(crate) const COUNT_TABLES: &str =
+    "(SELECT count(*) FROM pg_tables WHERE schemaname = 'ratelimit' AND tablename IN ('records_v1', 'catalog_v1'))";
+pub(crate) const CATALOG: &str = "SELECT encode(name, 'hex'), policies, last_used_ms FROM ratelimit.catalog_v1";
+const RECORDS: &str = "SELECT encode(key, 'hex'), encode(record, 'hex') FROM ratelimit.records_v1";
+
+/// How long a client that has stopped can hold its locks.
+pub(crate) const HOLD_MS: u64 = 1_000;
+/// How many rows of a table one cleanup deletes.
+pub(crate) const CLEANUP_ROWS: u64 = 1_000;
+
+/// A stored key: its advisory lock and its bytes in hexadecimal. Keys sort by their lock, which prevents deadlocks.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RowKey {
+    lock: u64,
+    pub(crate) hex: String,
+}
+
+impl RowKey {
+    pub(crate) fn new(name: &[u8]) -> RowKey {
+        let first = Sha256::digest(name).iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte));
+        RowKey { lock: first >> 1, hex: hex(name) }
+    }
+}
+
+/// Creates what is missing. Without the lock, concurrent creation fails. `IF NOT EXISTS` alone needs the right to create.
+pub(crate) fn create_tables() -> String {
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = 5000; SELECT pg_advisory_xact_lock(0); \
+         DO $$ BEGIN \
+         IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'ratelimit') THEN CREATE SCHEMA ratelimit; END IF; \
+         IF {COUNT_TABLES} < 2 THEN {TABLES} END IF; END $$; COMMIT"
+    )
+}
+
+/// Without `tcp_user_timeout`, a large reply that a suspended client does not read would keep its locks.
+pub(crate) fn begin(synchronous_commit: &str, timeout_ms: u64) -> String {
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = {synchronous_commit}; \
+         SET LOCAL statement_timeout = {timeout_ms}; SET LOCAL idle_in_transaction_session_timeout = {HOLD_MS}; \
+         SET LOCAL tcp_user_timeout = {HOLD_MS};"
+    )
+}
+
+/// Locks and reads sorted keys. The read is a statement of its own, so that it sees the previous holder's commit.
+pub(crate) fn lock_and_read<'a>(keys: impl Iterator<Item = &'a RowKey> + Clone) -> String {
+    let (locks, keys) = (list(keys.clone().map(|key| key.lock.to_string())), list(keys.map(|key| bytea(&key.hex))));
+    format!(
+        "SELECT count(pg_advisory_xact_lock(id)) FROM unnest('{{{locks}}}'::bigint[]) id; {RECORDS} WHERE key IN ({keys});"
+    )
+}
+
+/// Stores each record with its expiry, or deletes it if it is empty.
+pub(crate) fn write(rows: &[(&RowKey, Record)]) -> String {
+    let (deleted, kept): (Vec<_>, Vec<_>) = rows.iter().partition(|(_, record)| record.bytes.is_empty());
+    let values = |(key, record): &(&RowKey, Record)| {
+        format!("({},{},{})", bytea(&key.hex), bytea(&hex(&record.bytes)), record.expires_ms)
+    };
+    let mut sql = String::new();
+    if !kept.is_empty() {
+        sql += &format!(
+            "INSERT INTO ratelimit.records_v1 (key, record, expires_ms) VALUES {} \
+             ON CONFLICT (key) DO UPDATE SET record = excluded.record, expires_ms = excluded.expires_ms;",
+            list(kept.into_iter().map(values))
+        );
+    }
+    if !deleted.is_empty() {
+        let keys = list(deleted.iter().map(|(key, _)| bytea(&key.hex)));
+        sql += &format!("DELETE FROM ratelimit.records_v1 WHERE key IN ({keys});");
+    }
+    sql
+}
+
+/// Reads the next records of a limiter. The prefix ends with a colon, so no key of it reaches the semicolon.
+pub(crate) fn page(prefix: &str, after: &[u8], rows: usize) -> String {
+    let end = [prefix.strip_suffix(':').unwrap_or(prefix), ";"].concat();
+    let (after, end) = (bytea(&hex(after)), bytea(&hex(end.as_bytes())));
+    format!("{RECORDS} WHERE key > {after} AND key < {end} ORDER BY key LIMIT {rows}; SELECT {NOW_MS}")
+}
+
+/// Deletes expired rows, and counts them. One clock that is ahead must not erase a month's counts, so both must agree.
+pub(crate) fn clean(table: &str, caller_ms: u64) -> String {
+    format!(
+        "WITH deleted AS (DELETE FROM ratelimit.{table} WHERE key = ANY (ARRAY(SELECT key FROM ratelimit.{table} \
+         WHERE expires_ms < (SELECT least({NOW_MS}, {caller_ms})) ORDER BY expires_ms LIMIT {CLEANUP_ROWS} \
+         FOR UPDATE SKIP LOCKED)) RETURNING 1) SELECT count(*) FROM deleted;"
+    )
+}
+
+/// Reads the most recently used entries of a name.
+pub(crate) fn read_catalog(name: &str) -> String {
+    let [first, last] = ["00", "ff"].map(|byte| bytea(&(digest(name, &[]) + &byte.repeat(16))));
+    format!("{CATALOG} WHERE key BETWEEN {first} AND {last} ORDER BY last_used_ms DESC LIMIT {MAX_ENTRIES};")
+}
+
+/// Records a use. The statement starts with the row's key, so sorting statements orders their row locks.
+pub(crate) fn write_catalog(name: &str, policies: &[Policy], now_ms: u64) -> String {
+    let key = bytea(&(digest(name, &[]) + &digest(name, policies)));
+    let [name, text] = [name, &stack_text(policies)].map(|text| bytea(&hex(text.as_bytes())));
+    format!(
+        "INSERT INTO ratelimit.catalog_v1 (key, name, policies, last_used_ms, expires_ms) \
+         VALUES ({key},{name},convert_from({text},'UTF8'),{now_ms},{}) \
+         ON CONFLICT (key) DO UPDATE SET last_used_ms = excluded.last_used_ms, expires_ms = excluded.expires_ms;",
+        now_ms + lifetime_ms(policies)
+    )
+}
+
+fn digest(name: &str, policies: &[Policy]) -> String {
+    hex(&identity(name, policies)[..16])
+}
+
+/// Unlike a `'\x…'` literal, this does not depend on a setting.
+fn bytea(hex: &str) -> String {
+    ["decode('", hex, "','hex')"].concat()
+}
+
+fn list(items: impl Iterator<Item = String>) -> String {
+    Vec::from_iter(items).join(",")
+}

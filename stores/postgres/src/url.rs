@@ -1,0 +1,90 @@
+//! The servers, credentials and options of a URL.
+
+use crate::parameters::{Parameters, invalid};
+use crate::tls::Security;
+use ratelimit_shared::OpenError;
+use std::fmt;
+use tokio_postgres::Config;
+use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
+
+/// Where the usual builds of libpq look for the local server.
+const LOCAL_HOSTS: &[&str] = if cfg!(unix) { &["/var/run/postgresql", "/tmp"] } else { &["localhost"] };
+
+pub(crate) enum Server {
+    /// `host` is the name in the certificate. `address` differs from it only with `hostaddr`.
+    Tcp { host: String, address: String, port: u16 },
+    /// The path of the socket.
+    Unix(String),
+}
+
+pub(crate) struct Url {
+    pub(crate) servers: Vec<Server>,
+    pub(crate) login: Config,
+    pub(crate) security: Security,
+    pub(crate) synchronous_commit: &'static str,
+}
+
+impl Url {
+    pub(crate) fn parse(url: &str) -> Result<Url, OpenError> {
+        let parameters = &Parameters::parse(url)?;
+        if parameters.get("service").is_some() {
+            return Err(invalid("names a service, but service files are not read; write its host, database and user"));
+        }
+        let binding = match parameters.choice("channel_binding", &["disable", "prefer", "require"])? {
+            Some("disable") => ChannelBinding::Disable,
+            Some("require") => ChannelBinding::Require,
+            _ => ChannelBinding::Prefer,
+        };
+        let mut login = Config::new();
+        // The driver gets a stream for which TLS has already been negotiated.
+        login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct).channel_binding(binding);
+        login.application_name(parameters.get("application_name").unwrap_or("ratelimit"));
+        parameters.get("user").map(|user| login.user(user));
+        parameters.get("password").map(|password| login.password(password));
+        parameters.get("dbname").map(|database| login.dbname(database));
+        parameters.get("options").map(|options| login.options(options));
+        let commit =
+            parameters.choice("synchronous_commit", &["off", "on", "local", "remote_write", "remote_apply"])?;
+        Ok(Url {
+            servers: servers(parameters)?,
+            login,
+            security: Security::new(parameters, binding == ChannelBinding::Require)?,
+            synchronous_commit: commit.unwrap_or("off"),
+        })
+    }
+}
+
+fn servers(parameters: &Parameters) -> Result<Vec<Server>, OpenError> {
+    let (mut servers, mut addresses) = (Vec::new(), parameters.get("hostaddr").unwrap_or_default().split(','));
+    for (host, port) in parameters.hosts()? {
+        let address = addresses.next().filter(|address| !address.is_empty());
+        let named = [Some(host).filter(|host| !host.is_empty()).or(address).unwrap_or_default()];
+        servers.extend(if named[0].is_empty() { LOCAL_HOSTS } else { &named }.iter().map(|&host| match host {
+            _ if !host.starts_with('/') => {
+                Server::Tcp { host: host.into(), address: address.unwrap_or(host).into(), port }
+            }
+            _ if host.contains("/.s.PGSQL.") => Server::Unix(host.into()),
+            _ => Server::Unix(format!("{}/.s.PGSQL.{port}", host.trim_end_matches('/'))),
+        }));
+    }
+    Ok(servers)
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Server::Tcp { host, port, .. } if host.contains(':') => write!(f, "[{host}]:{port}"),
+            Server::Tcp { host, port, .. } => write!(f, "{host}:{port}"),
+            Server::Unix(path) => f.write_str(&path.replace('/', "%2F")),
+        }
+    }
+}
+
+/// Formats the URL without its password and options. It keeps the user, by which some poolers choose the database.
+impl fmt::Display for Url {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let user = self.login.get_user().map_or_else(String::new, |user| format!("{user}@"));
+        let servers = Vec::from_iter(self.servers.iter().map(Server::to_string)).join(",");
+        write!(f, "postgres://{user}{servers}/{}", self.login.get_dbname().unwrap_or_default())
+    }
+}

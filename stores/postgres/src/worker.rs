@@ -1,0 +1,224 @@
+//! The task that owns the connection. It runs one batch at a time, and reports to the circuit breaker.
+
+use crate::batch::Batch;
+use crate::call::{Call, fail};
+use crate::connection::Connection;
+use crate::errors::{classify, is_lasting};
+use crate::url::Url;
+use futures_util::future::{BoxFuture, Either, FutureExt, select};
+use ratelimit_core::driver::{Failure, Health};
+use ratelimit_shared::net::{Backoff, lifetime_ms, reconnect_after_ms, within};
+use ratelimit_shared::{StoreError, now_ms};
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{io, iter, mem};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, timeout};
+
+/// An idle process disconnects after this time, so that a serverless database can sleep.
+const IDLE: Duration = Duration::from_secs(60);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
+const STARVED: &str = "the server accepts logins but runs no query; a pooler may have no free connection to it";
+
+pub(crate) struct Context {
+    pub(crate) url: Arc<Url>,
+    pub(crate) health: Arc<Health>,
+    pub(crate) creates_tables: bool,
+}
+
+/// A batch that has ended.
+struct Ended {
+    batch: Batch,
+    connection: Connection,
+    result: io::Result<()>,
+    /// The result of the cleanup that followed it, if one did.
+    cleanup: Option<io::Result<bool>>,
+}
+
+pub(crate) struct Worker {
+    context: Arc<Context>,
+    inbox: UnboundedReceiver<Call>,
+    queue: VecDeque<Call>,
+    connection: Option<Connection>,
+    /// Whether the connection has carried a batch. If so, the server may have closed it since, which is no failure.
+    is_reused: bool,
+    /// Whether a connection was replaced because it stalled, and no batch has ended in time since.
+    has_stalled: bool,
+    backoff: Backoff,
+    cleanup_at: Instant,
+}
+
+impl Worker {
+    pub(crate) fn new(context: Context, inbox: UnboundedReceiver<Call>) -> Worker {
+        let (queue, connection, is_reused, has_stalled, backoff) = Default::default();
+        let (context, cleanup_at) = (Arc::new(context), Instant::now());
+        Worker { context, inbox, queue, connection, is_reused, has_stalled, backoff, cleanup_at }
+    }
+
+    pub(crate) async fn run(mut self) {
+        while let Some(deadline_ms) = self.receive().await {
+            if let Some(rejection) = self.backoff.rejection() {
+                fail(self.queue.drain(..), rejection);
+            } else if let Some(connection) = self.connection.take() {
+                match Batch::take(&mut self.queue) {
+                    Some(batch) => self.serve(batch, connection).await,
+                    None => self.connection = Some(connection),
+                }
+            } else {
+                self.context.health.asked(now_ms());
+                let login = log_in(&self.context, deadline_ms).await;
+                self.connected(login);
+            }
+        }
+    }
+
+    /// Waits until there are calls, and returns the deadline of the last. Returns `None` when the store is dropped.
+    async fn receive(&mut self) -> Option<u64> {
+        loop {
+            self.queue.extend(iter::from_fn(|| self.inbox.try_recv().ok()));
+            if let Some(last) = self.queue.back() {
+                return Some(last.times.deadline_ms);
+            }
+            match timeout(IDLE, self.inbox.recv()).await {
+                Ok(Some(call)) => self.queue.push_back(call),
+                idle_or_dropped => {
+                    if let Some(connection) = self.connection.take() {
+                        connection.close().await;
+                    }
+                    if idle_or_dropped.is_ok() {
+                        return None;
+                    }
+                }
+            }
+        }
+    }
+
+    fn connected(&mut self, login: io::Result<Connection>) {
+        match login {
+            Ok(connection) => (self.connection, self.is_reused) = (Some(connection), false),
+            Err(error) => {
+                self.has_stalled = false;
+                let failure = self.report(&error);
+                // After a timeout, the calls that are younger than the attempt get one of their own.
+                self.fail_queued(&failure, |call| error.kind() == io::ErrorKind::TimedOut && call.can_wait(0));
+            }
+        }
+    }
+
+    /// Runs a batch. If it stalls, a new login shows whether only the connection is dead.
+    async fn serve(&mut self, batch: Batch, connection: Connection) {
+        // The server's own timeout is half the deadline. The last quarter is left for the login.
+        let (deadline_ms, stall_ms) = (batch.deadline_ms, reconnect_after_ms(batch.deadline_ms / 4 * 3));
+        self.context.health.asked(now_ms());
+        let mut running = start(batch, connection, Arc::clone(&self.context), Instant::now() >= self.cleanup_at);
+        if let Ok(ended) = timeout(Duration::from_millis(stall_ms), &mut running).await {
+            self.has_stalled = false;
+            return self.finish(ended);
+        }
+        if self.has_stalled {
+            return self.reject_until(running).await;
+        }
+        let context = Arc::clone(&self.context);
+        match select(running, pin!(log_in(&context, deadline_ms))).await {
+            Either::Left((ended, _)) => self.finish(ended),
+            Either::Right((login, running)) => {
+                // The batch goes on, so that a late grant can be rolled back.
+                tokio::spawn(running.map(|Ended { batch, result, .. }| {
+                    result.inspect_err(|error| fail(batch.into_calls(), &classify(error).into()))
+                }));
+                self.has_stalled = true;
+                login.iter().for_each(|_| context.health.answered(now_ms(), false));
+                self.connected(login);
+            }
+        }
+    }
+
+    /// A full pooler accepts logins and queues their queries. It must neither lift the limit nor delay every call.
+    async fn reject_until(&mut self, mut running: BoxFuture<'static, Ended>) {
+        let ended = loop {
+            self.context.health.answered(now_ms(), true);
+            self.fail_queued(&StoreError::exhausted(STARVED), |call| call.can_wait(call.times.deadline_ms + 1));
+            match select(&mut running, pin!(self.inbox.recv())).await {
+                Either::Left((ended, _)) => break ended,
+                Either::Right((Some(call), _)) => self.queue.push_back(call),
+                Either::Right((None, running)) => break running.await,
+            }
+        };
+        self.finish(ended);
+    }
+
+    fn finish(&mut self, Ended { batch, connection, result, cleanup }: Ended) {
+        let is_reused = mem::replace(&mut self.is_reused, true);
+        let is_broken = |error: &io::Error| matches!(classify(error), Failure::Error(_));
+        let cleanup_error = cleanup.as_ref().and_then(|cleanup| cleanup.as_ref().err());
+        if !connection.is_lost() && !result.as_ref().err().or(cleanup_error).is_some_and(is_broken) {
+            self.connection = Some(connection);
+        }
+        if let Some(error) = cleanup_error.filter(|error| is_lasting(error)) {
+            log::warn!(target: "ratelimit", "expired keys cannot be deleted from {}: {error}", self.context.url);
+        }
+        if matches!(cleanup, Some(Ok(false) | Err(_))) {
+            self.cleanup_at = Instant::now() + CLEANUP_INTERVAL;
+        }
+        let Err(error) = result else { return self.context.health.answered(now_ms(), false) };
+
+        let (is_unwritten, mut calls) = (!batch.may_have_written, batch.into_calls());
+        if !(is_unwritten && is_reused && is_broken(&error)) {
+            let is_busy = matches!(classify(&error), Failure::Busy(_));
+            // A call that has used half its time is better served by the fallback than by another wait for the locks.
+            let gives_up = |call: &mut Call| !(is_unwritten && is_busy && call.can_wait(call.times.deadline_ms / 2));
+            fail(calls.extract_if(.., gives_up), &self.report(&error));
+        }
+        calls.into_iter().rev().for_each(|call| self.queue.push_front(call));
+    }
+
+    /// Tells the circuit breaker whether the server is up, and returns the error for calls.
+    fn report(&mut self, error: &io::Error) -> StoreError {
+        match classify(error) {
+            Failure::Error(cause) => self.context.health.failed(now_ms(), &cause),
+            _ => self.context.health.answered(now_ms(), false),
+        }
+        let failure = StoreError::from(classify(error));
+        if is_lasting(error) {
+            self.backoff.start(failure.clone());
+        }
+        failure
+    }
+
+    fn fail_queued(&mut self, failure: &StoreError, keeps: impl Fn(&Call) -> bool) {
+        let (kept, failed): (VecDeque<_>, _) = mem::take(&mut self.queue).into_iter().partition(keeps);
+        self.queue = kept;
+        fail(failed, failure);
+    }
+}
+
+/// A login that outlasts the deadline marks the server as slow, because its calls expire unsent and get no late reply.
+async fn log_in(context: &Context, deadline_ms: u64) -> io::Result<Connection> {
+    let began_ms = now_ms();
+    let connection = within(lifetime_ms(deadline_ms), Connection::open(&context.url)).await?;
+    let now_ms = now_ms();
+    if now_ms - began_ms >= deadline_ms {
+        context.health.answered(now_ms, false);
+        context.health.measured(now_ms - began_ms, deadline_ms, now_ms);
+    }
+    Ok(connection)
+}
+
+fn start(
+    mut batch: Batch,
+    mut connection: Connection,
+    context: Arc<Context>,
+    cleans: bool,
+) -> BoxFuture<'static, Ended> {
+    Box::pin(async move {
+        let time_ms = lifetime_ms(batch.deadline_ms);
+        let result = within(time_ms, batch.run(&mut connection, &context)).await;
+        let cleanup = match result {
+            Ok(()) if cleans => Some(within(time_ms, batch.clean(&mut connection)).await),
+            _ => None,
+        };
+        Ended { batch, connection, result, cleanup }
+    })
+}

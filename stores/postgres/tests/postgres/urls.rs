@@ -1,0 +1,61 @@
+//! URLs as frameworks and hosts write them.
+
+use ratelimit_postgres::Postgres;
+use ratelimit_shared::Store;
+
+#[test]
+fn each_form_names_its_servers_and_hides_the_password() {
+    for (url, expected) in [
+        ("postgresql://u:secret@db:6543/app?pgbouncer=true&schema=public", "u@db:6543/app"),
+        ("postgresql+psycopg://u:se%2Fcret@db/my%20app?sslmode=require&channel_binding=require", "u@db:5432/my app"),
+        (" postgres://u:se@cr#et@db/app\n", "u@db:5432/app"),
+        ("jdbc:postgresql://db/app?user=u@server&password=secret@&ssl=true", "u@server@db:5432/app"),
+        ("postgres://u:secret@[::1]:7,b,c:9/app?target_session_attrs=read-write", "u@[::1]:7,b:5432,c:9/app"),
+        ("postgres://u:secret@/app?host=a:7&host=b:8", "u@a:7,b:8/app"),
+        ("postgres://u:secret@/app?host=a,::1&port=7,8", "u@a:7,[::1]:8/app"),
+        ("postgres://u@/app?hostaddr=10.0.0.1", "u@10.0.0.1:5432/app"),
+        ("postgres://u@localhost:7/app?host=/run/pg/", "u@%2Frun%2Fpg%2F.s.PGSQL.7/app"),
+        ("postgres://u@%2Frun%2Fpg:7/app", "u@%2Frun%2Fpg%2F.s.PGSQL.7/app"),
+        ("postgres://u:secret@/app?host=/cloudsql/p:r:i", "u@%2Fcloudsql%2Fp:r:i%2F.s.PGSQL.5432/app"),
+        ("postgresql+pg8000://u@/app?unix_sock=/c/p:r:i/.s.PGSQL.5432", "u@%2Fc%2Fp:r:i%2F.s.PGSQL.5432/app"),
+        ("postgres://u@/app", "u@%2Fvar%2Frun%2Fpostgresql%2F.s.PGSQL.5432,%2Ftmp%2F.s.PGSQL.5432/app"),
+    ] {
+        assert_eq!(Postgres::new(url).unwrap().describe(), format!("postgres://{expected}"));
+    }
+}
+
+#[test]
+fn an_error_says_what_to_write_and_hides_the_password() {
+    for (url, advice) in [
+        ("postgres://u:secret", "no number from 1 to 65535"),
+        ("postgres://u:12/secret@db/app", "write / as %2F"),
+        ("postgres://u:12?secret@db/app", "? as %3F"),
+        ("postgres://u:a@secret?b=c@db/app", "@ as %40"),
+        ("postgres://u:secret%FF@db/app", "write % as %25"),
+        ("postgres://u:secret@db?sslmode=strict", "has \"strict\" as sslmode; write one of disable, allow, prefer"),
+        ("postgres://u:secret@db?sslmode=verify-ca", "write verify-full, or set sslrootcert"),
+        ("postgres://u:secret@db?sslmode=require&sslrootcert=system", "write verify-full, or set sslrootcert"),
+        (
+            "postgres://u:secret@db?sslrootcert=/missing.pem",
+            "names \"/missing.pem\" as sslrootcert, which cannot be read",
+        ),
+        ("postgres://u:secret@db?sslcert=Cargo.toml", "has sslcert without sslkey"),
+        ("postgres://u:secret@db?sslnegotiation=direct", "write sslmode=require"),
+        ("postgres://u:secret@db?synchronous_commit=on;DROP", "as synchronous_commit; write one of off, on"),
+        ("postgres://?service=app", "service files are not read"),
+    ] {
+        let error = Postgres::new(url).unwrap_err().to_string();
+        assert!(error.contains(advice) && !error.contains("secret"), "{url}: {error}");
+    }
+}
+
+#[test]
+fn no_password_leaks_however_it_is_escaped() {
+    let marks = ["", "/", "?", "@", "#", ":", "&", "=", "%", ",", "[", "]", "1"];
+    for index in 0..marks.len().pow(4) {
+        let [a, b, c, d] = [0, 1, 2, 3].map(|place| marks[index / marks.len().pow(place) % marks.len()]);
+        let url = format!("postgres://u:{a}{b}secret{c}{d}@db/app?sslmode=require");
+        let shown = Postgres::new(&url).map_or_else(|error| error.to_string(), |store| store.describe());
+        assert!(!shown.contains("secret"), "{url}: {shown}");
+    }
+}
