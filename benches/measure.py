@@ -1,6 +1,7 @@
-"""Builds, runs the benchmarks, and writes docs/performance.md and its chart: `measure.py [--build] [PART...]`.
+"""Builds, measures, and writes docs/performance.md, its chart and the README's table: `measure.py [--build] [PART...]`.
 
-BUILD=no uses what was built before. ROUNDS sets the number of rounds. Each round is in target/bench/PART.tsv.
+BUILD=no uses what was built before. ROUNDS sets the number of rounds. All rounds, also the rejected ones, are in
+target/bench/PART.tsv.
 If RATELIMIT_BUILT names another folder, its native files are measured, and cargo does not build them.
 """
 
@@ -11,9 +12,12 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
+from typing import TextIO
 
+import postgres
 import steps
 from run import Run
 from tools import ROOT, TARGET
@@ -31,7 +35,7 @@ VARIABLES = {
     "CARGO_INCREMENTAL": "0",
 }
 
-PACKAGES = " ".join(f"--package ratelimit-{name}" for name in ("bench", "c", "cli", "node", "python"))
+PACKAGES = " ".join(f"--package ratelimit-{name}" for name in ("bench", "c", "node", "python"))
 BUILDS = {
     **steps.BUILDS,
     # One build for all parts. With fewer packages the dependencies would get other features, and be compiled again.
@@ -41,8 +45,13 @@ BUILDS = {
         needs="cargo cc",
     ),
     "build-venv": steps.build(steps.venv("bench", "benches/requirements.txt"), needs="venv"),
-    "build-languages": steps.build("benches/languages/build.sh", "build-c", "go pkg-config javac"),
-    "build-log": steps.build('"$PYTHON" tests/data/generate_log.py --lines 1000000 --output "$BENCH/million.log"'),
+    "build-go": steps.build(
+        # Go's cache does not notice another answer of pkg-config, but it notices these flags.
+        """export CGO_CFLAGS="-O2 -I$RATELIMIT_PREFIX/include" PKG_CONFIG_PATH="$RATELIMIT_PREFIX/lib/pkgconfig"
+        cd benches/go; go build -buildvcs=false -o "$BENCH/check-go" """,
+        "build-c",
+        "go pkg-config",
+    ),
 }
 
 
@@ -50,37 +59,44 @@ BUILDS = {
 class Part:
     """One table of the page."""
 
-    script: str
-    """Lines for bash that print results. $FOLDER is an empty folder, and $REDIS_URL an empty server."""
+    programs: list[str]
+    """Commands for bash that print results. Each run gets an empty $FOLDER, and the empty servers that it names:
+    $REDIS_URL, $REDIS_SOCKET_URL or $POSTGRES_URL."""
     builds: str
     versions: str
 
 
 RUST = '"$RATELIMIT_BUILT/ratelimit-bench"'
+STORES = "node node/test/bench-stores.mjs"
 PARTS = {
-    "rust": Part(f"for each in speed threads sweeps memory; do {RUST} $each; done", "build-native", "Rust governor"),
-    "http": Part(f"taskset -c 1 {RUST} http", "build-native", "Rust axum tower_governor"),
-    "python": Part(
-        'python benches/python/check.py; python benches/python/tasks.py "$REDIS_URL"',
-        "build-wheel",
-        "Python Redis token-bucket limits aiolimiter",
+    "memory": Part(
+        [
+            "python benches/python/check.py",
+            "node node/test/bench.mjs",
+            f"{RUST} speed",
+            f"{RUST} memory",
+            'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
+        ],
+        "build-wheel build-npm build-go",
+        "Python limits Node.js rate-limiter-flexible Rust governor Go",
     ),
-    "python-web": Part("python benches/python/web.py", "build-wheel", "Python fastapi slowapi flask flask-limiter"),
-    "node": Part(
-        'cd node/test; node bench.mjs; node bench-tasks.mjs "$REDIS_URL"; node bench-size.mjs',
-        "build-npm",
-        "Node.js Redis hono-rate-limiter rate-limiter-flexible ioredis limiter",
+    "requests": Part(
+        ["python benches/python/web.py", "node node/test/bench-web.mjs", f"taskset -c 1 {RUST} http"],
+        "build-wheel build-npm",
+        "slowapi flask-limiter express-rate-limit @fastify/rate-limit tower_governor",
     ),
-    "node-web": Part(
-        "node node/test/bench-web.mjs; node node/test/bench-apps.mjs",
-        "build-npm",
-        "Node.js express express-rate-limit fastify @fastify/rate-limit hono",
+    "stores": Part(
+        [
+            f'{RUST} stores "$REDIS_URL" "$FOLDER"',
+            'python benches/python/in_redis.py "$REDIS_URL"',
+            f'{STORES} redis-client "$REDIS_URL"',
+        ],
+        "build-wheel build-npm",
+        "Redis",
     ),
-    "shared": Part(f'{RUST} stores "$REDIS_URL" "$FOLDER"', "build-native", "Rust Redis"),
-    "c": Part(
-        'python benches/languages/compare.py "$FOLDER"', "build-languages", "Go golang.org/x/time Java LuaJIT PHP Ruby"
-    ),
-    "replay": Part('python benches/replay.py "$BENCH/million.log"', "build-native build-log", "Rust mawk"),
+    "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis"),
+    "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm", "PostgreSQL pg"),
+    "edge": Part(["cd node/test; node bench-size.mjs"], "build-npm", "esbuild miniflare"),
 }
 
 
@@ -94,33 +110,42 @@ def build(parts: list[str]) -> dict[str, str]:
 
 
 @contextmanager
-def places(script: str) -> Iterator[dict[str, str]]:
-    """Yields the variables for a folder, and for a Redis server if the script uses one."""
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        if "$REDIS_URL" not in script:
-            yield {"FOLDER": folder}
-            return
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
-        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-        with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as server:
-            try:
-                if not any("Ready to accept" in line for line in server.stdout or []):
-                    raise OSError("redis-server did not start")
-                yield {"FOLDER": folder, "REDIS_URL": f"redis://127.0.0.1:{port}"}
-            finally:
-                server.kill()
+def redis(folder: str) -> Iterator[dict[str, str]]:
+    """Runs a server, and yields the variables with its URLs."""
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    path = f"{folder}/redis.sock"
+    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--unixsocket", path, "--save", ""]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            if not any("Ready to accept" in line for line in server.stdout or []):
+                raise OSError("redis-server did not start")
+            yield {"REDIS_URL": f"redis://127.0.0.1:{port}", "REDIS_SOCKET_URL": f"unix://{path}"}
+        finally:
+            server.kill()
 
 
-def measure(name: str) -> tuple[str, str]:
-    part, begun, results = PARTS[name], time.monotonic(), WORK / f"{name}.tsv"
+def run_program(program: str, log: TextIO, rows: str) -> str:
+    with ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        variables = {**os.environ, "FOLDER": folder, "ROWS": rows}
+        if "$REDIS_" in program:
+            variables |= stack.enter_context(redis(folder))
+        if "$POSTGRES_URL" in program:
+            variables["POSTGRES_URL"] = stack.enter_context(postgres.running()).url
+        output = subprocess.check_output(["bash", "-ec", program], cwd=ROOT, env=variables, encoding="utf-8")
+    log.write(output)
+    return output
+
+
+def measure(name: str) -> tuple[list[page.Row], str]:
+    part, begun = PARTS[name], time.monotonic()
     print(f"\nbench-{name} ...", flush=True)
     caption = versions.caption(part.versions.split())
-    with places(part.script) as variables, results.open("w") as file:
-        subprocess.run(["bash", "-ec", part.script], cwd=ROOT, env=os.environ | variables, stdout=file, check=True)
-    output = results.read_text(encoding="utf-8")
-    print(f"{page.table(output)}\nbench-{name} took {time.monotonic() - begun:.0f} s", flush=True)
-    return output, caption
+    with (WORK / f"{name}.tsv").open("w", encoding="utf-8") as log:
+        rows = [row for program in part.programs for row in page.steady_rows(partial(run_program, program, log))]
+    print(f"{page.table(rows)}\nbench-{name} took {time.monotonic() - begun:.0f} s", flush=True)
+    return rows, caption
 
 
 def main(arguments: list[str]) -> None:
@@ -133,6 +158,7 @@ def main(arguments: list[str]) -> None:
         path = f"{VARIABLES['BIN']}:{steps.environment()['PATH']}"
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
         failed |= page.update(PAGE, [part for part in parts if part not in failed], measure)
+        page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))
         if subprocess.run(["python3", ROOT / "benches/chart.py", PAGE, PAGE.with_suffix(".svg")]).returncode:
             failed["the chart"] = "see above"
     sys.exit("\n".join(f"FAILED, and left as it was: {part}: {reason}" for part, reason in failed.items()) or 0)

@@ -1,59 +1,118 @@
-"""Writes the tables of docs/performance.md.
+"""Writes the tables of docs/performance.md, and the figures that the README quotes from them.
 
 Every benchmark program prints one line for each round, with tabs between five fields:
 
     WHAT  BESIDE  UNIT  OURS  THEIRS
 
-The unit is `s` or `B`. For a figure that is compared with nothing, BESIDE and THEIRS are empty.
+The unit is `s`, `/s` or `B`. For a figure that is compared with nothing, BESIDE and THEIRS are empty. If the variable
+ROWS is not empty, the program measures only the rows in it: each of its lines is WHAT, a tab, and BESIDE.
 """
 
 import math
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from pathlib import Path
-from statistics import median
+from statistics import median, quantiles
 
-HEAD = "| what | beside | ratio | range | ours | theirs |\n|---|---|--:|--:|--:|--:|"
-UNITS = {"s": [(1.0, "s"), (1e-3, "ms"), (1e-6, "µs"), (1e-9, "ns")], "B": [(1e3, "kB"), (1.0, "bytes")]}
+HEAD = "| what | beside | ours | theirs | ratio |\n|---|---|--:|--:|--:|"
+UNITS = {
+    "s": [(1.0, " s"), (1e-3, " ms"), (1e-6, " µs"), (1e-9, " ns")],
+    "/s": [(1.0, "/s")],
+    "B": [(1e3, " kB"), (1.0, " bytes")],
+}
+# The upper quartile of a row's rounds may be this multiple of the lower one.
+MAX_SPREAD = 1.25
+MIN_ROUNDS = 5
+ATTEMPTS = 5
+
+# The label of a line in the README, and its row in the page. Rust's is not our best case against governor.
+HEADLINES = {
+    "a check in memory, Python": ("memory", "Python", "limits"),
+    "a check in memory, Node.js": ("memory", "Node.js", "rate-limiter-flexible"),
+    "a check in memory, Rust": ("memory", "Rust, token bucket", "governor"),
+    "a whole FastAPI request": ("requests", "FastAPI", "slowapi"),
+    "a whole Fastify request": ("requests", "Fastify", "@fastify/rate-limit"),
+    "a check in the Redis server": ("redis", "fixed window", "rate-limiter-flexible"),
+}
+
+
+class NoisyError(Exception):
+    """Rows were rejected in every attempt."""
+
+
+@dataclass
+class Row:
+    what: str
+    beside: str
+    unit: str
+    rounds: list[list[float]] = field(default_factory=list)
+    """Our figure for each round, and theirs if there is one."""
+
+    def spread(self) -> float:
+        """Returns the largest quotient of upper and lower quartile among ours, theirs and their ratio."""
+        if self.unit == "B" and len(self.rounds) == 1:
+            return 1
+        if len(self.rounds) < MIN_ROUNDS:
+            raise ValueError(f"{self} has {len(self.rounds)} rounds, must have at least {MIN_ROUNDS}")
+        series = [*zip(*self.rounds, strict=True), [each[0] / each[-1] for each in self.rounds]]
+        return max(upper / lower for lower, _, upper in (quantiles(each, method="inclusive") for each in series))
+
+    def line(self) -> str:
+        # The ratio comes from the rounded figures, so that a reader who divides them gets the same.
+        ours, *theirs = (float(f"{median(side):.3g}") for side in zip(*self.rounds, strict=True))
+        start = f"| {self.what} | {self.beside} | {amount(ours, self.unit)} |"
+        if not theirs:
+            return f"{start} | |".replace("|  |", "| |")
+        return f"{start} {amount(theirs[0], self.unit)} | {ratio(ours / theirs[0])} |"
+
+    def __str__(self) -> str:
+        return f'"{self.what}" beside {self.beside}' if self.beside else f'"{self.what}"'
 
 
 def amount(value: float, unit: str) -> str:
-    value = float(f"{value:.3g}")
-    size, name = next((each for each in UNITS[unit] if abs(value) >= each[0]), UNITS[unit][-1])
-    return f"{value / size:g} {name}"
+    size, name = next((each for each in UNITS[unit] if value >= each[0]), UNITS[unit][-1])
+    return f"{value / size:,.9g}{name}"
 
 
 def ratio(value: float) -> str:
-    return f"{value:.2g}" if abs(value) < 0.1 else f"{value:.2f}" if value < 10 else f"{value:.0f}"
+    return f"{value:.2g}" if value < 0.1 else f"{value:.2f}" if value < 10 else f"{value:.0f}"
 
 
-def row(what: str, beside: str, unit: str, rounds: list[list[float]]) -> str:
-    ours, *theirs = (amount(median(side), unit) for side in zip(*rounds, strict=True))
-    if not beside:
-        return f"| {what} | | | | {ours} | |"
-    # What a limit adds to a request is a difference, which noise can bring to zero. Such a round has no ratio.
-    ratios = sorted(mine / other for mine, other in rounds if other > 0)
-    if 2 * len(ratios) <= len(rounds) or median(ratios) <= 0:
-        raise ValueError(f"{what} beside {beside} is lost in noise: measure on an idle machine")
-    spread = f"{ratio(ratios[0])} to {ratio(ratios[-1])}" if len(ratios) > 1 else ""
-    return f"| {what} | {beside} | {ratio(median(ratios))} | {spread} | {ours} | {theirs[0]} |"
-
-
-def table(output: str) -> str:
-    """Returns the table for the lines of benchmark programs."""
-    rows: dict[tuple[str, str, str], list[list[float]]] = {}
+def parse(output: str) -> dict[str, Row]:
+    """Returns the rows in a program's output, by their line in ROWS."""
+    rows: dict[str, Row] = {}
     for line in output.splitlines():
         fields = line.split("\t")
         if len(fields) != 5 or fields[2] not in UNITS:
-            raise ValueError(f"a result is {line!r}, must be: what, beside, s or B, ours, theirs")
+            raise ValueError(f"a result is {line!r}, must be: what, beside, unit, ours, theirs")
         what, beside, unit, ours, theirs = fields
         values = [float(ours), float(theirs)] if beside else [float(ours)]
-        if not all(map(math.isfinite, values)):
-            raise ValueError(f"a result is {line!r}, must have finite numbers")
-        rows.setdefault((what, beside, unit), []).append(values)
+        if not all(0 < value < math.inf for value in values):
+            raise ValueError(f"a result is {line!r}, must have positive numbers")
+        rows.setdefault(f"{what}\t{beside}", Row(what, beside, unit)).rounds.append(values)
     if not rows:
         raise ValueError("there are no results")
-    return "\n".join([HEAD, *(row(*name, rounds) for name, rounds in rows.items())])
+    return rows
+
+
+def steady_rows(run: Callable[[str], str]) -> list[Row]:
+    """Measures a program's rows, and the noisy ones again. `run` takes the value of ROWS, and returns the output."""
+    rows = parse(run(""))
+    for attempt in range(1, ATTEMPTS + 1):
+        noisy = {name: row for name, row in rows.items() if row.spread() > MAX_SPREAD}
+        if not noisy:
+            return list(rows.values())
+        reason = "; ".join(f"the quartiles of {row} differ by {row.spread() - 1:.0%}" for row in noisy.values())
+        if attempt < ATTEMPTS:
+            print(f"Measuring again: {reason}", flush=True)
+            again = parse(run("\n".join(noisy)))
+            rows |= {name: again[name] for name in noisy}
+    raise NoisyError(f"after {ATTEMPTS} attempts, {reason}. Measure on an idle machine")
+
+
+def table(rows: Iterable[Row]) -> str:
+    return "\n".join([HEAD, *(row.line() for row in rows)])
 
 
 def find(text: str, part: str) -> re.Match[str]:
@@ -63,23 +122,38 @@ def find(text: str, part: str) -> re.Match[str]:
     return found
 
 
-def ratio_in(text: str, part: str, what: str, beside: str) -> float:
-    """Returns a ratio that the page states."""
+def figures(text: str, part: str, what: str, beside: str) -> list[str]:
+    """Returns ours, theirs and the ratio, as the page states them."""
     for line in find(text, part)[0].splitlines():
         if line.startswith(f"| {what} | {beside} |"):
-            return float(line.split("|")[3])
+            return [cell.strip() for cell in line.split("|")[3:6]]
     raise ValueError(f"the table of {part} has no row {what!r} beside {beside!r}")
 
 
-def update(page: Path, parts: Iterable[str], measure: Callable[[str], tuple[str, str]]) -> dict[str, str]:
-    """Rewrites each part with the results and the caption that `measure` returns. Returns why parts have failed."""
+def headlines(text: str) -> str:
+    """Returns the README's table for a page, with the machines of the parts that it quotes."""
+    lines, machines = ["| CPU time of | this library | for comparison |", "|---|--:|---|"], []
+    for label, (part, what, beside) in HEADLINES.items():
+        ours, theirs, _ = figures(text, part, what, beside)
+        lines.append(f"| {label} | {ours} | {beside}: {theirs} |")
+        caption = find(text, part)[0].strip().splitlines()[-1]
+        machines.append(caption.partition(": ")[0])
+    return "\n".join([*lines, "", f"Measured on {' and '.join(dict.fromkeys(machines))}."])
+
+
+def write(file: Path, part: str, content: str) -> None:
+    text = file.read_text(encoding="utf-8")
+    start, end = find(text, part).span()
+    file.write_text(f"{text[:start]}\n{content}\n\n{text[end:]}", encoding="utf-8")
+
+
+def update(page: Path, parts: Iterable[str], measure: Callable[[str], tuple[list[Row], str]]) -> dict[str, str]:
+    """Rewrites each part with the rows and the caption that `measure` returns. Returns why parts have failed."""
     failed = {}
     for part in parts:
         try:
-            output, caption = measure(part)
-            text = page.read_text(encoding="utf-8")
-            start, end = find(text, part).span()
-            page.write_text(f"{text[:start]}\n{table(output)}\n\n{caption}\n\n{text[end:]}", encoding="utf-8")
+            rows, caption = measure(part)
+            write(page, part, f"{table(rows)}\n\n{caption}")
         except Exception as error:  # Whatever it is, the other parts still run.
             failed[part] = f"{type(error).__name__}: {error}"
     return failed

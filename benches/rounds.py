@@ -1,27 +1,32 @@
 """Lets the sides of a comparison take turns, and prints each round as page.py reads it."""
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 
 ROUNDS = int(os.environ.get("ROUNDS", "9"))
+ROWS = os.environ.get("ROWS", "").splitlines()
 
-# Measures once, and returns the seconds for one call.
+# Takes one turn, and returns the seconds for one call.
 Side = Callable[[], float]
+
+
+def is_wanted(what: str, beside: str) -> bool:
+    return not ROWS or f"{what}\t{beside}" in ROWS
 
 
 def report(what: str, beside: str, unit: str, ours: float, theirs: float) -> None:
     print(what, beside, unit, ours, theirs, sep="\t", flush=True)
 
 
-def alternate(sides: Sequence[Side], rounds: int = ROUNDS) -> Iterator[list[float]]:
-    """Yields the results of all sides for each round, after one that is not counted."""
-    for number in range(rounds + 1):
-        step = 1 if number % 2 else -1
-        results = [side() for side in sides[::step]][::step]
+def compare(what: str, beside: str, turns: int, create: Callable[[], tuple[Side, Side]]) -> None:
+    """Measures our side and theirs, after a round that is not counted. Short turns spread other load over both."""
+    if not is_wanted(what, beside):
+        return
+    sides = create()
+    for number in range(ROUNDS + 1):
+        seconds = [0.0, 0.0]
+        for turn in range(number, number + turns):
+            for side in (turn % 2, 1 - turn % 2):
+                seconds[side] += sides[side]() / turns
         if number > 0:
-            yield results
-
-
-def compare(what: str, beside: str, ours: Side, theirs: Side) -> None:
-    for results in alternate([ours, theirs]):
-        report(what, beside, "s", *results)
+            report(what, beside, "s", *seconds)

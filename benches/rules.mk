@@ -8,15 +8,12 @@ bench: ## Run all comparisons. Needs Linux and an idle machine
 bench-build: ## Only build what they need
 	@$(MEASURE) --build
 
-bench-rust: ## A check in Rust
-bench-http: ## A request to an axum server
-bench-python: ## The Python package
-bench-python-web: ## What a limit adds to a request in FastAPI and Flask
-bench-node: ## The npm package, and the size of a worker
-bench-node-web: ## What a limit adds to a request in Express and Fastify
-bench-shared: ## The file store, a cluster and Redis
-bench-c: ## The languages that call the C library
-bench-replay: ## A replay of a million lines
+bench-memory: ## A check in memory, in each language
+bench-requests: ## A whole request through middleware
+bench-stores: ## Latency and throughput of the file store, a cluster and Redis
+bench-redis: ## The Redis server's CPU time
+bench-postgres: ## The PostgreSQL store
+bench-edge: ## The size and cold start of a worker
 
 bench-%:
 	@$(MEASURE) $*

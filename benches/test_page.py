@@ -1,46 +1,104 @@
-"""Tests what writes docs/performance.md."""
+"""Tests what writes docs/performance.md and the README's figures."""
 
+import io
 import re
 import tempfile
 import unittest
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import chart
 import page
 
 HERE = Path(__file__).resolve().parent
+PAGE = (HERE.parent / "docs/performance.md").read_text(encoding="utf-8")
 TEXT = "A\n<!-- bench-a-web -->\nold web\n<!-- end -->\nB\n<!-- bench-a -->\nold\n<!-- end -->\nC\n"
-GOOD = "check\tpeer\ts\t3e-8\t2e-8\n"
+GOOD = "check\tpeer\ts\t3e-8\t2e-8\n" * 5
+# Of five rounds, the second and the fourth are the quartiles.
+STEADY, NOISY, FLAT = [1, 100, 110, 125, 900], [100, 100, 110, 126, 126], [100] * 5
+
+
+def rounds(what: str, ours: list[int], theirs: list[int] = FLAT) -> str:
+    return "".join(f"{what}\tpeer\ts\t{mine}\t{other}\n" for mine, other in zip(ours, theirs, strict=True))
+
+
+class Program:
+    """Prints one of its outputs for each run, and records the rows that it was asked for."""
+
+    def __init__(self, *outputs: str) -> None:
+        self.outputs, self.asked = list(outputs), []
+
+    def run(self, rows: str) -> str:
+        self.asked.append(rows)
+        return self.outputs.pop(0)
+
+    def lines(self) -> list[str]:
+        with redirect_stdout(io.StringIO()):
+            return [row.line() for row in page.steady_rows(self.run)]
 
 
 def update(outputs: dict[str, str | None], text: str = TEXT) -> tuple[str, list[str]]:
-    def measure(part: str) -> tuple[str, str]:
+    def measure(part: str) -> tuple[list[page.Row], str]:
         if (output := outputs[part]) is None:
             raise OSError("the program has failed")
-        return output, "Machine."
+        return page.steady_rows(lambda _: output), "Machine."
 
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as folder, redirect_stdout(io.StringIO()):
         file = Path(folder, "page.md")
         file.write_text(text, encoding="utf-8")
         failed = page.update(file, outputs, measure)
         return file.read_text(encoding="utf-8"), list(failed)
 
 
-class Page(unittest.TestCase):
-    def test_a_ratio_is_the_median_of_the_ratios_of_the_rounds(self) -> None:
-        output = "x\ty\ts\t1e-7\t4e-6\nsize\t\tB\t71234\t\nx\ty\ts\t9.999e-7\t2e-6\nx\ty\ts\t6e-5\t5e-6\n"
-        rows = ["| x | y | 0.50 | 0.025 to 12 | 1 µs | 4 µs |", "| size | | | | 71.2 kB | |"]
-        self.assertEqual(page.table(output).splitlines()[2:], rows)
+class Rows(unittest.TestCase):
+    def test_a_ratio_is_the_quotient_of_the_two_figures(self) -> None:
+        # The median of the rounds' ratios is 1.00.
+        output = rounds("x", [100, 100, 120, 120, 120], [100, 100, 100, 120, 120])
+        self.assertEqual(Program(output).lines(), ["| x | peer | 120 s | 100 s | 1.20 |"])
 
+    def test_figures_have_three_digits_and_a_unit(self) -> None:
+        output = "x\ty\ts\t9.999e-7\t4e-5\nrate\t\t/s\t1234567\t\n" * 5 + "size\t\tB\t71234\t\n"
+        lines = ["| x | y | 1 µs | 40 µs | 0.025 |", "| rate | | 1,230,000/s | | |", "| size | | 71.2 kB | | |"]
+        self.assertEqual(Program(output).lines(), lines)
+
+    def test_quartiles_may_differ_by_a_quarter_and_outliers_by_more(self) -> None:
+        self.assertEqual(Program(rounds("x", STEADY)).lines(), ["| x | peer | 110 s | 100 s | 1.10 |"])
+
+    def test_noise_in_either_figure_or_in_the_ratio_rejects_a_row(self) -> None:
+        rising = [100, 100, 110, 120, 120]
+        for sides in [(NOISY, FLAT), (FLAT, NOISY), (NOISY, NOISY), (rising, rising[::-1])]:
+            with self.subTest(sides):
+                program = Program(rounds("x", *sides), rounds("x", FLAT))
+                self.assertEqual(program.lines(), ["| x | peer | 100 s | 100 s | 1.00 |"])
+
+    def test_only_rejected_rows_are_measured_again_and_keep_their_place(self) -> None:
+        program = Program(
+            rounds("a", NOISY) + rounds("b", [2] * 5) + rounds("c", NOISY),
+            rounds("a", NOISY) + rounds("c", [3] * 5),
+            rounds("a", [1] * 5),
+        )
+        self.assertEqual(
+            [line[:16] for line in program.lines()], [f"| {x} | peer | {n} s" for x, n in ["a1", "b2", "c3"]]
+        )
+        self.assertEqual(program.asked, ["", "a\tpeer\nc\tpeer", "a\tpeer"])
+
+    def test_a_row_that_stays_noisy_fails_by_name(self) -> None:
+        noisy = [rounds("good", FLAT) + rounds("bad", NOISY)] * 4
+        self.assertEqual(len(Program(*noisy, rounds("bad", FLAT)).lines()), 2)
+        with self.assertRaisesRegex(page.NoisyError, r'^after 5 attempts, [^;]* "bad" beside peer differ by 26%\.'):
+            Program(*noisy, rounds("bad", NOISY), rounds("bad", FLAT)).lines()
+
+
+class Page(unittest.TestCase):
     def test_a_part_rewrites_only_its_table(self) -> None:
-        new = TEXT.replace("old\n", f"\n{page.HEAD}\n| check | peer | 1.50 |  | 30 ns | 20 ns |\n\nMachine.\n\n")
+        new = TEXT.replace("old\n", f"\n{page.HEAD}\n| check | peer | 30 ns | 20 ns | 1.50 |\n\nMachine.\n\n")
         self.assertEqual(update({"a": GOOD}), (new, []))
         self.assertEqual(update({"a": GOOD}, new), (new, []))
-        self.assertEqual(page.ratio_in(new, "a", "check", "peer"), 1.5)
+        self.assertEqual(page.figures(new, "a", "check", "peer"), ["30 ns", "20 ns", "1.50"])
 
     def test_a_failed_part_keeps_its_table_and_the_next_one_runs(self) -> None:
-        wrong = [f"x\ty\t{rest}" for rest in ("s\tnan\t1", "s\t1\t0", "s\t-1\t1", "s\t1\t", "h\t1\t1")]
-        for output in [None, "", GOOD + "a warning", *wrong]:
+        wrong = [f"x\ty\t{rest}\n" * 5 for rest in ("s\tnan\t1", "s\t1\t0", "s\t-1\t1", "s\t1\t", "h\t1\t1")]
+        for output in [None, "", GOOD + "a warning", rounds("x", NOISY), "x\ty\ts\t1\t1\n" * 4, *wrong]:
             with self.subTest(output):
                 self.assertEqual(update({"a-web": output, "a": GOOD}), (update({"a": GOOD})[0], ["a-web"]))
 
@@ -48,9 +106,23 @@ class Page(unittest.TestCase):
         text = TEXT.replace("<!-- end -->", "", 1)
         self.assertEqual(update({"a-web": GOOD, "b": GOOD}, text), (text, ["a-web", "b"]))
 
-    def test_the_page_has_every_part_and_every_bar(self) -> None:
-        text = (HERE.parent / "docs/performance.md").read_text(encoding="utf-8")
+    def test_the_page_has_every_part(self) -> None:
         targets = re.findall(r"(?m)^bench-(?!build)([a-z-]+):", (HERE / "rules.mk").read_text())
-        self.assertCountEqual(re.findall(r"<!-- bench-(\S+) -->", text), targets)
-        for row in chart.BARS.values():
-            self.assertGreater(page.ratio_in(text, *row), 0)
+        self.assertCountEqual(re.findall(r"<!-- bench-(\S+) -->", PAGE), targets)
+
+    def test_the_page_has_under_1500_words(self) -> None:
+        self.assertLess(len(PAGE.split()), 1500)
+
+    def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
+        picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
+        shown = re.findall(r"<!-- ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
+        self.assertEqual(shown, [page.figures(PAGE, *row)[2] for row in chart.BARS.values()])
+
+    def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
+        readme = (HERE.parent / "README.md").read_text(encoding="utf-8")
+        self.assertEqual(page.find(readme, "headlines")[0].strip(), page.headlines(PAGE))
+
+    def test_the_readme_names_each_machine_that_it_quotes(self) -> None:
+        text = re.sub(r"(?m)^\d+ cores of .*?: ", "A: ", PAGE)
+        self.assertTrue(page.headlines(text).endswith("\nMeasured on A."))
+        self.assertTrue(page.headlines(text.replace("\nA: ", "\nB: ", 1)).endswith("\nMeasured on B and A."))

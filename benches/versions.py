@@ -15,14 +15,10 @@ PROGRAMS = {
     "Node.js": "node --version",
     "Redis": "redis-server --version",
     "Go": "go version",
-    "Java": "java --version",
-    "LuaJIT": "luajit -v",
-    "PHP": "php --version",
-    "Ruby": "ruby --version",
-    "mawk": "mawk -W version",
+    "PostgreSQL": "pg_config --version",
 }
 # The files that pin libraries, and what stands between a name and its version there.
-PINS = {"benches/requirements.txt": "==", "benches/languages/go/go.mod": " v", "Cargo.lock": '"\nversion = "'}
+PINS = {"benches/requirements.txt": "==", "benches/go/go.mod": " v", "Cargo.lock": '"\nversion = "'}
 
 
 def version(name: str) -> str:
@@ -40,4 +36,4 @@ def version(name: str) -> str:
 def caption(names: list[str]) -> str:
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     machine = f"{os.cpu_count()} cores of {model[1] if model else platform.machine()}, {platform.system()}"
-    return f"{machine}. {', '.join(f'{name} {version(name)}' for name in names)}."
+    return f"{machine}: {', '.join(f'{name} {version(name)}' for name in names)}."

@@ -1,9 +1,7 @@
-"""Processor time of a check, and memory for a key, beside other packages and a plain dict."""
+"""CPU time of a check, and memory for a key, beside `limits` and a plain dict."""
 
-import json
 import subprocess
 import sys
-import tempfile
 import time
 from collections import deque
 from collections.abc import Callable
@@ -13,36 +11,31 @@ from statistics import mean
 from typing import Any
 
 import ratelimit
-import token_bucket
 from limits import RateLimitItemPerHour
 from limits.storage import MemoryStorage
 from limits.strategies import FixedWindowRateLimiter
 
-from rounds import ROUNDS, Side, compare, report
+from rounds import Side, compare, is_wanted, report
 
 MANY = 4_000_000_000
-# Tables grow in steps, so each round measures the memory at another number of keys.
-FILLS = range(250_000, 500_000, 30_000)[:ROUNDS]
+KEYS = 10_000
+# Tables grow in steps, so the memory is averaged over several numbers of keys.
+FILLS = range(250_000, 500_000, 30_000)
 
 
 def key_of(number: int) -> str:
     return f"tenant-7:user:{number:026}"
 
 
-def side(call: Callable[[Any], object], count: int = 10_000, batch: int = 0) -> Side:
-    """Stores `count` keys, and returns what times calls for them."""
-
-    def run(calls: int) -> float:
+def side(call: Callable[[str], object]) -> Side:
+    def run() -> float:
         # New objects in random order, as a service gets them.
-        keys: list[Any] = [key_of(number) for number in sample(range(count), calls)]
-        if batch:
-            keys = [keys[at : at + batch] for at in range(0, calls, batch)]
+        keys = [key_of(number) for number in sample(range(KEYS), KEYS)]
         start = time.thread_time()
         deque(map(call, keys), maxlen=0)
-        return (time.thread_time() - start) / calls
+        return (time.thread_time() - start) / KEYS
 
-    run(count)
-    return lambda: mean(run(10_000) for _ in range(5))
+    return run
 
 
 def plain_dict() -> Callable[[str], bool]:
@@ -68,49 +61,8 @@ def of_limits() -> Callable[[str], bool]:
     return lambda key: limiter.hit(item, key)
 
 
-def ours(**options: Any) -> ratelimit.Limiter:
-    return ratelimit.fixed_window(MANY, per_seconds=3600, **options)
-
-
-def speed() -> None:
-    check, plain = side(ours().check), side(plain_dict())
-    bucket = token_bucket.Limiter(1000, MANY, token_bucket.MemoryStorage())
-    compare("`allow`, 10,000 keys", "a plain dict", side(ours().allow), plain)
-    compare("`check`, 10,000 keys", "a plain dict", check, plain)
-    compare("`check`, 10,000 keys", "token-bucket", check, side(bucket.consume))
-    compare("`check`, 10,000 keys", "limits", check, side(of_limits()))
-    compare("`check_many`, 100 keys", "our single checks", side(ours().check_many, batch=100), check)
-    large = ours(max_identities=2_000_000)
-    compare("`check`, a million keys", "a plain dict", side(large.check, 1_000_000), side(plain_dict(), 1_000_000))
-
-
-def in_stores() -> None:
-    """Compares the calls that the guides teach with a plain `Limiter`. Each is written as in a program."""
-    limit, plan = f"{MANY}/hour", f"{MANY - 1}/hour"
-    keys = [key_of(number) for number in range(1_000)] * 50
-
-    def timed(loop: Callable[[Any], object], limiter: object) -> Side:
-        def run() -> float:
-            start = time.thread_time()
-            loop(limiter)
-            return (time.thread_time() - start) / len(keys)
-
-        return run
-
-    def check(limiter: ratelimit.Limiter | ratelimit.SharedLimiter) -> None:
-        for key in keys:
-            limiter.check(key)
-
-    def check_by_plan(limiter: ratelimit.SharedLimiter) -> None:
-        for key in keys:
-            limiter.with_limits(plan).check(key)
-
-    plain, in_memory = timed(check, ours()), ratelimit.shared(limit, name="api", store="memory://")
-    compare("`check` on `memory://`, 1,000 keys", "our `Limiter`", timed(check, in_memory), plain)
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        in_file = ratelimit.shared(limit, name="api", store=f"file://{folder}")
-        compare("`check` on `file://`, 1,000 keys", "our `Limiter`", timed(check, in_file), plain)
-    compare("`with_limits` and `check` on `memory://`", "our `Limiter`", timed(check_by_plan, in_memory), plain)
+def ours(**options: Any) -> Callable[[str], object]:
+    return ratelimit.Limiter(f"{MANY}/hour", **options).check
 
 
 def resident() -> int:
@@ -120,29 +72,28 @@ def resident() -> int:
     raise OSError("no VmRSS in /proc/self/status")
 
 
-def grown(who: str) -> list[float]:
-    """Returns by how many bytes for each key this process has grown, for each number of keys. Only the limiter keeps
-    the keys."""
-    call: Callable[[str], object] = ours(max_identities=2_000_000).allow if who == "ours" else of_limits()
+def grown(who: str) -> float:
+    """Returns by how many bytes this process grows for each key. Only the limiter keeps the keys."""
+    call = ours(max_identities=2_000_000) if who == "ours" else of_limits()
     before, done, bytes_a_key = resident(), 0, []
     for count in FILLS:
         for number in range(done, count):
             call(key_of(number))
         done = count
         bytes_a_key.append((resident() - before) / count)
-    return bytes_a_key
+    return mean(bytes_a_key)
 
 
-def memory() -> None:
-    sides = (json.loads(subprocess.check_output([sys.executable, __file__, who])) for who in ("ours", "limits"))
-    for results in zip(*sides, strict=True):
-        report("memory for a key", "limits", "B", *results)
+def main() -> None:
+    compare("Python", "limits", 6, lambda: (side(ours()), side(of_limits())))
+    compare("Python", "a plain dict", 10, lambda: (side(ours()), side(plain_dict())))
+    if is_wanted(*(row := ("Python, memory per key", "limits"))):
+        sizes = (float(subprocess.check_output([sys.executable, __file__, who])) for who in ("ours", "limits"))
+        report(*row, "B", *sizes)
 
 
 if __name__ == "__main__":
     if len(sys.argv) > 1:
-        print(json.dumps(grown(sys.argv[1])))
+        print(grown(sys.argv[1]))
     else:
-        speed()
-        in_stores()
-        memory()
+        main()

@@ -1,14 +1,11 @@
-"""Measures what a limit adds to a request: ours beside slowapi's, Flask-Limiter's and none, by turns, in one process.
+"""CPU time of a whole request to a minimal application: with our middleware, and with another or none.
 
-The applications are called without a server, so only they are measured. A round is the median of many short turns, so
-that all sides run under the same conditions.
+The applications are called without a server.
 """
 
 import asyncio
 import io
 import time
-from collections.abc import Sequence
-from statistics import median
 from typing import Any
 
 import flask_limiter
@@ -23,9 +20,9 @@ from starlette.applications import Starlette
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route
 
-from rounds import ROUNDS, Side, alternate, report
+from rounds import Side, compare
 
-TURNS = 15
+TURNS = 30
 REQUESTS = 100
 LIMIT = "1000000000/minute"
 HEADERS = {
@@ -64,7 +61,7 @@ def asgi(app: Any, is_limited: bool = True) -> Side:
     return lambda: asyncio.run(ask())
 
 
-def wsgi(app: Any, is_limited: bool = True) -> Side:
+def wsgi(app: Any) -> Side:
     """Asks a WSGI application."""
 
     def ask() -> float:
@@ -79,7 +76,7 @@ def wsgi(app: Any, is_limited: bool = True) -> Side:
                 pass
         spent = time.thread_time() - start
         headers = {name.lower(): value for name, value in started[0][1]}
-        check(int(started[0][0][:3]), headers, "ratelimit", is_limited)
+        check(int(started[0][0][:3]), headers, "ratelimit", True)
         return spent / REQUESTS
 
     return ask
@@ -99,7 +96,7 @@ def starlette_app() -> Starlette:
     return Starlette(routes=[Route("/", hello)])
 
 
-def starlette_sides() -> Sequence[Side]:
+def starlette_sides() -> tuple[Side, Side]:
     """Uses the README's middleware, with a limit that is not reached."""
     ours = starlette_app()
     ours.add_middleware(
@@ -108,41 +105,22 @@ def starlette_sides() -> Sequence[Side]:
     return asgi(ours), asgi(starlette_app(), False)
 
 
-def fastapi_app(*dependencies: Any) -> FastAPI:
+def fastapi_app() -> FastAPI:
     app = FastAPI()
 
-    @app.get("/", dependencies=dependencies)
+    @app.get("/")
     async def answer() -> str:
         return "hello"
 
     return app
 
 
-def of_slowapi(**options: Any) -> Any:
-    return slowapi.Limiter(slowapi.util.get_remote_address, headers_enabled=True, **options)
-
-
-def fastapi_sides() -> Sequence[Side]:
-    """Limits a whole application."""
+def fastapi_sides() -> tuple[Side, Side]:
     ours, theirs = fastapi_app(), fastapi_app()
     ours.add_middleware(RateLimitMiddleware, limit=LIMIT)
-    theirs.state.limiter = of_slowapi(default_limits=[LIMIT])
+    theirs.state.limiter = slowapi.Limiter(slowapi.util.get_remote_address, [LIMIT], headers_enabled=True)
     theirs.add_middleware(SlowAPIASGIMiddleware)
-    return asgi(fastapi_app(), False), asgi(ours), asgi(theirs)
-
-
-def fastapi_route_sides() -> Sequence[Side]:
-    """Limits one route."""
-    ours, theirs, limiter = fastapi_app(RateLimit(LIMIT).fastapi()), FastAPI(), of_slowapi()
-    ours.add_middleware(RateLimitMiddleware)
-    theirs.state.limiter = limiter
-
-    @theirs.get("/")
-    @limiter.limit(LIMIT)
-    async def answer(request: Request, response: Response) -> str:
-        return "hello"
-
-    return asgi(fastapi_app(), False), asgi(ours), asgi(theirs)
+    return asgi(ours), asgi(theirs)
 
 
 def flask_app() -> Flask:
@@ -151,8 +129,7 @@ def flask_app() -> Flask:
     return app
 
 
-def flask_sides() -> Sequence[Side]:
-    """Limits a whole application."""
+def flask_sides() -> tuple[Side, Side]:
     ours, theirs = flask_app(), flask_app()
     RateLimit(LIMIT).init_app(ours)
     flask_limiter.Limiter(
@@ -162,22 +139,10 @@ def flask_sides() -> Sequence[Side]:
         storage_uri="memory://",
         headers_enabled=True,
     )
-    return wsgi(flask_app(), False), wsgi(ours), wsgi(theirs)
-
-
-def compare(what: str, beside: str, sides: Sequence[Side]) -> None:
-    for _ in range(ROUNDS):
-        plain, ours, theirs = map(median, zip(*alternate(sides, TURNS), strict=True))
-        report(what, beside, "s", ours - plain, theirs - plain)
-
-
-def compare_whole(what: str, beside: str, sides: Sequence[Side]) -> None:
-    for _ in range(ROUNDS):
-        report(what, beside, "s", *map(median, zip(*alternate(sides, TURNS), strict=True)))
+    return wsgi(ours), wsgi(theirs)
 
 
 if __name__ == "__main__":
-    compare_whole("a whole request to Starlette, `memory://`", "no limit", starlette_sides())
-    compare("a whole FastAPI application", "slowapi", fastapi_sides())
-    compare("one route of FastAPI", "slowapi", fastapi_route_sides())
-    compare("a whole Flask application", "Flask-Limiter", flask_sides())
+    compare("Starlette", "no limit", TURNS, starlette_sides)
+    compare("FastAPI", "slowapi", TURNS, fastapi_sides)
+    compare("Flask", "Flask-Limiter", TURNS, flask_sides)

@@ -1,17 +1,14 @@
-//! Processor time of an axum server for one request: without a limit, with this layer and with tower_governor's, both
-//! with and without headers.
+//! CPU time of an axum server for a whole request, with our layer and with tower_governor's. Both send headers.
 //!
 //! Each server is a process with one thread on one core. The client runs on another core. A round measures each server
-//! in turn, in changing order, and reads its processor time from the system. No limit is reached.
-
-mod direct;
+//! in turn, in changing order, and reads its CPU time from the system. No limit is reached.
 
 use crate::process::Process;
 use crate::rounds::{report, rounds};
 use axum::Router;
 use axum::routing::get;
 use ratelimit_core::Limiter;
-use ratelimit_core::http::{ClientOptions, FieldStyle, TermsOptions};
+use ratelimit_core::http::{ClientOptions, TermsOptions};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use std::io::{Error, Result};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,34 +21,21 @@ use tokio::runtime::Runtime;
 use tower_governor::GovernorLayer;
 use tower_governor::governor::GovernorConfigBuilder;
 
-/// Their order here is their index below.
-const SERVERS: [&str; 5] = ["plain", "ratelimit", "governor-with-fields", "ratelimit-without-fields", "governor"];
+const SERVERS: [&str; 2] = ["ours", "governor"];
 const CONNECTIONS: u8 = 16;
 /// Turns of each server in a round, and requests on each connection in a turn. Short turns distribute other load on the
 /// machine evenly.
 const TURNS: u16 = 25;
 const REQUESTS: u32 = 60;
 
-fn layer(fields: FieldStyle) -> std::result::Result<RateLimitLayer, ratelimit_core::Error> {
-    let options = TermsOptions { fields, ..TermsOptions::default() };
-    let limited = Limited::new("4000000000/hour".parse::<Limiter>()?, &options)?;
-    Ok(RateLimitLayer::new(limited, KeyFrom::ip(&ClientOptions::default())?))
-}
-
 fn app(kind: &str) -> std::result::Result<Router, ratelimit_core::Error> {
     let app = Router::new().route("/", get(|| async { "hello" }));
-    let mut governor = GovernorConfigBuilder::default();
-    governor.per_nanosecond(1).burst_size(u32::MAX);
-    Ok(match kind {
-        "ratelimit" => app.layer(layer(FieldStyle::Standard)?),
-        "ratelimit-without-fields" => app.layer(layer(FieldStyle::Off)?),
-        "governor" => app.layer(GovernorLayer::new(governor.finish().expect("the quota is right"))),
-        "governor-with-fields" => {
-            let config = governor.use_headers().finish().expect("the quota is right");
-            app.layer(GovernorLayer::new(config))
-        }
-        _ => app,
-    })
+    if kind == "ours" {
+        let limited = Limited::new("4000000000/hour".parse::<Limiter>()?, &TermsOptions::default())?;
+        return Ok(app.layer(RateLimitLayer::new(limited, KeyFrom::ip(&ClientOptions::default())?)));
+    }
+    let config = GovernorConfigBuilder::default().per_nanosecond(1).burst_size(u32::MAX).use_headers().finish();
+    Ok(app.layer(GovernorLayer::new(config.expect("the quota is right"))))
 }
 
 fn on_this_thread() -> Result<Runtime> {
@@ -90,14 +74,14 @@ impl Server {
         Ok(server)
     }
 
-    /// Returns the processor time of the server's thread in seconds.
+    /// Returns the CPU time of the server's thread in seconds.
     fn ran(&self) -> Result<f64> {
         let line = fs::read_to_string(format!("/proc/{}/schedstat", self.process.id()))?;
         let nanoseconds = line.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or_default();
         Ok(Duration::from_nanos(nanoseconds).as_secs_f64())
     }
 
-    /// Sends requests from all clients at once, and returns the server's processor time for one.
+    /// Sends requests from all clients at once, and returns the server's CPU time for one.
     async fn measure(&mut self) -> Result<f64> {
         let before = self.ran()?;
         let asking: Vec<_> = self.clients.drain(..).map(|client| tokio::spawn(ask(client))).collect();
@@ -125,13 +109,11 @@ async fn ask(mut stream: TcpStream) -> Result<TcpStream> {
     Ok(stream)
 }
 
-/// Measures each server in all its turns, and returns its processor time for one request.
+/// Measures each server in all its turns, and returns its CPU time for one request.
 async fn round(servers: &mut [Server], turns: u16) -> Result<[f64; SERVERS.len()]> {
     let mut times = [0.0; SERVERS.len()];
     for turn in 0..usize::from(turns) {
-        for place in 0..SERVERS.len() {
-            // The steps change, so that a server does not always run after the same other one, or twice in a row.
-            let at = (turn + place * (1 + turn % 3)) % SERVERS.len();
+        for at in [turn % 2, 1 - turn % 2] {
             times[at] += servers[at].measure().await? / f64::from(turns);
         }
     }
@@ -146,15 +128,12 @@ async fn compare() -> Result<()> {
             servers.push(Server::start(kind).await?);
         }
         round(&mut servers, TURNS / 4).await?;
-        let [plain, ours, theirs, ours_bare, theirs_bare] = round(&mut servers, TURNS).await?;
-        report("axum, with headers", "tower_governor", "s", [ours, theirs]);
-        report("axum, without headers", "tower_governor", "s", [ours_bare, theirs_bare]);
-        report("axum, with headers", "no limit", "s", [ours, plain]);
+        let [ours, theirs] = round(&mut servers, TURNS).await?;
+        report("axum", "tower_governor", "s", ours, Some(theirs));
     }
     Ok(())
 }
 
 pub(crate) fn run() -> Result<()> {
-    on_this_thread()?.block_on(compare())?;
-    direct::run().map_err(|error| Error::other(error.to_string()))
+    on_this_thread()?.block_on(compare())
 }

@@ -1,9 +1,10 @@
-//! By how much a process grows for each key. Tables grow in steps, so each round has another number of keys.
+//! By how much a process grows for each key. Tables grow in steps, so it is averaged over several numbers of keys.
 
 use crate::Outcome;
-use crate::peers::{fixed, limiter};
+use crate::keys::key;
+use crate::limits::{fixed, limiter};
 use crate::process::Process;
-use crate::rounds::{report, rounds};
+use crate::rounds::report;
 use governor::{Quota, RateLimiter};
 use std::num::NonZeroU32;
 use std::process::Command;
@@ -13,23 +14,19 @@ const FILLS: [u32; 9] = [500_000, 600_000, 700_000, 850_000, 1_000_000, 1_200_00
 
 pub(crate) fn run() -> Outcome {
     let program = env::current_exe()?;
-    for length in ["15", "40"] {
-        let grown = |side| Process::start(Command::new(&program).args(["fill", side, length])).map(|(_, line)| line);
-        for (ours, theirs) in grown("ours")?.split(' ').zip(grown("governor")?.split(' ')) {
-            report(&format!("memory for a key of {length} bytes"), "governor", "B", [ours.parse()?, theirs.parse()?]);
-        }
-    }
+    let grown = |side| -> Outcome<f64> { Ok(Process::start(Command::new(&program).args(["fill", side]))?.1.parse()?) };
+    report("Rust, memory per key", "governor", "B", grown("ours")?, Some(grown("governor")?));
     Ok(())
 }
 
-/// Prints the bytes for a key at each number of keys. Here governor owns its keys, as it must in a service.
+/// Prints the bytes per key. Here governor owns its keys, as it must in a service.
 #[expect(clippy::print_stdout, reason = "the first process reads it")]
-pub(crate) fn fill(side: &str, length: usize) -> Outcome {
+pub(crate) fn fill(side: &str) -> Outcome {
     let before = resident()?;
-    let (ours, theirs) = (limiter(&[fixed()], 2_000_000)?, RateLimiter::keyed(Quota::per_hour(NonZeroU32::MIN)));
-    let (mut done, mut bytes) = (0, Vec::new());
-    for count in FILLS.into_iter().take(rounds()) {
-        for key in (done..count).map(|number| format!("{number:0length$}")) {
+    let (ours, theirs) = (limiter(fixed(), 2_000_000)?, RateLimiter::keyed(Quota::per_hour(NonZeroU32::MIN)));
+    let (mut done, mut bytes) = (0, 0.0);
+    for count in FILLS {
+        for key in (done..count).map(key) {
             // At a fixed time, so that no window ends.
             assert!(if side == "ours" {
                 ours.check_at(&key, 0, 1)?.is_allowed()
@@ -38,9 +35,9 @@ pub(crate) fn fill(side: &str, length: usize) -> Outcome {
             });
         }
         done = count;
-        bytes.push(((resident()? - before) / f64::from(count)).to_string());
+        bytes += (resident()? - before) / f64::from(count);
     }
-    println!("{}", bytes.join(" "));
+    println!("{}", bytes / f64::from(u32::try_from(FILLS.len())?));
     Ok(())
 }
 

@@ -1,110 +1,85 @@
-//! One thread: against governor, against our own fixed window, and in batches.
+//! A check in memory, beside governor as it comes, without a timestamp counter, and tuned.
 
 use crate::Outcome;
 use crate::keys::Keys;
-use crate::peers::{MANY, MINUTE, fixed, governor, limiter};
-use crate::rounds::compare;
-use ratelimit_core::{Clock, Config, Limiter, Period, Policy};
+use crate::limits::{MANY, MINUTE, fixed, limiter};
+use crate::rounds::{alternate, is_wanted, report};
+use governor::clock::{Clock, DefaultClock, MonotonicClock, QuantaUpkeepClock};
+use governor::middleware::NoOpMiddleware;
+use governor::state::keyed::DashMapStateStore;
+use governor::{Quota, RateLimiter};
+use ratelimit_core::Policy;
+use std::hash::{BuildHasher, RandomState};
 use std::hint::black_box;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::num::NonZeroU32;
+use std::thread;
+use std::time::Duration;
 
-/// Calls of a side in a round.
-const CALLS: usize = 1_000_000;
-/// Permits that a bucket and a sliding window of the comparison hold; calls are spread so that nobody meets them.
-const LIMIT: u64 = 100;
+/// Calls of a side in a round, and the fewest in a turn.
+const CALLS: u32 = 2_000_000;
+const CALLS_IN_TURN: u32 = 100_000;
+/// A common tick of Linux's coarse clock, which our fixed window reads.
+const TICK: Duration = Duration::from_millis(4);
+
+#[derive(Clone, Copy)]
+struct Load<'a> {
+    policy: &'a Policy,
+    keys: u32,
+    threads: u32,
+}
 
 pub(crate) fn run() -> Outcome {
-    let thousand = Keys::new(1_000);
-    let million = Keys::new(1_000_000);
-    // Those of a thousand keys first: a million leave memory in pieces.
-    against_governor("fixed window, 1,000 keys", &[fixed()], thousand, thousand)?;
-    against_governor("token bucket, 10 permits a second", &[bucket(600)], thousand, thousand)?;
-    against_governor("token bucket, more than 20 permits a second", &[bucket(MANY)], thousand, thousand)?;
-    against_governor("two policies together", &[fixed(), fixed()], thousand, thousand)?;
-    sliding_against_fixed(thousand)?;
-    calendar_against_fixed("calendar month", Period::Month { from_day: 1 }, thousand)?;
-    calendar_against_fixed("calendar month from day 31", Period::Month { from_day: 31 }, thousand)?;
-    let (even, uneven) = (Keys::shuffled(1_000_000), Keys::zipf(1_000_000, CALLS)?);
-    against_governor("fixed window, a million keys", &[fixed()], million, even)?;
-    against_governor("a million keys, some much more often", &[fixed()], million, uneven)?;
-    batches(million, even)
+    let usual = Load { policy: &fixed(), keys: 1_000, threads: 1 };
+    let bucket = Load { policy: &Policy::token_bucket(MANY, MANY, MINUTE), ..usual };
+    let as_it_comes = || governor(DefaultClock::default(), RandomState::new());
+    // The default clock reads the operating system's too, unless the CPU advertises an invariant timestamp counter.
+    let without_counter = governor(MonotonicClock, RandomState::new());
+    let coarse = QuantaUpkeepClock::from_interval(TICK)?;
+    let tuned = || governor(coarse.clone(), foldhash::fast::RandomState::default());
+
+    compare("Rust, token bucket", "governor", bucket, as_it_comes())?;
+    compare("Rust", "governor", usual, as_it_comes())?;
+    compare("Rust", "governor without TSC", usual, without_counter)?;
+    compare("Rust", "governor, tuned", usual, tuned())?;
+    compare("Rust, two threads, one key", "governor, tuned", Load { keys: 1, threads: 2, ..usual }, tuned())?;
+    // This is last, because a million keys leave memory in pieces.
+    compare("Rust, a million keys", "governor, tuned", Load { keys: 1_000_000, ..usual }, tuned())
 }
 
-/// Checks each key, and the whole of it so many times.
-fn check_each(limiter: &Limiter, keys: Keys, passes: usize) {
-    for _ in 0..passes {
-        keys.each(|key| assert!(black_box(limiter.check(black_box(key)).is_allowed())));
+/// Returns governor's check for a limit that is not reached. It borrows its keys.
+fn governor<C, S>(clock: C, hasher: S) -> impl Fn(&'static str) -> bool + Sync
+where
+    C: Clock + Sync,
+    S: BuildHasher + Clone + Send + Sync,
+{
+    let (quota, state) = (Quota::per_second(NonZeroU32::MAX), DashMapStateStore::with_hasher(hasher));
+    let limiter = RateLimiter::<_, _, _, NoOpMiddleware<C::Instant>>::new(quota, state, clock);
+    move |key| limiter.check_key(&key).is_ok()
+}
+
+fn compare(what: &str, beside: &str, load: Load, theirs: impl Fn(&'static str) -> bool + Sync) -> Outcome {
+    if !is_wanted(what, beside) {
+        return Ok(());
     }
+    let limiter = limiter(load.policy.clone(), load.keys)?;
+    let ours = |key| limiter.check(key).is_allowed();
+    Keys::new(load.keys).each(|key| assert!(ours(key) && theirs(key)));
+    let (keys, passes) = (Keys::shuffled(load.keys), CALLS_IN_TURN.div_ceil(load.keys));
+    let calls = load.threads * passes * load.keys;
+    let sides: [&dyn Fn(); 2] =
+        [&|| turn(load.threads, passes, keys, ours), &|| turn(load.threads, passes, keys, &theirs)];
+    for [ours, theirs] in alternate(CALLS / calls, calls, sides) {
+        report(what, beside, "s", ours, Some(theirs));
+    }
+    Ok(())
 }
 
-/// Compares calls with `calls`; all of `keys` have rows, and governor has borrowed those.
-fn against_governor(name: &str, policies: &[Policy], keys: Keys, calls: Keys) -> Outcome {
-    let limiter = limiter(policies, keys.len())?;
-    let peer = governor();
-    keys.each(|key| assert!(limiter.allow(key) && peer.check_key(&key).is_ok()));
-    let passes = CALLS / calls.len();
-    let theirs = || {
-        for _ in 0..passes {
-            calls.each(|key| assert!(black_box(peer.check_key(black_box(&key)).is_ok())));
+fn turn(threads: u32, passes: u32, keys: Keys, check: impl Fn(&'static str) -> bool + Sync) {
+    let run = || (0..passes).for_each(|_| keys.each(|key| assert!(black_box(check(black_box(key))))));
+    thread::scope(|scope| {
+        for _ in 1..threads {
+            scope.spawn(run);
         }
-    };
-    let operations = u32::try_from(passes * calls.len())?;
-    compare(name, "governor", operations, || check_each(&limiter, calls, passes), theirs);
-    Ok(())
-}
-
-/// A bucket that nobody empties.
-fn bucket(refill_per_minute: u64) -> Policy {
-    Policy::token_bucket(MANY, refill_per_minute, MINUTE)
-}
-
-/// Compares sliding windows of a limit of 100, half full all the time: each pass is a fiftieth of a window later, so
-/// what the next one takes has just come free. Both read the clock, which is moved on by as much.
-fn sliding_against_fixed(keys: Keys) -> Outcome {
-    let passes = CALLS / keys.len();
-    let operations = u32::try_from(passes * keys.len())?;
-    let at_a_pace = |policy| -> Result<_, ratelimit_core::Error> {
-        let ahead = Arc::new(AtomicU64::new(0));
-        let (system, moved) = (Clock::system(), Arc::clone(&ahead));
-        let clock = Clock::from_fn(move || system.now_ms() + moved.load(Ordering::Relaxed));
-        let limiter = Limiter::from_config(Config::new(policy).clock(clock))?;
-        Ok(move || {
-            for _ in 0..passes {
-                ahead.fetch_add(60_000 / (LIMIT / 2), Ordering::Relaxed);
-                check_each(&limiter, keys, 1);
-            }
-        })
-    };
-    let (sliding, plain) = (at_a_pace(Policy::sliding_window(LIMIT, MINUTE))?, at_a_pace(fixed())?);
-    compare("sliding window", "our fixed window", operations, sliding, plain);
-    Ok(())
-}
-
-fn calendar_against_fixed(name: &str, period: Period, keys: Keys) -> Outcome {
-    let calendar = limiter(&[Policy::calendar_window(MANY, period, 0)?], keys.len())?;
-    let (plain, passes) = (limiter(&[fixed()], keys.len())?, CALLS / keys.len());
-    let operations = u32::try_from(passes * keys.len())?;
-    let (ours, theirs) = (|| check_each(&calendar, keys, passes), || check_each(&plain, keys, passes));
-    compare(name, "our fixed window", operations, ours, theirs);
-    Ok(())
-}
-
-fn batches(keys: Keys, calls: Keys) -> Outcome {
-    let limiter = limiter(&[fixed()], keys.len())?;
-    keys.each(|key| assert!(limiter.allow(key)));
-    let operations = u32::try_from(calls.len())?;
-    let in_batches = || {
-        let mut batch = Vec::with_capacity(64);
-        for start in (0..calls.len()).step_by(64) {
-            batch.clear();
-            batch.extend((start..calls.len().min(start + 64)).map(|at| calls.get(at)));
-            let decisions = limiter.check_many(black_box(&batch), 1);
-            assert!(decisions.is_ok_and(|decisions| decisions.iter().all(|decision| decision.is_allowed())));
-        }
-    };
-    compare("`check_many`, 64 of a million keys", "our single checks", operations, in_batches, || {
-        check_each(&limiter, calls, 1)
+        run();
     });
-    Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::Outcome;
 use crate::keys::Keys;
 use crate::process::Process;
-use crate::rounds::compare;
+use crate::rounds::{alternate, is_wanted, report};
 use ratelimit_any::{Handle, Options};
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::Policy;
@@ -17,31 +17,26 @@ use tokio::task::JoinSet;
 
 const LIMIT: &str = "4000000000/hour";
 const SECRET: &str = "an example of a secret, 32 bytes";
+const TURNS: u32 = 5;
 
 pub(crate) fn run(url: &str, folder: &str) -> Outcome {
-    let (runtime, keys) = (Runtime::new()?, Keys::new(1_000));
-    let row = |what, beside, tasks, calls, ours: &Arc<Handle>, theirs: &Arc<Handle>| {
-        let check = |limiter| runtime.block_on(check_all(limiter, keys, tasks, calls));
-        compare(what, beside, calls, || check(ours), || check(theirs));
+    let (runtime, keys) = (Runtime::new()?, Keys::new(5_000));
+    let row = |what, limiter: &Arc<Handle>, tasks, calls| {
+        if is_wanted(what, "") {
+            for [seconds] in alternate(TURNS, calls, [&|| runtime.block_on(check_all(limiter, keys, tasks, calls))]) {
+                let (unit, value) = if tasks == 1 { ("s", seconds) } else { ("/s", seconds.recip()) };
+                report(what, "", unit, value, None);
+            }
+        }
     };
-    let at = |name, address: &str| Options::new().name(name).address(address);
-    let redis = open(LIMIT, &at("fixed", url))?;
-    let folder = open(LIMIT, &Options::new().name("fixed").folder(folder))?;
-    row("file store", "ours in memory", 1, 100_000, &folder, &open(LIMIT, &Options::new())?);
-    row("file store", "ours in Redis", 1, 4_000, &folder, &redis);
-
-    for (what, limit, options) in [
-        ("Redis, token bucket, 64 at a time", "bucket 1000000 + 10/s", at("bucket", url)),
-        ("Redis, sliding window, 64 at a time", "sliding 100000/s", at("sliding", url)),
-        ("Redis, `join_keys=true`, 64 at a time", LIMIT, at("joined", &format!("{url}?join_keys=true"))),
-    ] {
-        row(what, "our fixed window there", 64, 20_000, &open(limit, &options)?, &redis);
-    }
-
-    let (_decider, address) = Process::start(Command::new(env::current_exe()?).arg("decide"))?;
-    let cluster = join(&free_address()?, &address)?;
-    row("cluster", "ours in Redis", 1, 4_000, &cluster, &redis);
-    row("cluster, 64 at a time", "ours in Redis", 64, 20_000, &cluster, &redis);
+    let at = |name, address: &str| open(&Options::new().name(name).address(address));
+    let (_leader, address) = Process::start(Command::new(env::current_exe()?).arg("decide"))?;
+    let redis = at("plain", url)?;
+    row("file store, sequential", &at("file", &format!("file://{folder}"))?, 1, 50_000);
+    row("cluster, sequential", &join(&free_address()?, &address)?, 1, 500);
+    row("Redis, sequential", &redis, 1, 500);
+    row("one Redis server, 256 in flight", &redis, 256, 5_000);
+    row("the same with `join_keys=true`", &at("joined", &format!("{url}?join_keys=true"))?, 256, 5_000);
     Ok(())
 }
 
@@ -62,11 +57,11 @@ fn free_address() -> io::Result<String> {
 
 fn join(own: &str, other: &str) -> Outcome<Arc<Handle>> {
     let cluster = Cluster::join(ClusterConfig::new([other]).listen(own).secret(SECRET))?;
-    open(LIMIT, &Options::new().name("fixed").store(Arc::new(cluster)))
+    open(&Options::new().name("fixed").store(Arc::new(cluster)))
 }
 
-fn open(limit: &str, options: &Options) -> Outcome<Arc<Handle>> {
-    let limiter = options.open(&Policy::parse_stack(limit)?)?;
+fn open(options: &Options) -> Outcome<Arc<Handle>> {
+    let limiter = options.open(&Policy::parse_stack(LIMIT)?)?;
     limiter.ready(Duration::from_secs(30)).wait()?;
     Ok(Arc::new(limiter))
 }
@@ -76,7 +71,7 @@ async fn check_all(limiter: &Arc<Handle>, keys: Keys, tasks: usize, calls: u32) 
         let limiter = Arc::clone(limiter);
         async move {
             for number in (first..calls as usize).step_by(tasks) {
-                let decision = limiter.check(keys.get(number % keys.len())).await;
+                let decision = limiter.check(keys.get(number)).await;
                 assert!(decision.is_allowed() && !decision.degraded, "the store did not allow a call: {decision:?}");
             }
         }

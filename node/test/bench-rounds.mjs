@@ -1,23 +1,31 @@
 // Lets the sides of a comparison take turns, and prints each round as benches/page.py reads it.
 export const ROUNDS = Number(process.env.ROUNDS ?? 9);
 
+export const isWanted = (what, beside) => !process.env.ROWS || process.env.ROWS.split("\n").includes(`${what}\t${beside}`);
+
 export const report = (what, beside, unit, ours, theirs) => console.log([what, beside, unit, ours, theirs].join("\t"));
 
-/** Yields the results of all sides for each round, after two that are not counted. */
-export async function* alternate(sides) {
-  for (let round = -2; round < ROUNDS; round++) {
-    const [order, results] = [[...sides.keys()], []];
-    for (const side of round % 2 === 0 ? order : order.reverse()) results[side] = await sides[side]();
-    if (round >= 0) yield results;
+/**
+ * Returns the mean result of our side and theirs. A side takes one turn, and returns the seconds for one call. Short turns
+ * spread other load over both.
+ */
+export async function round(sides, turns) {
+  const seconds = [0, 0];
+  for (let turn = 0; turn < turns; turn++) {
+    for (const side of [turn % 2, 1 - (turn % 2)]) seconds[side] += (await sides[side]()) / turns;
   }
+  return seconds;
 }
 
-/** Each side measures once, and returns the seconds for one call. */
-export async function compare(what, beside, ours, theirs) {
-  for await (const results of alternate([ours, theirs])) report(what, beside, "s", ...results);
+/** Measures the two sides that `create` returns, after a round that is not counted. */
+export async function compare(what, beside, turns, create) {
+  if (!isWanted(what, beside)) return;
+  const sides = await create();
+  await round(sides, turns);
+  for (let number = 0; number < ROUNDS; number++) report(what, beside, "s", ...(await round(sides, turns)));
 }
 
-export async function processorSeconds(run) {
+export async function cpuSeconds(run) {
   const began = process.cpuUsage();
   await run();
   const { user, system } = process.cpuUsage(began);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { Miniflare } from "miniflare";
-import { compare, report } from "./bench-rounds.mjs";
+import { compare, isWanted, report } from "./bench-rounds.mjs";
 import { bundleWorker } from "./workerd.mjs";
 
 const EMPTY = `export default { fetch: () => new Response("hello") };`;
@@ -21,14 +21,14 @@ const DATE = "2026-04-01";
 const bundle = (program, ...conditions) => bundleWorker(program, { conditions, minify: true });
 
 /** Returns the gzipped bytes that Wrangler would upload with its default settings. It contacts no server. */
-function upload(program, ...conditions) {
+function upload(program) {
   const cwd = mkdtempSync(join(tmpdir(), "ratelimit-wrangler-"));
   try {
     mkdirSync(join(cwd, "node_modules"));
     symlinkSync(join(import.meta.dirname, "node_modules/ratelimit-rs"), join(cwd, "node_modules/ratelimit-rs"));
     writeFileSync(join(cwd, "worker.js"), program);
     const env = {
-      ...process.env, WRANGLER_BUILD_CONDITIONS: ["workerd", "worker", "browser", ...conditions].join(), WRANGLER_LOG_PATH: cwd,
+      ...process.env, WRANGLER_LOG_PATH: cwd,
       // The banner looks for a newer version.
       WRANGLER_HIDE_BANNER: "true", WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false",
     };
@@ -39,16 +39,16 @@ function upload(program, ...conditions) {
   }
 }
 
-for (const [what, modules] of [
-  ["a worker with one limit in memory, gzipped", await bundle(LIMITER)],
-  ["the same with `ratelimit-rs/fetch`", await bundle(MIDDLEWARE)],
-  ["the same with `ratelimit-rs/fetch` and the condition `ratelimit-memory`", await bundle(MIDDLEWARE, "ratelimit-memory")],
+const gzipped = async (...given) => (await bundle(...given)).reduce((sum, { contents }) => sum + gzipSync(contents).length, 0);
+
+for (const [what, bytes] of [
+  ["`Limiter`", () => gzipped(LIMITER)],
+  ["middleware", () => gzipped(MIDDLEWARE)],
+  ["middleware without stores", () => gzipped(MIDDLEWARE, "ratelimit-memory")],
+  ["middleware, uploaded by Wrangler", () => upload(MIDDLEWARE)],
 ]) {
-  report(what, "", "B", modules.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0));
+  if (isWanted(what, "")) report(what, "", "B", await bytes());
 }
-report("Wrangler's upload with one limit in memory, gzipped", "", "B", upload(LIMITER));
-report("Wrangler's upload with `ratelimit-rs/fetch`", "", "B", upload(MIDDLEWARE));
-report("Wrangler's upload with `ratelimit-rs/fetch` and the condition `ratelimit-memory`", "", "B", upload(MIDDLEWARE, "ratelimit-memory"));
 
 /** Starts the worker at the request's path in a new isolate, and sends it one request. */
 const LOADER = `
@@ -72,7 +72,7 @@ const LOADER = `
   };`;
 
 const WORKERS = {};
-for (const [name, program] of Object.entries({ EMPTY, LIMITER, MIDDLEWARE })) {
+for (const [name, program] of Object.entries({ EMPTY, MIDDLEWARE })) {
   WORKERS[name] = (await bundle(program)).map(({ path, contents }) => [path, Buffer.from(contents).toString("base64")]);
 }
 const miniflare = new Miniflare({
@@ -89,8 +89,7 @@ const coldStart = (name) => async () => {
 };
 
 try {
-  await compare("cold start in workerd, one limit in memory", "an empty worker", coldStart("LIMITER"), coldStart("EMPTY"));
-  await compare("cold start in workerd, `ratelimit-rs/fetch`", "an empty worker", coldStart("MIDDLEWARE"), coldStart("EMPTY"));
+  await compare("middleware, cold start", "an empty worker", 10, () => [coldStart("MIDDLEWARE"), coldStart("EMPTY")]);
 } finally {
   await miniflare.dispose();
 }

@@ -1,100 +1,95 @@
-// Measures what a limit adds to a request of Express and Fastify, beside none and beside the limiters that are usual
-// there.
-//
-// Each server is a process of its own. They take turns in short rounds, and what counts is the processor time of the
-// server for each request, so that other programs on the machine matter little.
-import fastifyRateLimit from "@fastify/rate-limit";
-import express from "express";
-import { rateLimit as expressRateLimit } from "express-rate-limit";
-import Fastify from "fastify";
+// CPU time of a server for a whole request to a minimal application: with our middleware, and with another or none.
+import assert from "node:assert";
 import { fork } from "node:child_process";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { connect } from "node:net";
-import { fileURLToPath } from "node:url";
-import { rateLimit as onExpress } from "ratelimit-rs/express";
-import { rateLimit as onFastify } from "ratelimit-rs/fastify";
-import { alternate, report } from "./bench-rounds.mjs";
-
-const REQUESTS = 10_000;
-const CONNECTIONS = 20;
+import { isWanted, report, round, ROUNDS } from "./bench-rounds.mjs";
 
 const LIMIT = 1_000_000_000;
-const servers = {
-  "express-none": () => expressWith(),
-  "express-ours": () => expressWith(onExpress(`${LIMIT}/hour`)),
-  "express-theirs": () =>
-    expressWith(expressRateLimit({ windowMs: 3_600_000, limit: LIMIT, standardHeaders: "draft-8", legacyHeaders: false })),
-  "fastify-none": () => fastifyWith(),
-  "fastify-ours": () => fastifyWith(onFastify, { limit: `${LIMIT}/hour` }),
-  "fastify-theirs": () => fastifyWith(fastifyRateLimit, { max: LIMIT, timeWindow: 3_600_000 }),
+const [POLICY, WINDOW_MS] = [`${LIMIT}/hour`, 3_600_000];
+const REQUEST = "GET / HTTP/1.1\r\nhost: localhost\r\naccept: */*\r\n\r\n";
+// Pipelined requests share their system calls, whose cost varies more than the middleware's.
+const PIPELINED = 32;
+const [WARM_UP_TURNS, TURNS, BATCHES] = [16, 8, 25];
+
+/** Each starts an application with the middleware of a package, or with none, and returns its server. */
+const frameworks = {
+  async Express(name) {
+    const app = (await import("express")).default();
+    if (name === "ours") app.use((await import("ratelimit-rs/express")).rateLimit(POLICY));
+    else app.use((await import(name)).rateLimit({ windowMs: WINDOW_MS, limit: LIMIT, standardHeaders: "draft-8", legacyHeaders: false }));
+    app.get("/", (_, response) => response.send("hello"));
+    const server = app.listen(0, "127.0.0.1");
+    await once(server, "listening");
+    return server;
+  },
+  async Fastify(name) {
+    const app = (await import("fastify")).default();
+    if (name === "ours") await app.register((await import("ratelimit-rs/fastify")).rateLimit, { limit: POLICY });
+    else if (name !== "no limit") await app.register((await import(name)).default, { max: LIMIT, timeWindow: WINDOW_MS });
+    app.get("/", async () => "hello");
+    await app.listen({ port: 0, host: "127.0.0.1" });
+    return app.server;
+  },
 };
 
-async function expressWith(...limits) {
-  const app = express();
-  app.use(...limits, (_, response) => response.end("hello"));
-  const server = app.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  return server;
-}
-
-async function fastifyWith(...limit) {
-  const app = Fastify();
-  if (limit.length > 0) await app.register(...limit);
-  app.get("/", (_, reply) => reply.send("hello"));
-  await app.listen({ port: 0, host: "127.0.0.1" });
-  return app.server;
-}
-
-/** Runs a server, and tells its processor time when it is asked. */
-async function serve(name) {
-  const server = await servers[name]();
+/** Runs a server, and replies to each message with its CPU time in seconds. */
+async function serve(framework, name) {
+  const server = await frameworks[framework](name);
   process.on("message", () => {
     const { user, system } = process.cpuUsage();
-    process.send(user + system);
+    process.send((user + system) / 1e6);
   });
   process.on("disconnect", () => process.exit());
   process.send(server.address().port);
 }
 
-/** Sends requests over kept connections, on each the next when the last is answered. */
-async function load(port) {
-  const request = "GET / HTTP/1.1\r\nhost: localhost\r\naccept: */*\r\n\r\n";
-  await Promise.all(Array.from({ length: CONNECTIONS }, async () => {
-    const socket = connect(port, "127.0.0.1").setNoDelay();
-    let left = REQUESTS / CONNECTIONS;
-    socket.on("data", () => (left-- > 1 ? socket.write(request) : socket.end()));
-    socket.write(request);
-    await once(socket, "close");
-  }));
-}
-
-/** Returns the seconds of a server's processor time for each request. */
-async function measure({ server, port }) {
-  const usage = async () => {
+async function start(framework, name) {
+  const server = fork(import.meta.filename, [framework, name]);
+  const [port] = await once(server, "message");
+  const socket = connect(port, "127.0.0.1").setNoDelay().setEncoding("latin1");
+  const chunks = on(socket, "data");
+  const cpuSeconds = async () => {
     server.send("usage");
     return (await once(server, "message"))[0];
   };
-  const before = await usage();
-  await load(port);
-  return ((await usage()) - before) / 1e6 / REQUESTS;
+  const side = async () => {
+    const began = await cpuSeconds();
+    for (let batch = 0; batch < BATCHES; batch++) {
+      socket.write(REQUEST.repeat(PIPELINED));
+      let text = "";
+      while (text.split("hello").length <= PIPELINED) {
+        text += (await chunks.next()).value[0];
+        assert.doesNotMatch(text, /HTTP\/1\.1 [^2]/);
+      }
+      assert.equal(/ratelimit/i.test(text), name !== "no limit");
+    }
+    return ((await cpuSeconds()) - began) / BATCHES / PIPELINED;
+  };
+  const stop = () => {
+    socket.destroy();
+    server.disconnect();
+    return once(server, "exit");
+  };
+  return { side, stop };
 }
 
 async function compare(framework, beside) {
-  const all = await Promise.all(["none", "ours", "theirs"].map(async (kind) => {
-    const server = fork(fileURLToPath(import.meta.url), ["--serve", `${framework.toLowerCase()}-${kind}`]);
-    const [port] = await once(server, "message");
-    return { server, port };
-  }));
-  for await (const [none, ours, theirs] of alternate(all.map((each) => () => measure(each)))) {
-    report(`a whole ${framework} application`, beside, "s", ours - none, theirs - none);
-    report(`a request to ${framework} without a limit`, "", "s", none);
+  if (!isWanted(framework, beside)) return;
+  for (let number = 0; number < ROUNDS; number++) {
+    // New processes in each round: the compiler's choices change the result by several percent.
+    const servers = await Promise.all([start(framework, "ours"), start(framework, beside)]);
+    const sides = servers.map(({ side }) => side);
+    await round(sides, WARM_UP_TURNS);
+    report(framework, beside, "s", ...(await round(sides, TURNS)));
+    await Promise.all(servers.map(({ stop }) => stop()));
   }
-  all.forEach(({ server }) => server.disconnect());
 }
 
-if (process.argv[2] === "--serve") {
-  await serve(process.argv[3]);
+if (process.argv.length > 2) {
+  await serve(...process.argv.slice(2));
 } else {
   await compare("Express", "express-rate-limit");
   await compare("Fastify", "@fastify/rate-limit");
+  await compare("Fastify", "no limit");
 }

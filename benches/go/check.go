@@ -1,9 +1,9 @@
-// compare.py says what this does.
+// A check on one of 1,000 keys, beside x/time/rate. It prints each round as benches/page.py reads it.
 package main
 
 import (
-	"flag"
 	"fmt"
+	"os"
 	"ratelimit"
 	"strconv"
 	"sync"
@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/time/rate"
 )
+
+const turns, passes = 20, 50
 
 // peer is the usual way to limit by key in Go. It never removes a key.
 func peer() func(string) bool {
@@ -28,7 +30,7 @@ func peer() func(string) bool {
 	}
 }
 
-func run(allow func(string) bool, passes int) float64 {
+func run(allow func(string) bool) float64 {
 	var keys [1000]string
 	for i := range keys {
 		keys[i] = fmt.Sprint("user:", i)
@@ -43,16 +45,21 @@ func run(allow func(string) bool, passes int) float64 {
 }
 
 func main() {
-	isPeer := flag.Bool("peer", false, "measure x/time/rate")
-	flag.Parse()
-	passes, err := strconv.Atoi(flag.Arg(0))
+	rounds, err := strconv.Atoi(os.Getenv("ROUNDS"))
 	if err != nil {
-		panic(err)
+		rounds = 9
 	}
-	allow := ratelimit.MustNew("1000000000/hour").Allow
-	if *isPeer {
-		allow = peer()
+	sides := [2]func(string) bool{ratelimit.MustNew("1000000000/hour").Allow, peer()}
+	// The first round is not counted.
+	for round := 0; round <= rounds; round++ {
+		var seconds [2]float64
+		for turn := 0; turn < turns; turn++ {
+			for _, side := range [2]int{turn % 2, 1 - turn%2} {
+				seconds[side] += run(sides[side]) / turns
+			}
+		}
+		if round > 0 {
+			fmt.Printf("Go\tx/time/rate\ts\t%g\t%g\n", seconds[0], seconds[1])
+		}
 	}
-	run(allow, passes)
-	fmt.Println(run(allow, passes))
 }

@@ -7,7 +7,7 @@ require (
 	ratelimit v0.0.0
 )
 
-replace ratelimit => ../../../bindings/go
+replace ratelimit => ../../bindings/go
 
 // From the package golang-golang-x-time-dev of Debian.
 replace golang.org/x/time => /usr/share/gocode/src/golang.org/x/time

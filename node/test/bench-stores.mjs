@@ -1,0 +1,94 @@
+// Checks in a store, beside rate-limiter-flexible: `node bench-stores.mjs redis-server | redis-client | postgres URL`.
+import Redis from "ioredis";
+import assert from "node:assert";
+import { readFileSync } from "node:fs";
+import pg from "pg";
+import flexible from "rate-limiter-flexible";
+import { shared } from "ratelimit-rs";
+import { compare } from "./bench-rounds.mjs";
+
+const PEER = "rate-limiter-flexible";
+const [FIXED, PEERS_LIMIT] = ["1000000000/hour", { points: 1e9, duration: 3600 }];
+const KEYS = 5000;
+const TURNS = 6;
+
+const elapsed = () => performance.now() / 1000;
+
+/** Returns a side that makes `calls` checks in each turn, and times them with `clock`. */
+function side(check, { calls, inFlight = 64, keys = KEYS, clock = elapsed }) {
+  let next = 0;
+  return async () => {
+    const [began, end] = [clock(), next + calls];
+    await Promise.all(Array.from({ length: inFlight }, async () => {
+      while (next < end) await check(`user:${next++ % keys}`);
+    }));
+    return (clock() - began) / calls;
+  };
+}
+
+let rows = 0;
+
+/** `peer` takes a name for its counters, and resolves to its limiter. */
+function row(what, { policy = FIXED, store, peer, ...load }) {
+  return compare(what, PEER, TURNS, async () => {
+    const name = `bench${rows++}`;
+    const [ours, theirs] = [shared(policy, { name, store }), await peer(name)];
+    await ours.ready(30_000);
+    const check = async (key) => {
+      const { allowed, degraded } = await ours.check(key);
+      assert(allowed && !degraded, "the store did not allow a call");
+    };
+    const checks = [check, (key) => theirs.consume(key)];
+    const keys = load.keys ?? KEYS;
+    // Every key is stored before the first turn.
+    for (const each of checks) await side(each, { calls: keys, keys })();
+    return checks.map((each) => side(each, load));
+  });
+}
+
+function redisPeer(store) {
+  const storeClient = new Redis(store.replace("unix://", ""), { enableAutoPipelining: true });
+  return { storeClient, peer: (keyPrefix) => new flexible.RateLimiterRedis({ storeClient, keyPrefix, ...PEERS_LIMIT }) };
+}
+
+/** The pool has the default size. */
+const postgresPeer = (connectionString, commit) => async (tableName) => {
+  const storeClient = new pg.Pool({ connectionString, options: `-c synchronous_commit=${commit}` });
+  const { rows: [settings] } = await storeClient.query("SELECT current_setting('synchronous_commit') commit, current_setting('fsync') fsync");
+  assert.deepEqual(settings, { commit, fsync: "on" });
+  return new Promise((resolve, reject) => {
+    const limiter = new flexible.RateLimiterPostgres({ storeClient, tableName, ...PEERS_LIMIT }, (error) => (error ? reject(error) : resolve(limiter)));
+  });
+};
+
+const withParameter = (url, parameter) => `${url}${url.includes("?") ? "&" : "?"}${parameter}`;
+
+const benchmarks = {
+  /** The CPU time of the server's main thread. */
+  async "redis-server"(store) {
+    const { storeClient, peer } = redisPeer(store);
+    const [, pid] = /process_id:(\d+)/.exec(await storeClient.info("server"));
+    const clock = () => Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e9;
+    const common = { store, peer, clock, calls: 2500 };
+    await row("fixed window", common);
+    await row("fixed window, `join_keys=true`", { ...common, store: withParameter(store, "join_keys=true") });
+    await row("fixed window, sequential", { ...common, inFlight: 1, calls: 500 });
+    await row("token bucket", { ...common, policy: "bucket 1000000 + 1/minute" });
+    await row("sliding window", { ...common, policy: "sliding 1000/minute" });
+  },
+  async "redis-client"(store) {
+    await row("Redis, Node.js, 64 in flight", { store, peer: redisPeer(store).peer, calls: 2500 });
+  },
+  async postgres(store) {
+    const common = { store, peer: postgresPeer(store, "off"), calls: 640 };
+    await row("5,000 keys", common);
+    await row("one key", { ...common, keys: 1 });
+    await row("5,000 keys, sequential", { ...common, inFlight: 1, calls: 150 });
+    const synchronous = { store: withParameter(store, "synchronous_commit=on"), peer: postgresPeer(store, "on") };
+    await row("5,000 keys, `synchronous_commit=on`", { ...common, ...synchronous });
+  },
+};
+
+await benchmarks[process.argv[2]](process.argv[3]);
+// The peers' connections would keep the process alive.
+process.stdout.write("", () => process.exit());
