@@ -1,6 +1,7 @@
 // Checks in a store, beside rate-limiter-flexible: `node bench-stores.mjs redis-server | redis-client | postgres URL`.
 import Redis from "ioredis";
 import assert from "node:assert";
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import flexible from "rate-limiter-flexible";
@@ -72,9 +73,11 @@ const benchmarks = {
     const common = { store, peer, clock, calls: 2500 };
     await row("fixed window", common);
     await row("fixed window, `join_keys=true`", { ...common, store: withParameter(store, "join_keys=true") });
-    await row("fixed window, sequential", { ...common, inFlight: 1, calls: 500 });
     await row("token bucket", { ...common, policy: "bucket 1000000 + 1/minute" });
     await row("sliding window", { ...common, policy: "sliding 1000/minute" });
+    // A reply costs the server more if it wakes another core, so the scheduler must not choose differently for each side.
+    for (const [core, id] of [pid, process.pid].entries()) execFileSync("taskset", ["-apc", `${core}`, `${id}`]);
+    await row("fixed window, sequential", { ...common, inFlight: 1, calls: 500 });
   },
   async "redis-client"(store) {
     await row("Redis, Node.js, 64 in flight", { store, peer: redisPeer(store).peer, calls: 2500 });
