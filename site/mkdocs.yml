@@ -78,6 +78,7 @@ nav:
       - docs/reference/http.md
       - docs/reference/stores.md
       - docs/reference/redis.md
+      - docs/reference/postgres.md
       - docs/reference/file-store.md
       - docs/reference/cluster.md
       - docs/reference/*

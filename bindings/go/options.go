@@ -92,6 +92,7 @@ func SharedByServer(address, name string) Option { return Store(address, name) }
 //	memory://                 this process
 //	file:///run/app/limits    the processes of this machine
 //	redis://host:6379/0       all machines that reach a Redis or Valkey server
+//	postgres://user@host/db   all machines that reach a PostgreSQL database
 //	cluster://a:7946,b:7946   processes that connect to each other; options follow after "?"
 func Store(address, name string) Option {
 	return func(s *settings) error {

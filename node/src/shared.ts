@@ -22,7 +22,8 @@ export interface SharedOptions {
    */
   readonly name: string;
   /**
-   * Where the counters are kept: a URL (`redis://`, `file://`, `cluster://` or `memory://`), a `Cluster`, the result of
+   * Where the counters are kept: a URL (`redis://`, `postgres://`, `file://`, `cluster://` or `memory://`), a
+   * `Cluster`, the result of
    * `redisThrough`, a Durable Object binding, or your own `Increment` function. A `Cluster` and every URL except
    * `memory://` require the native addon.
    */

@@ -252,7 +252,8 @@ def shared(
         policies: A policy string such as `"100/minute"`, a `Policy`, or a list of up to four. The policies are part of
             the storage key: changing them resets the counters.
         name: The name of the limit. Limits with different names have separate counters.
-        store: A URL (`"redis://cache:6379"`, `"file:///run/app/limits"`, `"cluster://a:7946,b:7946"` or `"memory://"`),
+        store: A URL (`"redis://cache:6379"`, `"postgres://app@db/app"`, `"file:///run/app/limits"`,
+            `"cluster://a:7946,b:7946"` or `"memory://"`),
             a `Cluster`, the result of `redis_through`, or a sync or async function `increment(key, window,
             expires_at_ms)`. The function atomically adds 1 to the key's count in the numbered window and returns the
             new count; it supports one fixed window and a cost of 1.

@@ -96,7 +96,8 @@ public final class LimiterBuilder {
      * until the store replies. The limiter fails open unless you set {@link #onStoreError}.
      *
      * @param address the store's URL: {@code memory://} for this process, {@code file:///run/app/limits} for this
-     *     machine, {@code redis://host:6379/0} for a Redis or Valkey server, or {@code cluster://a:7946,b:7946} for
+     *     machine, {@code redis://host:6379/0} for a Redis or Valkey server, {@code postgres://user@host/db} for
+     *     PostgreSQL, or {@code cluster://a:7946,b:7946} for
      *     processes that connect to each other, with the cluster's options after a {@code ?}
      * @param name identifies the limit in the store
      */
