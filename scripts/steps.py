@@ -201,7 +201,7 @@ TEST = {
     "test-rust": Step(f"{RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"),
     "test-javascript": Step(node_test(JS.keys() - JS_RUNTIMES - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"),
     "test-python": Step(pytest("--ignore tests/web -m 'not postgres'"), "build-wheel", wants="redis-server openssl"),
-    "test-python-web": Step(pytest("tests/web"), "build-wheel", wants="redis-server"),
+    "test-python-web": Step(pytest("tests/web -m 'not postgres'"), "build-wheel", wants="redis-server"),
     "test-redis": Step(
         f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS)} $ARGS", "build-native", "redis-server openssl"
     ),
@@ -209,7 +209,7 @@ TEST = {
         f"{RUST} {POSTGRES} -- $ARGS\n{RUST} {WITH_REDIS} -- {' '.join(SHORT_POSTGRES)}", "build-native", "postgresql"
     ),
     "test-rust-docs": Step(f"cargo test {ALL} --doc --no-fail-fast", "build-native"),
-    "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server openssl"),
+    "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server postgresql openssl"),
     "test-javascript-folder": Step(node_test(JS_FOLDER), "build-npm", linux_only=True),
     "test-javascript-pages": Step(node_test({"pages"}), "build-npm", "redis-server", linux_only=True),
     "test-web": Step(unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"),
@@ -230,7 +230,7 @@ TEST = {
         "build-venv",
         linux_only=False,
     ),
-    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server"),
+    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server postgresql"),
     "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
     "test-command": Step(
         unittest("tests/released", "test_command.py")
@@ -255,7 +255,7 @@ REST = {
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
         "build-wheel",
-        "redis-server faketime",
+        "redis-server postgresql faketime",
         linux_only=True,
     ),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-native"),
@@ -272,8 +272,8 @@ REST = {
             core/tests/no_std/witness.rs""",
         needs="cargo cc",
     ),
-    "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server"),
-    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server", linux_only=False),
+    "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server postgresql"),
+    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server postgresql", linux_only=False),
     "test-web-languages": over_c(
         f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} {" ".join(OVER_C)}', "go pkg-config javac maven"
     ),

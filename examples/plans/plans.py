@@ -1,9 +1,11 @@
 """An API with paid plans: a rate limit, a monthly quota and a usage endpoint. Usage carries over to a new plan.
 
 sqlite3 plans.db < schema.sql
-DATABASE=plans.db REDIS_URL=redis://localhost gunicorn --workers 4 plans:app
+DATABASE=plans.db LIMITS=redis://localhost gunicorn --workers 4 plans:app
 curl -i -H 'x-api-key: key-of-acme' http://127.0.0.1:8000/items
 curl -H 'x-api-key: key-of-acme' http://127.0.0.1:8000/usage
+
+LIMITS can also be a PostgreSQL URL, such as postgres://app@localhost/app.
 """
 
 import os
@@ -20,7 +22,7 @@ CUSTOMER = "SELECT id, plan, per_minute, per_month FROM customers JOIN plans ON 
 
 # The policy string is part of the storage key: changing it resets the counters. Plans replace only its limits.
 # If the store fails, each process keeps limiting by itself. The default would allow every request.
-api = ratelimit.shared("60/minute; 1000/month", name="api", store=os.environ["REDIS_URL"], on_store_error="local")
+api = ratelimit.shared("60/minute; 1000/month", name="api", store=os.environ["LIMITS"], on_store_error="local")
 # Keyed by customer, so that a new API key does not reset the quota.
 metered = RateLimit(lambda: g.limiter, key=lambda: g.customer, names=NAMES)
 app = Flask(__name__)

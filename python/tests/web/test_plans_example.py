@@ -1,4 +1,4 @@
-"""The plans example, with four workers on a Redis server whose clock the test sets."""
+"""The plans example, with four workers on PostgreSQL, or on a Redis server whose clock the test sets."""
 
 import json
 import os
@@ -25,32 +25,14 @@ EXAMPLE = Path(__file__).parents[3] / "examples/plans"
 
 
 class Deployment:
-    """The database, Redis and the workers. Each worker has its own port, so that all of them get requests."""
+    """The database and the workers. Each worker has its own port, so that all of them get requests."""
 
-    def __init__(self, stack: ExitStack, directory: Path) -> None:
+    def __init__(self, stack: ExitStack, directory: Path, store: str) -> None:
         self.directory = directory
         self.sql((EXAMPLE / "schema.sql").read_text(encoding="utf-8"))
-        self.set_time("2032-02-29T23:00")
-        environment = {"DATABASE": str(directory / "plans.db"), "REDIS_URL": self._start_redis(stack)}
+        environment = {"DATABASE": str(directory / "plans.db"), "LIMITS": store}
         command = ["gunicorn", "--bind", "127.0.0.1:PORT", "--no-control-socket", "plans:app"]
         self.workers = [stack.enter_context(serve(command, "/", EXAMPLE, **environment)) for _ in range(4)]
-
-    def _start_redis(self, stack: ExitStack) -> str:
-        library, port = self.directory / "clock.so", free_port()
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE / "stopped_clock.c"], check=True)
-        command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""]
-        environment = os.environ | {"LD_PRELOAD": str(library), "CLOCK_FILE": str(self.directory / "clock")}
-        self.redis = subprocess.Popen(command, cwd=self.directory, env=environment, stdout=subprocess.DEVNULL)
-        stack.enter_context(self.redis)
-        stack.callback(self.redis.kill)
-        url = f"redis://127.0.0.1:{port}"
-        ratelimit.shared("1/day", name="probe", store=url).ready(PATIENCE_S)
-        return url
-
-    def set_time(self, utc: str) -> None:
-        written = self.directory / "next-clock"
-        written.write_bytes(struct.pack("q", int(datetime.fromisoformat(f"{utc}+00:00").timestamp())))
-        written.replace(self.directory / "clock")
 
     def sql(self, statements: str) -> None:
         with closing(sqlite3.connect(self.directory / "plans.db", PATIENCE_S)) as database:
@@ -69,17 +51,43 @@ class Deployment:
         return json.loads(body)
 
 
+class OnRedis(Deployment):
+    """A deployment with its own Redis server."""
+
+    def __init__(self, stack: ExitStack, directory: Path) -> None:
+        self.directory = directory
+        self.set_time("2032-02-29T23:00")
+        super().__init__(stack, directory, self._start_redis(stack))
+
+    def _start_redis(self, stack: ExitStack) -> str:
+        library, port = self.directory / "clock.so", free_port()
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE / "stopped_clock.c"], check=True)
+        command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""]
+        environment = os.environ | {"LD_PRELOAD": str(library), "CLOCK_FILE": str(self.directory / "clock")}
+        self.redis = subprocess.Popen(command, cwd=self.directory, env=environment, stdout=subprocess.DEVNULL)
+        stack.enter_context(self.redis)
+        stack.callback(self.redis.kill)
+        url = f"redis://127.0.0.1:{port}"
+        ratelimit.shared("1/day", name="probe", store=url).ready(PATIENCE_S)
+        return url
+
+    def set_time(self, utc: str) -> None:
+        written = self.directory / "next-clock"
+        written.write_bytes(struct.pack("q", int(datetime.fromisoformat(f"{utc}+00:00").timestamp())))
+        written.replace(self.directory / "clock")
+
+
 @pytest.fixture
-def api(tmp_path: Path) -> Iterator[Deployment]:
+def api(tmp_path: Path) -> Iterator[OnRedis]:
     if sys.platform != "linux":
         pytest.skip("NOT RUN: setting the clock of Redis needs Linux")
     if not (shutil.which("redis-server") and shutil.which("cc")):
         pytest.skip("NOT RUN: setting the clock of Redis needs redis-server and cc")
     with ExitStack() as stack:
-        yield Deployment(stack, tmp_path)
+        yield OnRedis(stack, tmp_path)
 
 
-def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api: Deployment) -> None:
+def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api: OnRedis) -> None:
     api.sql("UPDATE plans SET per_month = CASE name WHEN 'free' THEN 20 ELSE 50 END")
     assert api.workers[0].ask("/usage", x_api_key="unknown").status == 401
 
@@ -108,3 +116,19 @@ def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api
     api.redis.kill()
     api.redis.wait()
     assert api.get("/usage").status == 503
+
+
+@pytest.mark.postgres
+def test_four_workers_share_an_exact_quota_in_postgresql(postgres: Any, tmp_path: Path) -> None:
+    with ExitStack() as stack:
+        api = Deployment(stack, tmp_path, postgres.url)
+        api.sql("UPDATE plans SET per_month = CASE name WHEN 'free' THEN 20 ELSE 50 END")
+        # On a busy machine, a worker that is still connecting would use its local fallback.
+        until(lambda: all(api.get("/usage", worker).status == 200 for worker in range(4)))
+        assert api.statuses(40) == {200: 20, 429: 20}
+
+        api.sql("UPDATE customers SET plan = 'pro'")
+        assert api.statuses(40) == {200: 30, 429: 10}
+        observer = ratelimit.shared("60/minute; 1000/month", name="api", store=postgres.url)
+        observer.ready(PATIENCE_S)
+        assert observer.usage("acme")[1].used == 50
