@@ -45,6 +45,7 @@ class Server:
         self.directory, self.data, self.port = directory, directory / "data", port
         self.url = f"postgres://{USER}:{PASSWORD}@127.0.0.1:{port}/postgres"
         self.process: subprocess.Popen[bytes] | None = None
+        self.environment: dict[str, str] | None = None
         # PostgreSQL and PgBouncer refuse to run as root.
         self.owner = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
         self.own(directory)
@@ -66,7 +67,13 @@ class Server:
         with (self.directory / "log").open("a") as log:
             command = [program(name), *map(str, arguments)]
             return subprocess.Popen(
-                command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, **ids
+                command,
+                cwd=self.directory,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=self.environment,
+                **ids,
             )
 
     def log(self) -> str:
@@ -146,13 +153,17 @@ class Server:
 
 
 @contextmanager
-def running(*settings: str, port: int = 0, standby_of: Server | None = None) -> Iterator[Server]:
+def running(
+    *settings: str, port: int = 0, standby_of: Server | None = None, environment: dict[str, str] | None = None
+) -> Iterator[Server]:
     """Runs a new server with settings such as `max_connections=5`."""
     # The path of a socket must be short, and another user must be able to reach it.
     with tempfile.TemporaryDirectory(prefix="postgres-", dir="/tmp") as directory:
         server = Server(Path(directory), port or free_port())
         try:
             server.create_standby(standby_of) if standby_of else server.create()
+            # Set only now, so that it does not affect the template that other tests copy.
+            server.environment = environment
             server.start(*settings)
             yield server
         finally:

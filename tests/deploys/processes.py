@@ -1,4 +1,4 @@
-"""Starts workers and Redis servers, each with a wall clock that the test sets through libfaketime."""
+"""Starts workers, Redis and PostgreSQL, each with a wall clock that the test sets through libfaketime."""
 
 import glob
 import json
@@ -9,12 +9,14 @@ import sys
 import tempfile
 import time
 import unittest
+from contextlib import ExitStack
 from datetime import datetime, timezone
 from pathlib import Path
 
 import redis
 
 HERE = Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1] / "scripts"))
 
 
 def seconds(utc):
@@ -39,6 +41,7 @@ class Clock:
         self.now_s = now_s
         new = self.path.with_suffix(".new")
         new.write_text(f"{datetime.fromtimestamp(now_s, timezone.utc):%Y-%m-%d %H:%M:%S}\n")
+        new.chmod(0o644)
         new.replace(self.path)
 
     def environment(self):
@@ -111,6 +114,17 @@ class Processes(unittest.TestCase):
         client = redis.Redis("127.0.0.1", port)
         self.addCleanup(client.close)
         return client, f"redis://127.0.0.1:{port}"
+
+    def postgres(self, clock):
+        """Returns the URL of a new server."""
+        from postgres import running
+
+        # Under root the server runs as `nobody`, and has to read the clock.
+        for directory in (self.directory, clock.path.parent):
+            directory.chmod(0o711)
+        stack = ExitStack()
+        self.addCleanup(stack.close)
+        return stack.enter_context(running("fsync=off", environment=clock.environment())).url
 
     def cluster(self, leader, *followers):
         """Joins workers in a cluster, which each of them has as `store`. No clock may be behind the leader's."""

@@ -1,4 +1,4 @@
-"""Redis, the file store and the cluster decide as tests/reference/wrong_clock.py does, while their clocks jump.
+"""Redis, PostgreSQL, the file store and the cluster decide as tests/reference/wrong_clock.py does, while clocks jump.
 
 SEEDS sets the number of runs for each policy string.
 """
@@ -134,6 +134,15 @@ class InRedis(Steps, Processes):
         self.callers = [self.worker(self.clock(START)) for _ in range(2)]
         self.callers[0](f"(store := {url!r})")
         self.callers[1](f"(store := ratelimit.redis_through(__import__('redis').from_url({url!r}).execute_command))")
+
+
+class InPostgres(Steps, Processes):
+    def begin(self):
+        self.store_clock = self.clock(START)
+        url = self.postgres(self.store_clock)
+        self.callers = [self.worker(self.clock(START)) for _ in range(2)]
+        for caller in self.callers:
+            caller(f"(store := {url!r})")
 
 
 class InCluster(Steps, Processes):
