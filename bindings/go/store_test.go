@@ -103,6 +103,20 @@ func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
 	}
 }
 
+func TestLimitersShareOneLimitInPostgreSQL(t *testing.T) {
+	url := os.Getenv("RATELIMIT_TEST_POSTGRES")
+	if url == "" {
+		t.Skip("NOT RUN: needs the PostgreSQL server that test_go.py starts")
+	}
+	for _, allowed := range []bool{true, true, false} {
+		limiter := MustNew("sliding 2/day", Store(url, t.Name()), Set("deadline_ms", "30000"))
+		decision, err := limiter.CheckContext(context.Background(), "ada", 1)
+		expect(t, err, nil)
+		expect(t, decision.DecidedBy(), DecidedByStore)
+		expect(t, decision.Allowed(), allowed)
+	}
+}
+
 func TestChecksWithAContextHoldNoThreadWhileTheServerIsPaused(t *testing.T) {
 	address, server := startServer(t)
 	limiter := MustNew("1000/day", Store(address, "paused"), OnWarning(nil))

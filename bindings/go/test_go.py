@@ -93,8 +93,12 @@ class GoModule(unittest.TestCase):
         run("go", "vet", "./...")
 
     def test_the_tests_of_the_module_pass(self) -> None:
-        # Without a cached result, which does not know the library.
-        print(run("go", "test", "-count=1", "./..."))
+        command = [sys.executable, ROOT / "scripts/postgres.py"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as postgres:
+            url = postgres.stdout.readline().strip()
+            self.assertTrue(url, "PostgreSQL did not start")
+            # Without a cached result, which does not know the library.
+            print(run("go", "test", "-count=1", "./...", RATELIMIT_TEST_POSTGRES=url))
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
         [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 import zipfile
@@ -111,7 +112,11 @@ class JavaLibrary(unittest.TestCase):
     def setUpClass(cls) -> None:
         """Runs the library's own tests, and installs the jar."""
         (TARGET / "java").mkdir(parents=True, exist_ok=True)
-        output = maven(f"-Dlibrary.folder={BUILT}", "install")
+        command = [sys.executable, ROOT / "scripts/postgres.py"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as postgres:
+            url = postgres.stdout.readline().strip()
+            assert url, "PostgreSQL did not start"
+            output = maven(f"-Dlibrary.folder={BUILT}", f"-Dtest.postgres={url}", "install")
         print(re.findall(r"Tests run: .*", output)[-1])
 
     def test_every_released_member_has_its_signature(self) -> None:

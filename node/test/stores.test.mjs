@@ -5,10 +5,13 @@ import { after, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { builds } from "./builds.mjs";
+import { startPostgres } from "./postgres.mjs";
 import { startRedis } from "./redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill());
+const postgres = await startPostgres();
+after(postgres.stop);
 
 async function redisCli(args) {
   return (await promisify(execFile)("redis-cli", ["-e", "-u", redis.url, ...args])).stdout.trim();
@@ -37,7 +40,18 @@ for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, share
     assert.match(warnings.join(), /a clock was wrong/);
   });
 
-  for (const [kind, store] of Object.entries({ ...stores, ...(build === "native" && { "redis://": redis.url }) })) {
+  if (build === "native") {
+    test("native: PostgreSQL decides for separate limiters", async () => {
+      for (const allowed of [true, true, false]) {
+        const limiter = shared("sliding 2/day", { name: "decided", store: postgres.url, deadlineMs: 30_000 });
+        const decision = await limiter.check("ada");
+        assert.deepEqual([decision.allowed, decision.degraded], [allowed, undefined]);
+      }
+    });
+  }
+
+  const servers = build === "native" ? { "redis://": redis.url, "postgres://": postgres.url } : {};
+  for (const [kind, store] of Object.entries({ ...stores, ...servers })) {
     test(`${build}, ${kind}: two limiters share views, costs, blocks and waits`, async () => {
       const open = (more) => shared("sliding 10/day", { name: `${build} ${kind}`, store, ...more });
       const [one, other, key] = [open(), open({ lockoutMs: 2 ** 30 }), ["ada", new Uint8Array([255])]];

@@ -22,7 +22,9 @@ static const ratelimit_key ada = {"ada", 3, RATELIMIT_KEY_PLAIN};
 static inline bool has_path(void) { return *store && !strstr(store, "://"); }
 static inline bool has_file(void) { return has_path() || strstr(store, "file://"); }
 
-static inline bool has_sockets(void) { return strstr(store, "redis://") || strstr(store, "cluster://"); }
+static inline bool has_sockets(void) {
+  return strstr(store, "redis://") || strstr(store, "postgres://") || strstr(store, "cluster://");
+}
 
 static inline ratelimit_config config_of(const char *name) {
   /* The window does not end while a test runs. */

@@ -3,6 +3,7 @@
 Words select the rows or stores whose names contain them all.
 """
 
+import itertools
 import os
 import random
 import signal
@@ -10,7 +11,8 @@ import socket
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -20,6 +22,7 @@ PREFIX = Path(os.environ["RATELIMIT_PREFIX"])
 PROGRAM = Path(os.environ["CARGO_TARGET_DIR"], "c-host")
 LIMIT_S = int(os.environ["TEST_LIMIT_S"])
 IS_RELEASE = os.environ.get("RELEASE") == "yes"
+POSTGRES = Path(__file__).resolve().parents[3] / "scripts/postgres.py"
 SECRET = "a secret that has at least 32 bytes"
 
 # The paths in options are relative, and each run has its own directory.
@@ -29,6 +32,7 @@ STORES = {
     "path": "limits",
     "file": "file://{directory}/limits",
     "redis": "redis://127.0.0.1:{port}?password_file=secret",
+    "postgres": "{postgres}",
     "cluster leader": "cluster://?listen=127.0.0.1:0&secret_file=secret",
     "cluster follower": "cluster://127.0.0.1:{port}?listen=127.0.0.1:0&secret_file=secret",
 }
@@ -70,12 +74,32 @@ def server(store: str, directory: str) -> Iterator[int]:
         yield port
 
 
-def run(row: str, store: str, variables: list[str]) -> bool:
+@contextmanager
+def postgres() -> Iterator[Callable[[], str]]:
+    """Starts one server for all rows. Yields a function that creates an empty database and returns its URL."""
+    lock, numbers = threading.Lock(), itertools.count()
+    with subprocess.Popen([sys.executable, POSTGRES], stdin=PIPE, stdout=PIPE, text=True) as process:
+        assert process.stdout
+        replies, url = process.stdout, process.stdout.readline()
+        assert url, "PostgreSQL did not start"
+
+        def create_database() -> str:
+            with lock:
+                name = f"host_{next(numbers)}"
+                print(f"CREATE DATABASE {name}", file=process.stdin, flush=True)
+                assert replies.readline(), "PostgreSQL has stopped"
+            return f"{url.rpartition('/')[0]}/{name}"
+
+        yield create_database
+
+
+def run(row: str, store: str, create_database: Callable[[], str], variables: list[str]) -> bool:
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory())
         Path(directory, "secret").write_text(SECRET)
         port = stack.enter_context(server(store, directory)) if "{port}" in STORES[store] else None
-        url = STORES[store].format(directory=directory, port=port)
+        database = create_database() if store == "postgres" else None
+        url = STORES[store].format(directory=directory, port=port, postgres=database)
         process = stack.enter_context(started(directory, "env", *variables, PROGRAM, row, url))
         try:
             output = process.communicate(timeout=LIMIT_S)[0]
@@ -106,8 +130,8 @@ def main() -> None:
     runs = [(row, store) for row in rows for store in STORES if all(word in f"{row} {store}" for word in sys.argv[1:])]
     variables = locale()
     # Most of the time is spent waiting for clusters to form.
-    with ThreadPoolExecutor(8) as pool:
-        passed = sum(pool.map(lambda pair: run(*pair, variables), runs))
+    with postgres() as create_database, ThreadPoolExecutor(8) as pool:
+        passed = sum(pool.map(lambda pair: run(*pair, create_database, variables), runs))
     print(f"C hosts: {passed} passed, {len(runs) - passed} failed")
     sys.exit(passed < len(runs) or not runs)
 

@@ -248,6 +248,18 @@ class LimiterTest {
         }
     }
 
+    @Test
+    void limitersShareOneLimitInPostgres() {
+        String url = System.getProperty("test.postgres");
+        assumeTrue(url != null, "NOT RUN: needs the PostgreSQL server that test_java.py starts");
+        LimiterBuilder builder = Limiter.builder("sliding 2/day").store(url, "login").deadline(Duration.ofSeconds(30));
+        for (boolean allowed : List.of(true, true, false)) {
+            Decision decision = builder.build().check("ada");
+            assertEquals(Decision.Decider.STORE, decision.decidedBy());
+            assertEquals(allowed, decision.isAllowed());
+        }
+    }
+
     private static void await(int port) throws Exception {
         for (int i = 0; i < 1000; i++) {
             try {
