@@ -97,7 +97,7 @@ test-python: ## The Python wheel
 test-python-web: ## The Python middleware, in real servers
 test-python-types: ## The type stubs, and programs written for released versions
 test-javascript: ## The npm package in Node.js, as a native addon and as WebAssembly
-test-javascript-stores: ## The npm package with the Redis and cluster stores
+test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
 test-javascript-folder: ## The npm package with the file store
 test-javascript-pages: ## The JavaScript examples in the manual
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware

@@ -30,7 +30,7 @@ ATTEMPTS = 5
 HEADLINES = {
     "a check in memory, Python": ("memory", "Python", "limits"),
     "a check in memory, Node.js": ("memory", "Node.js", "rate-limiter-flexible"),
-    "a check in memory, Rust": ("memory", "Rust, token bucket", "governor"),
+    "a token bucket in memory, Rust": ("memory", "Rust, token bucket", "governor"),
     "a whole FastAPI request": ("requests", "FastAPI", "slowapi"),
     "a whole Fastify request": ("requests", "Fastify", "@fastify/rate-limit"),
     "a check in the Redis server": ("redis", "fixed window", "rate-limiter-flexible"),
@@ -132,7 +132,7 @@ def figures(text: str, part: str, what: str, beside: str) -> list[str]:
 
 def headlines(text: str) -> str:
     """Returns the README's table for a page, with the machines of the parts that it quotes."""
-    lines, machines = ["| CPU time of | this library | for comparison |", "|---|--:|---|"], []
+    lines, machines = ["| time of | this library | for comparison |", "|---|--:|---|"], []
     for label, (part, what, beside) in HEADLINES.items():
         ours, theirs, _ = figures(text, part, what, beside)
         lines.append(f"| {label} | {ours} | {beside}: {theirs} |")

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from urllib.parse import quote
 
 import pytest
-from conftest import PATIENCE_S
+from conftest import PATIENCE_S, free_port
 
 import ratelimit
 
@@ -88,7 +88,7 @@ def test_each_form_of_url_reaches_the_same_counters(postgres, monkeypatch):
         f"postgres://test@{quote(str(postgres.directory), safe='')}:{postgres.port}/postgres?synchronous_commit=on",
     ]
     assert [limiter(url, "sliding 6/hour", "forms").check("ada").remaining for url in urls] == [5, 4, 3, 2, 1, 0]
-    assert "read-only" in cause(f"{postgres.url}?options=-c%20default_transaction_read_only%3Don")
+    assert counted(limiter(f"{postgres.url}?options=-c%20default_transaction_read_only%3Don")) == ["local"] * 3
     assert "password authentication failed" in cause(postgres.url.replace("hunter2", "hunter2x"))
     assert "the server has none" in cause(f"{postgres.url}?sslmode=require")
     assert "channel binding" in cause(f"{postgres.url}?channel_binding=require")
@@ -134,6 +134,9 @@ def test_tls_and_channel_binding_follow_libpq(tmp_path, algorithm):
         assert "subjectAltName" in cause(f"{by_ip}?sslmode=verify-full&sslrootcert={ca}")
         for query in ["sslmode=verify-full", "sslrootcert=system", f"sslmode=require&sslrootcert={other}"]:
             assert "set sslrootcert" in cause(f"{by_name}?{query}")
+        for query in ["sslmode=verify-full&ssl=true", "sslMode=verify-full", "sslaccept=strict"]:
+            assert "set sslrootcert" in cause(f"{by_name}?{query}")
+        assert "set sslrootcert" in cause(f"jdbc:{by_name.replace('postgres:', 'postgresql:')}?ssl=true")
         assert doctor(by_ip)["connection"].startswith("warning: connected with TLS, certificate not verified")
         assert doctor(f"{by_name}?sslmode=verify-full&sslrootcert={ca}")["connection"].startswith("ok")
 
@@ -170,7 +173,8 @@ def test_a_dead_connection_is_replaced_without_failing_open():
         limits.ready(PATIENCE_S)
         backend = int(server.sql(f"SELECT pid {SESSIONS}"))
         os.kill(backend, signal.SIGSTOP)
-        until(lambda: limits.peek("bob").decided_by == "store")
+        # The stalled batch has written nothing, so its calls move to a new connection.
+        assert limits.consume("bob", timeout=PATIENCE_S).decided_by == "store"
         assert (counted(limits), limits.stats().failed) == (["store"] * 3, 0)
 
 
@@ -233,9 +237,10 @@ def test_a_server_or_pooler_without_a_free_connection_keeps_the_limit(caplog):
         assert counted(limiter(url)) == ["local"] * 3
         assert "53300" in caplog.text
 
+        closed_port = free_port()
         for setting in ["max_client_conn = 1", "default_pool_size = 1"]:
             with server.pooler(setting) as url:
-                limits = limiter(url)
+                limits = limiter(url.replace("/postgres", f",127.0.0.1:{closed_port}/postgres"))
                 with subprocess.Popen([server.psql()[0], "-XqAt", url], stdin=-1, stdout=-1, text=True) as other:
                     print("BEGIN; SELECT 1;", file=other.stdin, flush=True)
                     assert other.stdout.readline() == "1\n"

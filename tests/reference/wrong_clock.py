@@ -1,6 +1,6 @@
 """The model of one key in a store whose clock can jump: `Limiter` of model.py, with the rule for wrong clocks.
 
-tests/deploys compares Redis, the file store and the cluster with it. Calls that supply a time do not follow this rule.
+tests/deploys compares each shared store with it. Calls that supply a time do not follow this rule.
 """
 
 from dataclasses import dataclass

@@ -7,11 +7,15 @@ use crate::record::Record;
 use crate::scan::catalogs;
 use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, NOW_MS, RowKey};
 use crate::worker::Context;
+use futures_util::future::{Either, select};
 use ratelimit_core::driver::Failure;
 use ratelimit_shared::catalog::{Catalog, clocks_agree};
 use ratelimit_shared::{StoreError, now_ms, wall_clock_ms};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::pin::pin;
+use std::sync::Arc;
 use std::{io, mem};
+use tokio::sync::Notify;
 
 /// All sessions of a server share one lock table, which has room for 64 locks each by default.
 const MAX_KEYS: usize = 64;
@@ -25,6 +29,8 @@ pub(crate) struct Batch {
     pub(crate) deadline_ms: u64,
     /// Whether the second message may have been sent. From then on, only the server knows if the calls were counted.
     pub(crate) may_have_written: bool,
+    /// Cancels the first round trip, so that the calls can move to another connection.
+    pub(crate) recall: Arc<Notify>,
 }
 
 impl Batch {
@@ -44,7 +50,7 @@ impl Batch {
                 calls.entry(call.key.clone()).or_default().push(call);
             }
         }
-        (count > 0).then_some(Batch { calls, deadline_ms, may_have_written: false })
+        (count > 0).then_some(Batch { calls, deadline_ms, may_have_written: false, recall: Arc::default() })
     }
 
     /// Returns the calls that have no reply.
@@ -78,18 +84,22 @@ impl Batch {
         let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms());
         read += &sql::lock_and_read(self.calls.keys());
         read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
-        read += &format!("SELECT {NOW_MS}, current_setting('transaction_read_only')");
+        read += &format!("SELECT {NOW_MS}, current_setting('transaction_read_only'), pg_is_in_recovery()");
         let began_ms = now_ms();
         self.may_have_written = false;
-        let mut sets = connection.query(&read).await?;
+        let mut sets = match select(pin!(connection.query(&read)), pin!(self.recall.notified())).await {
+            Either::Left((sets, _)) => sets?,
+            Either::Right(_) => return Err(io::Error::other("the connection has stalled")),
+        };
         let status = last_row(&mut sets)?;
         // A standby has locks of its own, and its records are stale.
         if status.text(1)? == "on" {
-            return Err(read_only());
+            return Err(read_only(status.text(2)? == "t"));
         }
         context.health.answered(now_ms(), true);
 
-        let (server_ms, mut sets) = (status.number(0)?, sets.into_iter().skip(1));
+        // The first two statements with rows only set a timeout and take the locks.
+        let (server_ms, mut sets) = (status.number(0)?, sets.into_iter().skip(2));
         let rows = sets.next().unwrap_or_default();
         let stored = rows.iter().map(|row| Ok((row.text(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
         let (mut results, mut changed) = (Vec::new(), Vec::new());
@@ -129,7 +139,8 @@ impl Batch {
     /// Deletes expired rows in a transaction of its own. Returns whether there may be more.
     pub(crate) async fn clean(&self, connection: &mut Connection) -> io::Result<bool> {
         let [catalog, records] = ["catalog_v1", "records_v1"].map(|table| sql::clean(table, wall_clock_ms()));
-        let sql = sql::begin("off", self.timeout_ms()) + &catalog + &records + "COMMIT";
+        // Under a short deadline, the deletion would never finish.
+        let sql = sql::begin("off", self.timeout_ms().max(500)) + &catalog + &records + "COMMIT";
         Ok(connection.row(&sql).await?.number(0)? == CLEANUP_ROWS)
     }
 

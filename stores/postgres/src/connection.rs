@@ -17,6 +17,8 @@ pub(crate) struct Connection {
     /// Does the I/O while it is polled. `None` once the connection is lost.
     driver: Option<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
     pub(crate) is_encrypted: bool,
+    /// What the server said at the login. PostgreSQL 13 says nothing.
+    is_read_only: Option<bool>,
 }
 
 impl Connection {
@@ -24,8 +26,8 @@ impl Connection {
     pub(crate) async fn open(url: &Url) -> io::Result<Connection> {
         let attempt = async |server| {
             let mut connection = Connection::to_server(url, server).await?;
-            if url.servers.len() > 1 && connection.row("SHOW transaction_read_only").await?.text(0)? == "on" {
-                return Err(read_only());
+            if url.servers.len() > 1 && connection.is_read_only().await? {
+                return Err(read_only(true));
             }
             Ok(connection)
         };
@@ -68,7 +70,9 @@ impl Connection {
             Connection::log_in(url, Stream { io: Box::pin(stream), binding, is_encrypted: true }).await
         };
         match encrypted.await {
-            Err(error) if security.mode == "prefer" && may_differ(&error) => plain().await.or(Err(error)),
+            Err(error) if security.mode == "prefer" && may_differ(&error) => {
+                plain().await.map_err(|second| if is_exhausted(&second.to_string()) { second } else { error })
+            }
             result => result,
         }
     }
@@ -76,7 +80,17 @@ impl Connection {
     async fn log_in(url: &Url, stream: Stream) -> io::Result<Connection> {
         let is_encrypted = stream.is_encrypted;
         let (client, driver) = url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
-        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted })
+        let is_on = |name| driver.parameter(name).map(|value| value == "on");
+        let is_read_only = is_on("in_hot_standby").map(|is| is || is_on("default_transaction_read_only") == Some(true));
+        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted, is_read_only })
+    }
+
+    /// Avoids a query if it can, because a full pooler would queue it.
+    async fn is_read_only(&mut self) -> io::Result<bool> {
+        match self.is_read_only {
+            Some(is_read_only) => Ok(is_read_only),
+            None => Ok(self.row("SHOW transaction_read_only").await?.text(0)? == "on"),
+        }
     }
 
     pub(crate) fn is_lost(&self) -> bool {

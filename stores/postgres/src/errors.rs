@@ -8,6 +8,8 @@ pub(crate) const MISSING_TABLE: &str = "42P01";
 const READ_ONLY: &str = "25006";
 /// A server says this before TLS only if it cannot start a process. Its own text is not authenticated, so it is not shown.
 pub(crate) const REJECTED_EARLY: &str = "the server cannot accept another connection";
+/// Supabase does this to a database that is full. It lasts until an operator acts, so it must not lift the limit.
+const READ_ONLY_MODE: &str = "the database is in read-only mode";
 const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
 
 /// An error with an SQLSTATE. It leaves out the server's details, which can quote a key.
@@ -30,8 +32,8 @@ pub(crate) fn with_code(code: &str, message: &str) -> io::Error {
     io::Error::other(ServerError { code: code.into(), message: message.into() })
 }
 
-pub(crate) fn read_only() -> io::Error {
-    with_code(READ_ONLY, "the database is read-only, as a standby is")
+pub(crate) fn read_only(is_standby: bool) -> io::Error {
+    with_code(READ_ONLY, if is_standby { "the database is read-only, as a standby is" } else { READ_ONLY_MODE })
 }
 
 /// Returns the error for tables that are missing because their creation has failed with `error`.
@@ -71,6 +73,11 @@ pub(crate) fn classify(error: &io::Error) -> Failure {
     }
 }
 
+/// Returns whether a new connection may do better, as it does after a failover.
+pub(crate) fn needs_reconnect(error: &io::Error) -> bool {
+    code(error) == READ_ONLY || matches!(classify(error), Failure::Error(_))
+}
+
 /// Returns whether the server has rejected something that it would reject again at once, also on a new connection.
 pub(crate) fn is_lasting(error: &io::Error) -> bool {
     match classify(error) {
@@ -81,19 +88,27 @@ pub(crate) fn is_lasting(error: &io::Error) -> bool {
 
 /// Returns whether a server or pooler is up, but lacks a resource. Poolers have no SQLSTATE of their own for that.
 pub(crate) fn is_exhausted(text: &str) -> bool {
-    const SIGNS: [&str; 11] = [
+    const SIGNS: &[&str] = &[
         "(sqlstate 53",
         REJECTED_EARLY,
+        READ_ONLY_MODE,
+        // PostgreSQL, when a pooler has replaced its code.
+        "too many clients",
+        "connection slots are reserved",
         // PgBouncer.
         "no more connections allowed",
         "query_wait_timeout",
+        "server login has been failing",
         "client connections exceeded",
         // Supavisor.
         "max client",
         "unable to check out",
         // RDS Proxy.
         "waiting to acquire database connection",
+        "proxy exceeded",
+        "too many competing requests",
         // Neon.
+        "active endpoints",
         "too many connections",
         "too many database connection attempts",
         " quota",

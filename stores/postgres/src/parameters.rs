@@ -51,15 +51,28 @@ impl Parameters {
         let parts = [("user", user), ("password", password), ("host", hosts), ("dbname", database)];
         let mut values = BTreeMap::new();
         for (name, value) in parts.into_iter().chain(pairs).chain([("host", &*repeated)]) {
-            let (name, value) = translate(name, decode(value)?);
+            let (name, value) = translate(name.to_ascii_lowercase(), decode(value)?);
+            if name != "password" && value.to_ascii_lowercase().contains("password=") {
+                return Err(invalid("has password= inside another value; start the query with ?, and join it with &"));
+            }
             if !value.is_empty() {
-                values.insert(name.to_owned(), value);
+                values.insert(name, value);
             }
         }
         // In `user@:6432/db?host=…`, the port applies to the hosts of the query.
         if let Some((_, port)) = hosts.rsplit_once(':').filter(|(_, port)| !port.ends_with(']') && !repeated.is_empty())
         {
             values.entry("port".into()).or_insert(port.into());
+        }
+        // `ssl` comes from JDBC, where true verifies, and from asyncpg, where it can be a mode. It never replaces `sslmode`.
+        let mode = match values.remove("ssl").map(|value| value.to_ascii_lowercase()).as_deref() {
+            Some("true") if url.trim().starts_with("jdbc:") => Some("verify-full".to_owned()),
+            Some("true" | "1") => Some("require".to_owned()),
+            Some("false" | "0") | None => None,
+            Some(mode) => Some(mode.to_owned()),
+        };
+        if let Some(mode) = mode {
+            values.entry("sslmode".into()).or_insert(mode);
         }
         for (name, variable) in VARIABLES {
             if let Some(value) = std::env::var(variable).ok().filter(|value| !value.is_empty()) {
@@ -98,13 +111,11 @@ impl Parameters {
     }
 }
 
-/// Converts the spellings of other drivers: JDBC, asyncpg, node-postgres, pg8000, Prisma and SQLAlchemy.
-fn translate(name: &str, value: String) -> (&str, String) {
-    match (name, &*value) {
-        ("ssl", "true" | "1") | ("sslmode", "no-verify") => ("sslmode", "require".into()),
-        ("ssl", "false" | "0") => ("sslmode", String::new()),
-        ("ssl", _) => ("sslmode", value),
-        ("unix_sock", _) => ("host", value),
+/// Converts the spellings of other drivers: node-postgres, pg8000 and SQLAlchemy.
+fn translate(name: String, value: String) -> (String, String) {
+    match (&*name, &*value) {
+        ("sslmode", "no-verify") => (name, "require".into()),
+        ("unix_sock", _) => ("host".into(), value),
         // Form encoding writes a space as +, which a time zone can also contain.
         ("options", _) => (name, value.replace("-c+", "-c ").replace("+-", " -")),
         _ => (name, value),

@@ -56,12 +56,13 @@ pub(crate) fn create_tables() -> String {
     )
 }
 
-/// Without `tcp_user_timeout`, a large reply that a suspended client does not read would keep its locks.
+/// Without `tcp_user_timeout`, a large reply that a suspended client does not read would keep its locks. A server
+/// on another system than Linux would log each time that it lacks the option.
 pub(crate) fn begin(synchronous_commit: &str, timeout_ms: u64) -> String {
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = {synchronous_commit}; \
          SET LOCAL statement_timeout = {timeout_ms}; SET LOCAL idle_in_transaction_session_timeout = {HOLD_MS}; \
-         SET LOCAL tcp_user_timeout = {HOLD_MS};"
+         SELECT set_config('tcp_user_timeout', '{HOLD_MS}', true) WHERE version() LIKE '%linux%';"
     )
 }
 

@@ -30,8 +30,8 @@ impl Security {
         let mode =
             parameters.choice("sslmode", &MODES)?.unwrap_or(if trusts_system { "verify-full" } else { "prefer" });
         // Prisma's way to ask for verification.
-        let mode =
-            if mode == "require" && parameters.get("sslaccept") == Some("strict") { "verify-full" } else { mode };
+        let is_strict = matches!(mode, "prefer" | "require") && parameters.get("sslaccept") == Some("strict");
+        let mode = if is_strict { "verify-full" } else { mode };
         let file = |option, default| {
             let default = env::home_dir().map(|home| home.join(".postgresql").join(default)).filter(|it| it.exists());
             let path = parameters.get(option).or(default.as_ref().and_then(|path| path.to_str()));

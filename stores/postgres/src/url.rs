@@ -8,7 +8,11 @@ use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
 
 /// Where the usual builds of libpq look for the local server.
-const LOCAL_HOSTS: &[&str] = if cfg!(unix) { &["/var/run/postgresql", "/tmp"] } else { &["localhost"] };
+const LOCAL_HOST: &str = match (cfg!(target_os = "linux"), cfg!(unix)) {
+    (true, _) => "/var/run/postgresql",
+    (false, true) => "/tmp",
+    (false, false) => "localhost",
+};
 
 pub(crate) enum Server {
     /// `host` is the name in the certificate. `address` differs from it only with `hostaddr`.
@@ -58,14 +62,14 @@ fn servers(parameters: &Parameters) -> Result<Vec<Server>, OpenError> {
     let (mut servers, mut addresses) = (Vec::new(), parameters.get("hostaddr").unwrap_or_default().split(','));
     for (host, port) in parameters.hosts()? {
         let address = addresses.next().filter(|address| !address.is_empty());
-        let named = [Some(host).filter(|host| !host.is_empty()).or(address).unwrap_or_default()];
-        servers.extend(if named[0].is_empty() { LOCAL_HOSTS } else { &named }.iter().map(|&host| match host {
+        let host = Some(host).filter(|host| !host.is_empty()).or(address).unwrap_or(LOCAL_HOST);
+        servers.push(match host {
             _ if !host.starts_with('/') => {
                 Server::Tcp { host: host.into(), address: address.unwrap_or(host).into(), port }
             }
             _ if host.contains("/.s.PGSQL.") => Server::Unix(host.into()),
             _ => Server::Unix(format!("{}/.s.PGSQL.{port}", host.trim_end_matches('/'))),
-        }));
+        });
     }
     Ok(servers)
 }

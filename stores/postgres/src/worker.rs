@@ -3,9 +3,9 @@
 use crate::batch::Batch;
 use crate::call::{Call, fail};
 use crate::connection::Connection;
-use crate::errors::{classify, is_lasting};
+use crate::errors::{classify, is_lasting, needs_reconnect};
 use crate::url::Url;
-use futures_util::future::{BoxFuture, Either, FutureExt, select};
+use futures_util::future::{BoxFuture, Either, FutureExt, select, select_all};
 use ratelimit_core::driver::{Failure, Health};
 use ratelimit_shared::net::{Backoff, lifetime_ms, reconnect_after_ms, within};
 use ratelimit_shared::{StoreError, now_ms};
@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter, mem};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, timeout};
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, sleep, timeout};
 
 /// An idle process disconnects after this time, so that a serverless database can sleep.
 const IDLE: Duration = Duration::from_secs(60);
@@ -35,6 +36,7 @@ struct Ended {
     result: io::Result<()>,
     /// The result of the cleanup that followed it, if one did.
     cleanup: Option<io::Result<bool>>,
+    took_ms: u64,
 }
 
 pub(crate) struct Worker {
@@ -46,15 +48,19 @@ pub(crate) struct Worker {
     is_reused: bool,
     /// Whether a connection was replaced because it stalled, and no batch has ended in time since.
     has_stalled: bool,
+    /// The batch of the connection that was replaced last.
+    abandoned: Option<AbortHandle>,
+    /// How long the last successful batch took.
+    batch_ms: u64,
     backoff: Backoff,
     cleanup_at: Instant,
 }
 
 impl Worker {
     pub(crate) fn new(context: Context, inbox: UnboundedReceiver<Call>) -> Worker {
-        let (queue, connection, is_reused, has_stalled, backoff) = Default::default();
+        let (queue, connection, is_reused, has_stalled, abandoned, batch_ms, backoff) = Default::default();
         let (context, cleanup_at) = (Arc::new(context), Instant::now());
-        Worker { context, inbox, queue, connection, is_reused, has_stalled, backoff, cleanup_at }
+        Worker { context, inbox, queue, connection, is_reused, has_stalled, abandoned, batch_ms, backoff, cleanup_at }
     }
 
     pub(crate) async fn run(mut self) {
@@ -109,30 +115,40 @@ impl Worker {
 
     /// Runs a batch. If it stalls, a new login shows whether only the connection is dead.
     async fn serve(&mut self, batch: Batch, connection: Connection) {
-        // The server's own timeout is half the deadline. The last quarter is left for the login.
-        let (deadline_ms, stall_ms) = (batch.deadline_ms, reconnect_after_ms(batch.deadline_ms / 4 * 3));
+        // The server's own timeout is half the deadline, and the last quarter is left for the login. On a slow network,
+        // a batch that takes about as long as the last one has not stalled.
+        let (deadline_ms, recall) = (batch.deadline_ms, Arc::clone(&batch.recall));
+        let stall_ms = (deadline_ms / 4 * 3).max(self.batch_ms.min(4_000) / 4 * 5 + 50);
         self.context.health.asked(now_ms());
         let mut running = start(batch, connection, Arc::clone(&self.context), Instant::now() >= self.cleanup_at);
         if let Ok(ended) = timeout(Duration::from_millis(stall_ms), &mut running).await {
             self.has_stalled = false;
             return self.finish(ended);
         }
-        if self.has_stalled {
+        // Each stalled batch may occupy a session, so only one is abandoned at a time.
+        if self.has_stalled || self.abandoned.as_ref().is_some_and(|task| !task.is_finished()) {
             return self.reject_until(running).await;
         }
         let context = Arc::clone(&self.context);
-        match select(running, pin!(log_in(&context, deadline_ms))).await {
-            Either::Left((ended, _)) => self.finish(ended),
-            Either::Right((login, running)) => {
-                // The batch goes on, so that a late grant can be rolled back.
-                tokio::spawn(running.map(|Ended { batch, result, .. }| {
+        let login = match select(&mut running, pin!(log_in(&context, deadline_ms))).await {
+            Either::Left((ended, _)) => return self.finish(ended),
+            Either::Right((login, _)) => login,
+        };
+        recall.notify_one();
+        match (&mut running).now_or_never() {
+            Some(ended) if !ended.batch.may_have_written => self.requeue(ended.batch.into_calls()),
+            Some(ended) => self.finish(ended),
+            // The commit is on its way, so the batch goes on and a late grant can be rolled back.
+            None => {
+                let task = tokio::spawn(running.map(|Ended { batch, result, .. }| {
                     result.inspect_err(|error| fail(batch.into_calls(), &classify(error).into()))
                 }));
-                self.has_stalled = true;
-                login.iter().for_each(|_| context.health.answered(now_ms(), false));
-                self.connected(login);
+                self.abandoned = Some(task.abort_handle());
             }
         }
+        self.has_stalled = true;
+        login.iter().for_each(|_| context.health.answered(now_ms(), false));
+        self.connected(login);
     }
 
     /// A full pooler accepts logins and queues their queries. It must neither lift the limit nor delay every call.
@@ -149,11 +165,10 @@ impl Worker {
         self.finish(ended);
     }
 
-    fn finish(&mut self, Ended { batch, connection, result, cleanup }: Ended) {
+    fn finish(&mut self, Ended { batch, connection, result, cleanup, took_ms }: Ended) {
         let is_reused = mem::replace(&mut self.is_reused, true);
-        let is_broken = |error: &io::Error| matches!(classify(error), Failure::Error(_));
         let cleanup_error = cleanup.as_ref().and_then(|cleanup| cleanup.as_ref().err());
-        if !connection.is_lost() && !result.as_ref().err().or(cleanup_error).is_some_and(is_broken) {
+        if !connection.is_lost() && !result.as_ref().err().or(cleanup_error).is_some_and(needs_reconnect) {
             self.connection = Some(connection);
         }
         if let Some(error) = cleanup_error.filter(|error| is_lasting(error)) {
@@ -162,15 +177,22 @@ impl Worker {
         if matches!(cleanup, Some(Ok(false) | Err(_))) {
             self.cleanup_at = Instant::now() + CLEANUP_INTERVAL;
         }
-        let Err(error) = result else { return self.context.health.answered(now_ms(), false) };
+        let Err(error) = result else {
+            self.batch_ms = took_ms;
+            return self.context.health.answered(now_ms(), false);
+        };
 
         let (is_unwritten, mut calls) = (!batch.may_have_written, batch.into_calls());
-        if !(is_unwritten && is_reused && is_broken(&error)) {
+        if !(is_unwritten && is_reused && needs_reconnect(&error)) {
             let is_busy = matches!(classify(&error), Failure::Busy(_));
             // A call that has used half its time is better served by the fallback than by another wait for the locks.
             let gives_up = |call: &mut Call| !(is_unwritten && is_busy && call.can_wait(call.times.deadline_ms / 2));
             fail(calls.extract_if(.., gives_up), &self.report(&error));
         }
+        self.requeue(calls);
+    }
+
+    fn requeue(&mut self, calls: Vec<Call>) {
         calls.into_iter().rev().for_each(|call| self.queue.push_front(call));
     }
 
@@ -197,7 +219,15 @@ impl Worker {
 /// A login that outlasts the deadline marks the server as slow, because its calls expire unsent and get no late reply.
 async fn log_in(context: &Context, deadline_ms: u64) -> io::Result<Connection> {
     let began_ms = now_ms();
-    let connection = within(lifetime_ms(deadline_ms), Connection::open(&context.url)).await?;
+    // One silent socket must not delay the recovery. But each attempt can cost the server a process, so there are few.
+    let attempt = async |deadlines: u64| {
+        if deadlines > 0 {
+            sleep(Duration::from_millis(deadlines.saturating_mul(reconnect_after_ms(deadline_ms)))).await;
+        }
+        Connection::open(&context.url).await
+    };
+    let first = select_all([0, 1, 3, 6].map(|deadlines| Box::pin(attempt(deadlines))));
+    let connection = within(lifetime_ms(deadline_ms), first.map(|(login, ..)| login)).await?;
     let now_ms = now_ms();
     if now_ms - began_ms >= deadline_ms {
         context.health.answered(now_ms, false);
@@ -213,12 +243,12 @@ fn start(
     cleans: bool,
 ) -> BoxFuture<'static, Ended> {
     Box::pin(async move {
-        let time_ms = lifetime_ms(batch.deadline_ms);
+        let (time_ms, began_ms) = (lifetime_ms(batch.deadline_ms), now_ms());
         let result = within(time_ms, batch.run(&mut connection, &context)).await;
         let cleanup = match result {
             Ok(()) if cleans => Some(within(time_ms, batch.clean(&mut connection)).await),
             _ => None,
         };
-        Ended { batch, connection, result, cleanup }
+        Ended { batch, connection, result, cleanup, took_ms: now_ms() - began_ms }
     })
 }

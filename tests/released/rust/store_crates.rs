@@ -91,3 +91,10 @@ fn the_status_of_a_cluster() {
     assert_eq!(fields, (None, false, vec![], vec![]));
     crate::is_plain::<ratelimit_cluster::ClusterStatus>();
 }
+
+#[test]
+fn a_postgres_store_is_created_without_connecting() -> Result<(), OpenError> {
+    let store: ratelimit_postgres::Postgres = ratelimit_postgres::Postgres::new("postgres://app@127.0.0.1:1/app")?;
+    let _: String = store.clone().describe();
+    Ok(())
+}

@@ -18,7 +18,8 @@ fn each_form_names_its_servers_and_hides_the_password() {
         ("postgres://u@%2Frun%2Fpg:7/app", "u@%2Frun%2Fpg%2F.s.PGSQL.7/app"),
         ("postgres://u:secret@/app?host=/cloudsql/p:r:i", "u@%2Fcloudsql%2Fp:r:i%2F.s.PGSQL.5432/app"),
         ("postgresql+pg8000://u@/app?unix_sock=/c/p:r:i/.s.PGSQL.5432", "u@%2Fc%2Fp:r:i%2F.s.PGSQL.5432/app"),
-        ("postgres://u@/app", "u@%2Fvar%2Frun%2Fpostgresql%2F.s.PGSQL.5432,%2Ftmp%2F.s.PGSQL.5432/app"),
+        #[cfg(target_os = "linux")]
+        ("postgres://u@/app", "u@%2Fvar%2Frun%2Fpostgresql%2F.s.PGSQL.5432/app"),
     ] {
         assert_eq!(Postgres::new(url).unwrap().describe(), format!("postgres://{expected}"));
     }
@@ -42,6 +43,8 @@ fn an_error_says_what_to_write_and_hides_the_password() {
         ("postgres://u:secret@db?sslcert=Cargo.toml", "has sslcert without sslkey"),
         ("postgres://u:secret@db?sslnegotiation=direct", "write sslmode=require"),
         ("postgres://u:secret@db?synchronous_commit=on;DROP", "as synchronous_commit; write one of off, on"),
+        ("postgres://db/app&password=secret", "start the query with ?"),
+        ("postgres://db/app?sslmode=require?password=secret", "join it with &"),
         ("postgres://?service=app", "service files are not read"),
     ] {
         let error = Postgres::new(url).unwrap_err().to_string();

@@ -1,10 +1,11 @@
 -- Packs numbers as bytes. Some servers lack the `struct` library, and on most, reading an undefined global is an error.
-local library, pack, unpack_numbers = rawget(_G, 'struct'), nil, nil
-if library then
-  pack, unpack_numbers = library.pack, library.unpack
-else
-  -- A replacement for the formats that the script uses: big-endian unsigned (I), signed (i) or string (c), each with its
-  -- size.
+local has_struct, pack, unpack_numbers = pcall(function()
+  return struct.pack, struct.unpack
+end)
+
+-- A replacement for the formats that the script uses: big-endian unsigned (I), signed (i) or string (c), each with its
+-- size.
+if not has_struct then
   function pack(format, ...)
     local numbers, texts = { ... }, {}
     for size in string.gmatch(format, '%d') do
