@@ -187,7 +187,11 @@ impl Network {
                 return self.respond(id, Err(Failure::Error("connection refused".into())), false);
             }
             if outage.fault == Fault::ExhaustedShard {
-                return self.respond(id, Err(Failure::Exhausted("out of memory".into())), true);
+                let failure = match has_connections && outage.from_ms % 2 == 1 {
+                    true => Failure::Stuck("permission denied".into()),
+                    false => Failure::Exhausted("out of memory".into()),
+                };
+                return self.respond(id, Err(failure), true);
             }
             if self.requests[id].arrived == NEVER {
                 self.connection(id).last_ms[0] = self.connection(id).last_ms[0].max(outage.until_ms + 1);

@@ -33,7 +33,8 @@ pub(crate) enum Fault {
     ReplacedConnection,
     ErrorReply,
     Overload,
-    /// A shard rejects every request for some time, because it is out of memory or connections.
+    /// A shard rejects every request for some time, because it is out of memory or connections, or its role lacks
+    /// privileges.
     ExhaustedShard,
     /// A shard refuses connections for some time.
     DeadShard,

@@ -34,6 +34,14 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                 history.requests_of(call).all(|request| matches!(request.result, Some(Err(Failure::Stuck(_)))));
             let is_file = history.scenario.store == StoreKind::File;
             violations.require(!(is_file && is_stuck), call, "2 fail open: never while the file's lock is stuck");
+            let mut results = history.own_requests(call, made.slot).map(|request| request.result_in_time()).peekable();
+            let is_rejected = results.peek().is_some() && results.all(|it| matches!(it, Some(Err(Failure::Stuck(_)))));
+            // Other calls can have parts that an open breaker has kept from being sent.
+            violations.require(
+                !(is_rejected && call.is(&[Verb::Check])),
+                call,
+                "2 fail open: never for missing privileges",
+            );
         }
     }
 }

@@ -168,7 +168,8 @@ fn was_unanswered(history: &History<'_>, call: &CallRecord) -> bool {
             .filter(|it| (it.process, it.limit) == (slot.process, slot.limit) && it.read < call.ended)
     };
     let has_failed = |it: &Request| {
-        matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_) | Failure::Exhausted(_)))) && !it.is_late
+        matches!(it.result, Some(Err(Failure::Error(_) | Failure::Busy(_) | Failure::Exhausted(_) | Failure::Stuck(_))))
+            && !it.is_late
     };
     let is_try = |it: &&Request| {
         it.slot() == Some(slot)

@@ -34,7 +34,9 @@ fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Vio
         .filter(|it| matches!(it.operation, Operation::Decide { .. }))
         .last()
         .and_then(Request::result_in_time);
-    if matches!(last_try, Some(Err(Failure::Error(_) | Failure::Exhausted(_)))) && call.is(&[Verb::Consume]) {
+    if matches!(last_try, Some(Err(Failure::Error(_) | Failure::Exhausted(_) | Failure::Stuck(_))))
+        && call.is(&[Verb::Consume])
+    {
         let is_paced = decision.decided_by != DecidedBy::Nobody || options.on_failure == OnFailure::Deny;
         let rule = "14 waits: the fallback paces waiters while the store has failed or is exhausted";
         violations.require(is_paced || waiters().next().is_some() || call.paused_ms > 0, call, rule);
