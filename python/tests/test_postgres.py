@@ -275,6 +275,7 @@ def test_a_client_that_stops_while_it_holds_a_key_frees_it_and_takes_nothing(pos
         waits = "SELECT wait_event FROM pg_stat_activity WHERE application_name = 'holder'"
         until(lambda: postgres.sql(waits) == "relation")
         holder.send_signal(stop)
+        os.waitpid(holder.pid, os.WUNTRACED)
     with holder:
         try:
             until(lambda: limits.peek("ada").decided_by == "store")

@@ -1,11 +1,11 @@
 //! One transaction: lock and read in one round trip, decide in this process, then write and commit in a second.
 
 use crate::call::Call;
-use crate::connection::{Connection, last_row};
-use crate::errors::{MISSING_TABLE, classify, code, not_created, read_only, with_code};
+use crate::connection::{Connection, last_row, require_writable};
+use crate::errors::{MISSING_TABLE, classify, code, not_created, with_code};
 use crate::record::Record;
 use crate::scan::catalogs;
-use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, NOW_MS, RowKey};
+use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, NOW_MS, READ_ONLY_STATE, RowKey};
 use crate::worker::Context;
 use futures_util::future::{Either, select};
 use ratelimit_core::driver::Failure;
@@ -84,7 +84,7 @@ impl Batch {
         let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms());
         read += &sql::lock_and_read(self.calls.keys());
         read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
-        read += &format!("SELECT {NOW_MS}, current_setting('transaction_read_only'), pg_is_in_recovery()");
+        read += &format!("SELECT {READ_ONLY_STATE}, {NOW_MS}");
         let began_ms = now_ms();
         self.may_have_written = false;
         let mut sets = match select(pin!(connection.query(&read)), pin!(self.recall.notified())).await {
@@ -92,14 +92,11 @@ impl Batch {
             Either::Right(_) => return Err(io::Error::other("the connection has stalled")),
         };
         let status = last_row(&mut sets)?;
-        // A standby has locks of its own, and its records are stale.
-        if status.text(1)? == "on" {
-            return Err(read_only(status.text(2)? == "t"));
-        }
+        require_writable(&status)?;
         context.health.answered(now_ms(), true);
 
         // The first two statements with rows only set a timeout and take the locks.
-        let (server_ms, mut sets) = (status.number(0)?, sets.into_iter().skip(2));
+        let (server_ms, mut sets) = (status.number(2)?, sets.into_iter().skip(2));
         let rows = sets.next().unwrap_or_default();
         let stored = rows.iter().map(|row| Ok((row.text(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
         let (mut results, mut changed) = (Vec::new(), Vec::new());

@@ -3,6 +3,7 @@
 //! The driver does not open the socket, because this library must resolve names and create descriptors in its own way.
 
 use crate::errors::{code, convert, is_exhausted, read_only};
+use crate::sql::READ_ONLY_STATE;
 use crate::stream::{Negotiated, Stream};
 use crate::url::{Server, Url};
 use futures_util::future::{BoxFuture, Either, FutureExt, select};
@@ -18,7 +19,7 @@ pub(crate) struct Connection {
     driver: Option<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
     pub(crate) is_encrypted: bool,
     /// What the server said at the login. PostgreSQL 13 says nothing.
-    is_read_only: Option<bool>,
+    claims_writable: bool,
 }
 
 impl Connection {
@@ -26,8 +27,9 @@ impl Connection {
     pub(crate) async fn open(url: &Url) -> io::Result<Connection> {
         let attempt = async |server| {
             let mut connection = Connection::to_server(url, server).await?;
-            if url.servers.len() > 1 && connection.is_read_only().await? {
-                return Err(read_only(true));
+            // A full pooler would queue a query, so a server that has called itself writable is believed.
+            if url.servers.len() > 1 && !connection.claims_writable {
+                require_writable(&connection.row(&format!("SELECT {READ_ONLY_STATE}")).await?)?;
             }
             Ok(connection)
         };
@@ -80,17 +82,9 @@ impl Connection {
     async fn log_in(url: &Url, stream: Stream) -> io::Result<Connection> {
         let is_encrypted = stream.is_encrypted;
         let (client, driver) = url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
-        let is_on = |name| driver.parameter(name).map(|value| value == "on");
-        let is_read_only = is_on("in_hot_standby").map(|is| is || is_on("default_transaction_read_only") == Some(true));
-        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted, is_read_only })
-    }
-
-    /// Avoids a query if it can, because a full pooler would queue it.
-    async fn is_read_only(&mut self) -> io::Result<bool> {
-        match self.is_read_only {
-            Some(is_read_only) => Ok(is_read_only),
-            None => Ok(self.row("SHOW transaction_read_only").await?.text(0)? == "on"),
-        }
+        let is_off = |name| driver.parameter(name) == Some("off");
+        let claims_writable = is_off("in_hot_standby") && is_off("default_transaction_read_only");
+        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted, claims_writable })
     }
 
     pub(crate) fn is_lost(&self) -> bool {
@@ -158,6 +152,11 @@ impl Row {
         let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
         (0..text.len()).step_by(2).map(byte).collect::<Option<_>>().ok_or_else(unexpected)
     }
+}
+
+/// Judges a row that starts with [`READ_ONLY_STATE`]. A standby has locks of its own, and its records are stale.
+pub(crate) fn require_writable(state: &Row) -> io::Result<()> {
+    if state.text(0)? == "on" { Err(read_only(state.text(1)? == "t")) } else { Ok(()) }
 }
 
 /// Removes the last set of rows, and returns its last row.

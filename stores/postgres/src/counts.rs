@@ -138,7 +138,7 @@ fn long_log_warning(policy: &Policy) -> Option<String> {
     let Policy::SlidingWindow { limit, .. } = *policy else { return None };
     let length_ms = policy.window().length_ms();
     let entries = |step_ms: u64| limit.min(length_ms / step_ms + 1);
-    let fits = |step: &WindowStep| length_ms % step.ms() == 0 && (3..=LONG_LOG).contains(&entries(step.ms()));
+    let fits = |step: &WindowStep| length_ms.is_multiple_of(step.ms()) && (3..=LONG_LOG).contains(&entries(step.ms()));
     let step = [WindowStep::Second, WindowStep::Minute, WindowStep::Hour, WindowStep::Day].into_iter().find(fits);
     let advice = step.map_or("use a token bucket".into(), |step| format!("end it with \"by {}\"", step.name()));
     let entries = entries(policy.window().step_ms());

@@ -22,6 +22,7 @@ CREATE TABLE IF NOT EXISTS ratelimit.catalog_v1 (
 );";
 
 pub(crate) const NOW_MS: &str = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+pub(crate) const READ_ONLY_STATE: &str = "current_setting('transaction_read_only'), pg_is_in_recovery()";
 pub(crate) const COUNT_TABLES: &str =
     "(SELECT count(*) FROM pg_tables WHERE schemaname = 'ratelimit' AND tablename IN ('records_v1', 'catalog_v1'))";
 pub(crate) const CATALOG: &str = "SELECT encode(name, 'hex'), policies, last_used_ms FROM ratelimit.catalog_v1";

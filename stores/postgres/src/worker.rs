@@ -134,14 +134,18 @@ impl Worker {
             Either::Left((ended, _)) => return self.finish(ended),
             Either::Right((login, _)) => login,
         };
-        recall.notify_one();
+        if login.is_ok() {
+            recall.notify_one();
+        }
         match (&mut running).now_or_never() {
             Some(ended) if !ended.batch.may_have_written => self.requeue(ended.batch.into_calls()),
             Some(ended) => self.finish(ended),
-            // The commit is on its way, so the batch goes on and a late grant can be rolled back.
+            // The batch goes on, so that a late grant can be rolled back.
             None => {
                 let task = tokio::spawn(running.map(|Ended { batch, result, .. }| {
-                    result.inspect_err(|error| fail(batch.into_calls(), &classify(error).into()))
+                    let Err(error) = result else { return };
+                    let failure = if batch.may_have_written { classify(&error).into() } else { StoreError::not_sent() };
+                    fail(batch.into_calls(), &failure);
                 }));
                 self.abandoned = Some(task.abort_handle());
             }
@@ -245,10 +249,11 @@ fn start(
     Box::pin(async move {
         let (time_ms, began_ms) = (lifetime_ms(batch.deadline_ms), now_ms());
         let result = within(time_ms, batch.run(&mut connection, &context)).await;
+        let took_ms = now_ms() - began_ms;
         let cleanup = match result {
             Ok(()) if cleans => Some(within(time_ms, batch.clean(&mut connection)).await),
             _ => None,
         };
-        Ended { batch, connection, result, cleanup, took_ms: now_ms() - began_ms }
+        Ended { batch, connection, result, cleanup, took_ms }
     })
 }
