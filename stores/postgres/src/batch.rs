@@ -126,8 +126,9 @@ impl Batch {
             };
             connection.query(&(write + "COMMIT")).await.map_err(explain)?;
         }
+        let is_recorded = clocks_agree(server_ms);
         for (mut call, result) in mem::take(&mut self.calls).into_values().flatten().zip(results) {
-            call.end_recording(clocks_agree(server_ms));
+            call.end_recording(is_recorded);
             call.end(result);
         }
         if writes { Ok(()) } else { connection.query("COMMIT").await.map(drop) }

@@ -1,6 +1,6 @@
 //! Connects, logs in, and runs simple queries.
 //!
-//! The driver does not open the socket, because this library must resolve names and create descriptors in its own way.
+//! tokio-postgres does not open the socket: its name lookup can panic, and its socket could get descriptor 0, 1 or 2.
 
 use crate::errors::{code, convert, is_exhausted, read_only};
 use crate::sql::READ_ONLY_STATE;
@@ -18,7 +18,7 @@ pub(crate) struct Connection {
     /// Does the I/O while it is polled. `None` once the connection is lost.
     driver: Option<BoxFuture<'static, Result<(), tokio_postgres::Error>>>,
     pub(crate) is_encrypted: bool,
-    /// What the server said at the login. PostgreSQL 13 says nothing.
+    /// Whether the server's startup parameters say that it accepts writes. PostgreSQL 13 does not send them.
     claims_writable: bool,
 }
 
@@ -126,7 +126,7 @@ impl Connection {
         reply.map_err(|error| convert(ending.err().filter(|_| error.is_closed()).unwrap_or(error)))
     }
 
-    /// Says goodbye, so that the server logs no error.
+    /// Sends `Terminate`, so that the server logs no error.
     pub(crate) async fn close(self) {
         drop(self.client);
         if let Some(driver) = self.driver {
@@ -154,7 +154,7 @@ impl Row {
     }
 }
 
-/// Judges a row that starts with [`READ_ONLY_STATE`]. A standby has locks of its own, and its records are stale.
+/// Fails if a row of [`READ_ONLY_STATE`] says read-only. A standby has locks of its own, and its records are stale.
 pub(crate) fn require_writable(state: &Row) -> io::Result<()> {
     if state.text(0)? == "on" { Err(read_only(state.text(1)? == "t")) } else { Ok(()) }
 }

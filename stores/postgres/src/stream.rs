@@ -1,4 +1,4 @@
-//! The byte stream that the driver gets.
+//! The byte stream that tokio-postgres gets.
 
 use std::future::{Ready, ready};
 use std::io;
@@ -50,7 +50,7 @@ impl AsyncWrite for Stream {
     }
 }
 
-/// Hands the driver its stream unchanged, as if that were the result of a handshake.
+/// Hands tokio-postgres its stream unchanged, as if that were the result of a handshake.
 pub(crate) struct Negotiated;
 
 impl TlsConnect<Stream> for Negotiated {

@@ -40,7 +40,7 @@ impl Url {
             _ => ChannelBinding::Prefer,
         };
         let mut login = Config::new();
-        // The driver gets a stream for which TLS has already been negotiated.
+        // tokio-postgres gets a stream for which TLS has already been negotiated.
         login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct).channel_binding(binding);
         login.application_name(parameters.get("application_name").unwrap_or("ratelimit"));
         parameters.get("user").map(|user| login.user(user));

@@ -115,8 +115,8 @@ impl Worker {
 
     /// Runs a batch. If it stalls, a new login shows whether only the connection is dead.
     async fn serve(&mut self, batch: Batch, connection: Connection) {
-        // The server's own timeout is half the deadline, and the last quarter is left for the login. On a slow network,
-        // a batch that takes about as long as the last one has not stalled.
+        // A batch has stalled after three quarters of the deadline: `statement_timeout` fires at half, and the rest is
+        // left for the login. On a slow network the threshold rises to a little more than the last batch took.
         let (deadline_ms, recall) = (batch.deadline_ms, Arc::clone(&batch.recall));
         let stall_ms = (deadline_ms / 4 * 3).max(self.batch_ms.min(4_000) / 4 * 5 + 50);
         self.context.health.asked(now_ms());
@@ -202,11 +202,12 @@ impl Worker {
 
     /// Tells the circuit breaker whether the server is up, and returns the error for calls.
     fn report(&mut self, error: &io::Error) -> StoreError {
-        match classify(error) {
-            Failure::Error(cause) => self.context.health.failed(now_ms(), &cause),
+        let failure = classify(error);
+        match &failure {
+            Failure::Error(cause) => self.context.health.failed(now_ms(), cause),
             _ => self.context.health.answered(now_ms(), false),
         }
-        let failure = StoreError::from(classify(error));
+        let failure = StoreError::from(failure);
         if is_lasting(error) {
             self.backoff.start(failure.clone());
         }
