@@ -44,6 +44,8 @@ def environment() -> dict[str, str]:
         flags.append("-C link-arg=-Wl,-undefined,dynamic_lookup")
     one_build = {"CARGO_BUILD_RUSTFLAGS": " ".join(flags), "PYO3_NO_PYTHON": "1", "PYO3_BUILD_EXTENSION_MODULE": "1"}
     outer = {name: value for name, value in tools.environment().items() if not name.startswith(("MAKE", "MFLAGS"))}
+    # Container images often set this. Each of the tests' many processes would then compile its frameworks again.
+    outer.pop("PYTHONDONTWRITEBYTECODE", None)
     return {
         "CARGO_INCREMENTAL": "0",
         **({} if IS_RELEASE else one_build),
