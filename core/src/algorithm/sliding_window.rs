@@ -2,6 +2,10 @@
 //! expires.
 //!
 //! A stepped window is the same log with times rounded down to the step, and a window that is one step longer.
+//!
+//! When a charge would grow the log to `limit` + 66 grants or more, the oldest two in the same 64th of the window merge
+//! and take the later time. `limit` is that of the view that charges. Its newest `limit` grants never merge, so its
+//! decisions stay exact unless those are refunded. No check, charge or block increases `remaining` in any view.
 
 use super::grants::{Grant, GrantList, Grants};
 use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used, narrow, unlikely};

@@ -2,7 +2,7 @@
 //!
 //! A denial that such permits may have caused proves nothing about its key. So it starts no lockout, and ends no wait
 //! early. The taker has a [`Hold`], and whoever may be denied has a [`Watch`]. A check in memory or in a file cannot wait
-//! for the outcome, so it leaves its lockout to the taker.
+//! for the outcome, so it leaves its lockout to the taker. Only a plain `Limiter::check` always locks out.
 
 use super::line::{Queue, QueueKey};
 use crate::decision::DecidedBy;

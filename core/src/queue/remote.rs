@@ -4,6 +4,9 @@
 //! until their key is denied. After a denial one tries alone, and its grant shows how many can follow. A grant is kept in
 //! the queue until its waiter is the first one, or the first one takes it after a denial. A call over several limiters
 //! must not hold permits while it sleeps, so it stays out of that: it gets its own grant at once, and no other.
+//!
+//! A waiter behind others sends nothing, and knows only the key's last denial. It may find out late that its timeout is
+//! too short, and its retry time can be lower than the true wait.
 
 use super::error::WaitError;
 use super::joint::Joint;
