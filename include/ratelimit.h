@@ -428,9 +428,10 @@ typedef struct {
    */
   uint64_t deadline_ms;
   /**
-   * The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
-   * "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and policies share their counters.
-   * Calls block until the store replies. It cannot be combined with `path`, `increment` or `cluster`.
+   * The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0",
+   * "postgres://user@host/db" or "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and
+   * policies share their counters. Calls block until the store replies. It cannot be combined with `path`,
+   * `increment` or `cluster`.
    */
   const char *store;
   /** The length of `store` in bytes, without a NUL. */
@@ -776,8 +777,8 @@ ratelimit_status ratelimit_new_from_text(const char *text,
  *
  * - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.
  * - `name`: identifies the limit in its store, in `name_length` bytes of UTF-8.
- * - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0"
- *   or "cluster://a:7946,b:7946".
+ * - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0",
+ *   "postgres://user@host/db" or "cluster://a:7946,b:7946".
  * - `limiter`: receives the limiter.
  *
  * Fails as ratelimit_policies_from_text does, and as ratelimit_new does with a store.

@@ -74,9 +74,10 @@ pub struct ratelimit_config {
     /// How long a call waits for the store, including the time to connect. 0 selects the default, one second. Ignored
     /// for an in-memory limiter.
     pub deadline_ms: u64,
-    /// The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0" or
-    /// "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and policies share their counters.
-    /// Calls block until the store replies. It cannot be combined with `path`, `increment` or `cluster`.
+    /// The URL of a store, in UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0",
+    /// "postgres://user@host/db" or "cluster://a:7946,b:7946"; NULL for none. Limiters with the same store, name and
+    /// policies share their counters. Calls block until the store replies. It cannot be combined with `path`,
+    /// `increment` or `cluster`.
     pub store: *const c_char,
     /// The length of `store` in bytes, without a NUL.
     pub store_length: usize,

@@ -226,8 +226,8 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
 ///
 /// - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.
 /// - `name`: identifies the limit in its store, in `name_length` bytes of UTF-8.
-/// - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0"
-///   or "cluster://a:7946,b:7946".
+/// - `store`: the URL, in `store_length` bytes of UTF-8: "memory://", "file:///run/app/limits", "redis://host:6379/0",
+///   "postgres://user@host/db" or "cluster://a:7946,b:7946".
 /// - `limiter`: receives the limiter.
 ///
 /// Fails as ratelimit_policies_from_text does, and as ratelimit_new does with a store.
