@@ -57,9 +57,10 @@ check: ## Check formatting, lints, types, the documentation site and generated f
 tools: ## Install the tools for `make test`, with sudo or brew. FOR=test-rest selects another target
 	@$(RUN) --tools $(or $(FOR),test)
 
-fix: fix-node ## Format the code, and regenerate the test vectors and C headers
+fix: fix-node ## Format the code, and regenerate the test vectors, the C headers and the CLI's option tables
 	$(PYTHON) tests/reference/generate.py
 	$(CARGO) xtask header
+	RATELIMIT_WRITE=1 $(CARGO) test --locked --package ratelimit-cli --lib option_tables
 	@$(RUN) format
 
 fix-node: ## Regenerate the constants that the npm package's JavaScript shares with its Rust

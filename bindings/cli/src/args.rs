@@ -1,4 +1,4 @@
-//! The command line.
+//! The command line. `make fix` copies the first paragraph of each flag's help to `docs/reference/cli.md`.
 
 use crate::doctor::DoctorArgs;
 use crate::key::KeySpec;
@@ -39,26 +39,28 @@ pub(crate) enum Command {
     },
 }
 
-/// Test limits on access logs: show which requests would have been refused
+/// Test limits on access logs: show which requests would have been denied
 ///
-/// The format of each log is detected, and so are gzip, zstd, bzip2 and xz. Every limit gets the same requests, in the
-/// order of their times.
+/// The format of each log is detected, and so are UTF-16, gzip, zstd, bzip2 and xz. Every limit gets the same requests,
+/// in the order of their times. The report rounds percentages and times down. A wait in it is the time until the same
+/// request would be allowed if no other arrived.
 #[derive(Args, Debug)]
 pub(crate) struct ReplayArgs {
     /// Access logs, in any order; - is standard input
     #[arg(value_name = "LOG", required = true)]
     pub(crate) logs: Vec<PathBuf>,
 
-    /// A limit, such as "100/minute", "sliding 20/10s", "bucket 10 + 1/s" or "5/s; 1000/day"
+    /// A limit to test, such as "100/minute". Repeat it to compare several
     ///
-    /// Give several to compare them.
+    /// More examples: "sliding 20/10s", "bucket 10 + 1/s", "5/s; 1000/day".
     #[arg(short, long = "limit", value_name = "LIMIT", required = true)]
     pub(crate) limits: Vec<Limit>,
 
-    /// What is limited: ip, path, user, field:NAME, or several, such as ip,path
+    /// What to limit by: ip, path, user, field:NAME, or several, such as ip,path
     ///
-    /// ip:NAME and path:NAME take the address or the path from the field with this name. A path has no query. Requests
-    /// without the field are not limited.
+    /// ip:NAME and path:NAME take the address or the path from the field with this name. A path has no scheme, host,
+    /// query or fragment, and its escapes are not decoded. Of a list of addresses, the first is used. Requests whose
+    /// field is missing, empty, - or null are not limited.
     #[arg(short, long, value_name = "KEY", default_value = "ip")]
     pub(crate) key: KeySpec,
 
@@ -66,48 +68,55 @@ pub(crate) struct ReplayArgs {
     #[arg(long, value_name = "BITS", default_value_t = 64, value_parser = bits)]
     pub(crate) ipv6_prefix: u8,
 
-    /// The field with the cost of a request, such as bytes; without it each request costs 1
+    /// The field that holds a request's cost, such as bytes. Without it each request costs 1
     ///
-    /// Requests whose cost is missing or 0 are not limited.
+    /// A cost is an integer up to 4294967295, which JSON may write as 1.0. Anything else makes a bad line, including a
+    /// thousands separator. Requests whose cost is missing or 0 are not limited.
     #[arg(long, value_name = "FIELD")]
     pub(crate) cost: Option<String>,
 
-    /// The field with the time, if it has an unusual name
+    /// The field that holds the timestamp, if it has an unusual name
+    ///
+    /// A number is read as Unix time in seconds, milliseconds, microseconds or nanoseconds, depending on its digits.
     #[arg(long, value_name = "FIELD")]
     pub(crate) time_field: Option<String>,
 
     /// The format of the logs, if it is not detected: a name, or a log_format of nginx
     #[arg(long, value_name = "FORMAT", long_help = format!(
         "The format of the logs, if it is not detected: a name, or a log_format of nginx, such as\n\
-         '$remote_addr [$time_local] \"$request\"'\n\nNames:\n{List}"
+         '$remote_addr [$time_local] \"$request\"'\nLines in any other format are then bad lines.\n\nNames:\n{List}"
     ))]
     pub(crate) format: Option<Choice>,
 
     /// How to read dates such as 03/04/2024 in CSV and TSV
+    ///
+    /// Dates such as 3 Apr 2024 and 03.04.2024 need no option. With dots, the day comes first.
     #[arg(long = "date-format", value_name = "FORM")]
     pub(crate) dates: Option<Dates>,
 
-    /// The order in which requests are decided [default: time; file with --decisions or --digest]
+    /// The order in which requests are decided. The default is time, or file with --decisions or --digest
     #[arg(long, value_name = "ORDER")]
     pub(crate) order: Option<Order>,
 
-    /// How many identities each limit can track at one time
+    /// How many keys each limit can track at once
     #[arg(long, value_name = "N", default_value_t = DEFAULT_MAX_IDENTITIES, value_parser = rows)]
     pub(crate) max_identities: u64,
 
-    /// Print the report as JSON
+    /// Print the report as JSON, with Unix timestamps and waits in milliseconds
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// Draw requests and refusals over time into this SVG file
+    /// Plot requests and denials over time in this SVG file
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
-    /// Write each decision to this file, as one line of JSON; takes one limit
+    /// Write each decision to this file as a line of JSON. Requires a single limit
+    ///
+    /// The file is overwritten, unless it is one of the logs.
     #[arg(long, value_name = "FILE")]
     pub(crate) decisions: Option<PathBuf>,
 
-    /// Print the SHA-256 of the decisions
+    /// Print the SHA-256 of the decision lines, to compare implementations
     #[arg(long)]
     pub(crate) digest: bool,
 }
@@ -131,11 +140,15 @@ pub(crate) struct ExplainArgs {
     #[arg(value_name = "LIMIT")]
     pub(crate) limit: Limit,
 
-    /// How many identities a limiter can track at one time
+    /// How many keys the limiter can track at once
     #[arg(long, value_name = "N", default_value_t = DEFAULT_MAX_IDENTITIES, value_parser = rows)]
     pub(crate) max_identities: u64,
 
     /// Print the numbers as JSON
+    ///
+    /// most_in_any_span is the most permits that a key can take in any interval of span_ms milliseconds. For a calendar
+    /// window, period names the unit, and span_ms is its longest length. For a stepped sliding window, step names the
+    /// step, and a key that is always at its limit gets its sustained permits once per window plus one step.
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -21,6 +21,8 @@ mod lines;
 mod log;
 mod merge;
 mod neighbours;
+#[cfg(test)]
+mod option_tables;
 mod order;
 mod plot;
 mod progress;

@@ -71,7 +71,7 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     is_over.store(true, Ordering::Relaxed);
     load.join_all().await;
     let allowed = counts.allowed.load(Ordering::Relaxed);
-    println!("{allowed} requests allowed, {} refused", counts.denied.load(Ordering::Relaxed));
+    println!("{allowed} requests allowed, {} denied", counts.denied.load(Ordering::Relaxed));
     if allowed == 1_000 { Ok(()) } else { Err("the services did not keep the limit".into()) }
 }
 

@@ -32,6 +32,10 @@ pub(crate) struct DoctorArgs {
     url: Option<String>,
 
     /// Print the result as JSON
+    ///
+    /// The object has store (the URL without credentials), ok (false if a check has failed) and the array checks. Each
+    /// check has target (the store, or the host:port of a discovered primary), check (its name), status (ok, warning,
+    /// failed or unknown), detail and remedy (or null).
     #[arg(long)]
     pub(crate) json: bool,
 

@@ -36,7 +36,7 @@ impl Display for Explanation {
 impl Explanation {
     fn write_stack(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "\n{}", self.limit)?;
-        writeln!(f, "  A request is allowed if every policy allows it. A refused request takes no permits.")?;
+        writeln!(f, "  A request is allowed if every policy allows it. A denied request takes no permits.")?;
         line(
             f,
             "burst",
@@ -74,7 +74,7 @@ impl PolicyExplanation {
         let length = self.period.map_or_else(|| unit(self.span_ms), str::to_owned);
         writeln!(f, "  {}", self.in_words(&length))?;
         if self.burst == 0 {
-            return writeln!(f, "  It refuses every request.");
+            return writeln!(f, "  It denies every request.");
         }
         line(f, "burst", &format!("{} at once, also the largest cost", counted(self.burst, "permit")))?;
         line(

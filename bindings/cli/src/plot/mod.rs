@@ -62,25 +62,25 @@ pub(crate) fn draw(path: &Path, key: &str, replayed: &Replayed) -> Result<(), Fa
     };
     let requests = requests.narrowed(SLOTS);
     let slots = Slots { start_s: requests.start_s(), width_s: requests.width_s(), count: requests.counts().len() };
-    let refusals = refusals(replayed, &slots);
+    let denials = denials(replayed, &slots);
     let logs: Vec<String> = replayed.logs.iter().map(|log| printable(log.source.to_string().as_bytes())).collect();
     let subtitle = format!("{} by {key}, per {}, UTC", logs.join(", "), span(slots.width_s * 1000));
-    let svg = svg(&requests, &refusals, &slots, &subtitle)
+    let svg = svg(&requests, &denials, &slots, &subtitle)
         .map_err(|error| Failure::at(path)(std::io::Error::other(error.to_string())))?;
     fs::write(path, svg).map_err(Failure::at(path))
 }
 
 /// Returns each limit's curve of denials.
-fn refusals(replayed: &Replayed, slots: &Slots) -> Vec<Curve> {
+fn denials(replayed: &Replayed, slots: &Slots) -> Vec<Curve> {
     let total = replayed.tally.requests;
     let curve = |(outcome, color): (&crate::simulation::Outcome, RGBColor)| {
         let timeline = outcome.timeline.clone().unwrap_or_default().widened_to(slots.width_s);
         let starts = (0..slots.count as u64).map(|slot| slots.start_s + slot * slots.width_s);
-        let refused = total - outcome.allowed;
+        let denied = total - outcome.allowed;
         Curve {
             counts: starts.map(|start_s| timeline.at(start_s)).collect(),
             color,
-            name: format!("{}: {} refused, {}", outcome.limit, grouped(refused), percent(refused, total)),
+            name: format!("{}: {} denied, {}", outcome.limit, grouped(denied), percent(denied, total)),
         }
     };
     replayed.outcomes.iter().zip(LINES.into_iter().cycle()).map(curve).collect()
@@ -88,11 +88,11 @@ fn refusals(replayed: &Replayed, slots: &Slots) -> Vec<Curve> {
 
 fn svg(
     requests: &Timeline,
-    refusals: &[Curve],
+    denials: &[Curve],
     slots: &Slots,
     subtitle: &str,
 ) -> Result<String, Box<dyn std::error::Error>> {
-    let legend = LEGEND_ROW * u32::try_from(refusals.len())? + 60;
+    let legend = LEGEND_ROW * u32::try_from(denials.len())? + 60;
     let height = HEAD + PANEL + legend + PANEL + 10;
     let mut svg = String::new();
     {
@@ -105,17 +105,17 @@ fn svg(
         text(&head, subtitle, (i32::try_from(LEFT)?, 44), 13, FAINT)?;
         let curve = Curve { counts: requests.counts().to_vec(), color: REQUESTS, name: String::new() };
         panel(&upper, std::slice::from_ref(&curve), slots, true)?;
-        draw_legend(&legend, refusals)?;
-        panel(&lower, refusals, slots, false)?;
+        draw_legend(&legend, denials)?;
+        panel(&lower, denials, slots, false)?;
         root.present()?;
     }
     Ok(svg)
 }
 
-fn draw_legend(area: &Area<'_>, refusals: &[Curve]) -> Drawn {
+fn draw_legend(area: &Area<'_>, denials: &[Curve]) -> Drawn {
     let left = i32::try_from(LEFT)?;
-    text(area, "Refused", (left, 32), 20, INK)?;
-    for (curve, row) in refusals.iter().zip(0..) {
+    text(area, "Denied", (left, 32), 20, INK)?;
+    for (curve, row) in denials.iter().zip(0..) {
         let y = 62 + row * i32::try_from(LEGEND_ROW)?;
         area.draw(&PathElement::new([(left, y), (left + 26, y)], curve.color.stroke_width(3)))?;
         text(area, &curve.name, (left + 36, y), 14, INK)?;

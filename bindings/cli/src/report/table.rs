@@ -109,7 +109,7 @@ impl Report {
             }
         }
         rows.push(row("identities seen", alike(self.identities as u64)));
-        rows.push(row("identities refused", each(|limit| limit.identities_refused as u64)));
+        rows.push(row("identities denied", each(|limit| limit.identities_refused as u64)));
         rows.push(row("peak tracked", each(|limit| limit.peak_tracked)));
         rows.push(row("decisions a second", each(|limit| limit.requests_per_second)));
         rows
@@ -121,36 +121,36 @@ impl Report {
             writeln!(f, "  decisions' SHA-256: {digest}")?;
         }
         if limit.first_refusals.is_empty() {
-            return writeln!(f, "  no refusals");
+            return writeln!(f, "  no denials");
         }
-        writeln!(f, "  first refusals")?;
+        writeln!(f, "  first denials")?;
         self.write_list(f, &limit.first_refusals)?;
         if !limit.longest_waits.is_empty() {
             writeln!(f, "  longest waits")?;
             self.write_list(f, &limit.longest_waits)?;
         }
-        writeln!(f, "  most refused")?;
+        writeln!(f, "  most denied")?;
         for key in &limit.most_refused {
             writeln!(f, "    {} of {}  {}", grouped(key.refused), grouped(key.requests), key.key.printable())?;
         }
         Ok(())
     }
 
-    fn write_list(&self, f: &mut Formatter<'_>, refusals: &[DenialReport]) -> fmt::Result {
-        for refusal in refusals {
-            let log = if self.logs.len() > 1 { format!("{}:", refusal.log) } else { "line ".to_owned() };
+    fn write_list(&self, f: &mut Formatter<'_>, denials: &[DenialReport]) -> fmt::Result {
+        for denial in denials {
+            let log = if self.logs.len() > 1 { format!("{}:", denial.log) } else { "line ".to_owned() };
             write!(
                 f,
                 "    {log}{}  {}  {}",
-                refusal.line,
-                calendar::text(refusal.time_ms),
-                refusal.kind.replace('_', " ")
+                denial.line,
+                calendar::text(denial.time_ms),
+                denial.kind.replace('_', " ")
             )?;
-            match refusal.retry_after_ms {
+            match denial.retry_after_ms {
                 Some(wait_ms) => write!(f, ", retry in {}", span(wait_ms))?,
                 None => write!(f, ", the cost is above the limit")?,
             }
-            writeln!(f, "  {}", refusal.key.printable())?;
+            writeln!(f, "  {}", denial.key.printable())?;
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ use crate::limit::Limit;
 use clap::{Args, Subcommand};
 use ratelimit_core::{Policy, Window};
 
-/// List the limits in Redis, PostgreSQL or a folder: their names, policy strings and last use
+/// List the limits in Redis, PostgreSQL or a file store: their names, policy strings and last use
 #[derive(Args, Debug)]
 pub(crate) struct LimitsArgs {
     /// The store, such as `redis://cache:6379`
@@ -31,32 +31,37 @@ pub(crate) struct LimitsArgs {
     url: String,
 
     /// Print the result as JSON
+    ///
+    /// The items of the array limits have name, limit and last_used_ms (Unix time).
     #[arg(long)]
     json: bool,
 }
 
-/// List, show, reset or block the keys of a running service, in Redis, PostgreSQL or a folder
+/// List, show, reset or block the keys of a running service, in Redis, PostgreSQL or a file store
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyCommand {
     /// List the blocked keys, then those that have used the largest share of a limit
+    ///
+    /// Each row shows the policy with the key's largest share. A blocked key's usage is that at the end of its block.
+    /// Redis can count a key twice while it resizes its table.
     List {
         #[command(flatten)]
         limiter: LimiterArgs,
 
-        /// How many keys to list
+        /// How many keys `list` shows, from 1 to 100000
         #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
         top: u32,
     },
-    /// Show what a key has used of each policy, and whether it is blocked; takes nothing
+    /// Show what a key has used of each policy, and whether it is blocked. Takes no permits
     Show(KeyArgs),
-    /// Forget the counts of a key and end its block; prints what it had used
+    /// Reset the counters of a key and lift its block. Prints what it had used
     Reset(WriteArgs),
-    /// Let nothing pass for a key for some time
+    /// Deny all requests of a key for some time
     Block {
         #[command(flatten)]
         write: WriteArgs,
 
-        /// How long, such as 30s, 15m, 2h or 7d; a longer block stays
+        /// How long `block` lasts, such as 30s, 15m or 7d. An existing longer block stays
         #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = milliseconds)]
         for_ms: u64,
     },
@@ -67,7 +72,7 @@ pub(crate) struct WriteArgs {
     #[command(flatten)]
     key: KeyArgs,
 
-    /// Use --limit even if the store's catalog has only other limits for the name
+    /// Let `reset` or `block` use a --limit that is not in the name's catalog
     #[arg(long)]
     force: bool,
 }
@@ -75,6 +80,9 @@ pub(crate) struct WriteArgs {
 #[derive(Args, Debug)]
 pub(crate) struct KeyArgs {
     /// The key, such as an address or a user; several are the parts of one key
+    ///
+    /// Pass a key that starts with - last, after --. A key that is not UTF-8, contains NUL, or is a list of only one
+    /// part cannot be selected.
     #[arg(value_name = "KEY", required = true)]
     parts: Vec<String>,
 
@@ -84,24 +92,32 @@ pub(crate) struct KeyArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct LimiterArgs {
-    /// The store of the service, such as `redis://cache:6379`
+    /// The URL of the service's store
+    ///
+    /// For example `redis://cache:6379`
     #[cfg_attr(all(target_os = "linux", target_endian = "little"), doc = "or `file:///run/app/limits`")]
-    #[arg(long, value_name = "ADDRESS", env = "RATELIMIT_STORE", hide_env_values = true)]
+    #[arg(long, value_name = "URL", env = "RATELIMIT_STORE", hide_env_values = true)]
     store: String,
 
     /// The name that the service gives the limit
     #[arg(long)]
     name: String,
 
-    /// The limit that the service opens, such as "100/minute"; by default the name's only one in the catalog
+    /// The policy string that the service opens. The default is the name's only one in the catalog
     #[arg(short, long)]
     limit: Option<Limit>,
 
-    /// The limits that the service gives a key by with_limits
+    /// The policy string of the key's view, which the service passes to `with_limits`
     #[arg(long, value_name = "LIMIT")]
     with_limits: Option<Limit>,
 
     /// Print the result as JSON
+    ///
+    /// For show and reset, the array usage has policy (an index), limit, used, remaining, reset_after_ms and blocked
+    /// for each policy. blocked_until_ms is the Unix time at which a block ends, or null.
+    ///
+    /// list prints the counts in_use and blocked, and the array keys. Each item has key (a string, an array of parts,
+    /// or null for a long key), sha256 (for a long key), blocked and usage. Bytes that are not UTF-8 become U+FFFD.
     #[arg(long)]
     json: bool,
 }

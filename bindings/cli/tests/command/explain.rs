@@ -39,7 +39,7 @@ fn a_bucket_and_a_sliding_window_are_explained_by_what_they_are() {
 #[test]
 fn a_stack_is_explained_as_a_whole() {
     let text = ratelimit(&["explain", "5/s; 1000/day"]).ok();
-    assert!(text.contains("A refused request takes no permits."), "{text}");
+    assert!(text.contains("A denied request takes no permits."), "{text}");
     assert!(text.contains("burst           5 permits at once, the least of all policies"), "{text}");
     assert!(text.contains("sustained       1,000 permits every day, by \"fixed 1000/day\""), "{text}");
     assert!(text.contains("\"fixed 1000/day\" is used up after about 3 min 18 s"), "{text}");
@@ -82,7 +82,7 @@ fn a_policy_without_effect_is_pointed_out() {
 
 #[test]
 fn a_limit_of_nothing_says_so() {
-    assert!(ratelimit(&["explain", "0/s"]).ok().contains("It refuses every request."));
+    assert!(ratelimit(&["explain", "0/s"]).ok().contains("It denies every request."));
 }
 
 #[test]

@@ -193,7 +193,7 @@ fn help_and_documentation_name_every_format() {
     let page = fs::read_to_string(root("docs/reference/cli.md")).unwrap();
     for name in ["combined", "common", "json", "w3c", "alb", "elb", "s3", "haproxy", "envoy", "istio"] {
         assert!(help.lines().any(|line| line.trim_start().starts_with(name)), "{name}: {help}");
-        assert!(page.contains(&format!("| `{name}` |")), "{name}");
+        assert!(page.contains(&format!("`{name}`")), "{name}");
     }
 }
 

@@ -8,11 +8,11 @@ fn drawn(name: &str, args: &[&str]) -> String {
 }
 
 #[test]
-fn a_plot_names_each_limit_and_its_refusals() {
+fn a_plot_names_each_limit_and_its_denials() {
     let log = root("tests/data/sample.log");
     let svg = drawn("plot-sample.svg", &["--limit", "10/minute", "--limit", "bucket 5 + 1/s", &log]);
     assert!(svg.starts_with("<svg") && svg.trim_end().ends_with("</svg>"));
-    for text in ["fixed 10/minute: 53 refused, 5.2 %", "bucket 5 + 1/second: ", "by ip, per 5 min, UTC", "12:00"] {
+    for text in ["fixed 10/minute: 53 denied, 5.2 %", "bucket 5 + 1/second: ", "by ip, per 5 min, UTC", "12:00"] {
         assert!(svg.contains(text), "{text}");
     }
     let lines = ["<polygon", "stroke-width=\"2\""].map(|shape| svg.matches(shape).count());
@@ -22,7 +22,7 @@ fn a_plot_names_each_limit_and_its_refusals() {
 #[test]
 fn a_plot_of_one_instant_can_be_drawn() {
     let log = file("plot-instant.log", common("a", 1).repeat(3));
-    assert!(drawn("plot-instant.svg", &["--limit", "1/s", &log]).contains("fixed 1/second: 2 refused"));
+    assert!(drawn("plot-instant.svg", &["--limit", "1/s", &log]).contains("fixed 1/second: 2 denied"));
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn the_table_has_a_column_for_each_limit() {
     assert_eq!(row("decisions a second").len(), 2);
     assert!(!table.contains("exceeds limit") && !table.contains("not limited"), "{table}");
     assert!(table.contains("    line 5  2015-05-17 10:00:04  denied, retry in 56 s  192.0.2.1\n"), "{table}");
-    assert!(table.contains("  most refused\n    2 of 6  192.0.2.1\n"), "{table}");
+    assert!(table.contains("  most denied\n    2 of 6  192.0.2.1\n"), "{table}");
 }
 
 #[test]
