@@ -34,11 +34,12 @@ test("the guide settles, streams, cancels a wait, and reports a denial", async (
     await calls.block("127.0.0.1 paused", { ms: 60_000 });
     const ask = (model) => complete(client, "ada", model, "hi").catch((error) => error.cause.name);
     console.log(await ask("open"), await ask("blocked"), String(await budgets.remaining("ada")));
-    for (const model of ["open", "blocked"]) await streamReply(client, model, "hi", new AbortController().signal);
-    await streamReply(client, "paused", "hi", AbortSignal.timeout(50)).catch((error) => console.log(error.constructor.name));
+    const stream = (model, signal) => client.chat.completions.create({ model, messages: [], stream: true }, { signal });
+    for await (const chunk of await stream("open")) process.stdout.write(chunk.choices[0]?.delta.content ?? "");
+    await stream("paused", AbortSignal.timeout(50)).catch((error) => console.log("", error.constructor.name));
     await pacedAnthropic().messages.create({ model: "open", messages: [], max_tokens: 9 });`, { loader: "ts" });
   const env = { ...process.env, OPENAI_BASE_URL: api.url, OPENAI_API_KEY: "mock", ANTHROPIC_BASE_URL: api.url, ANTHROPIC_API_KEY: "mock" };
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", code], { cwd: import.meta.dirname, env });
-  assert.match(stdout, /^hello RateLimited 8500\nhellobusy, try again in \d+ ms\nAPIUserAbortError$/m);
+  assert.match(stdout, /^hello RateLimited 8500\nhello APIUserAbortError$/m);
   assert.equal(api.bodies.length, 3);
 });

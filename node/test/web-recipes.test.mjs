@@ -250,9 +250,15 @@ const RECIPES = {
   [LOGIN]: LOGINS,
   "docs/guides/plans.md": PLANS,
   [TESTS]: {
-    "Reset or disable limits": (_, code) => passesAsTests(code, 2),
+    "Reset or disable limits": (_, code) => passesAsTests(`${code}
+      import assert from "node:assert/strict";
+      import { test } from "node:test";
+      import { rateLimit } from "ratelimit-rs/fetch";
+      const handler = rateLimit("sliding 1/day", { key: () => "ada" })(() => new Response());
+      const status = async () => (await handler(new Request("http://localhost"))).status;
+      for (const name of "ab") test(name, async () => assert.deepEqual([await status(), await status()], [200, 429]));`.replace(/^ +/gm, ""), 2),
     async "Move the clock"(context, code) {
-      passesAsTests(codeOf(`${TESTS}#Reset or disable limits`) + code.replace("366d", "minute"), 3);
+      passesAsTests(code.replace("366d", "minute"), 1);
       const [, middleware] = /`(rateLimit\(.*?\))`/.exec(sections.get(`${TESTS}#Move the clock`));
       const app = await serve(context, `import { ManualClock } from "ratelimit-rs";
         const clock = new ManualClock(0);

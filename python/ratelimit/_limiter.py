@@ -21,7 +21,10 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 Clock: TypeAlias = ManualClock | Callable[[], int]
-"""A time source for tests. A function returns milliseconds."""
+"""A time source for tests. A function returns milliseconds.
+
+It is first called when the limiter is created, where a wrong result is an error. A waiting call reads it every 20 ms.
+"""
 
 Kind: TypeAlias = Literal["allowed", "denied", "saturated", "exceeds_limit"]
 """The possible outcomes of a check, as in `Decision.kind`."""

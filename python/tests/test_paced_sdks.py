@@ -71,16 +71,18 @@ def test_a_paced_connection_has_the_keepalive_of_anthropics_own(api: Api) -> Non
     assert keepalive(transport=PacedTransport(Limiter("1/day"), timeout=0)) == keepalive()
 
 
-def test_the_guide_streams_and_reports_a_denial(guide: dict[str, Any], capsys: pytest.CaptureFixture[str]) -> None:
-    async def main() -> None:
+def test_a_client_of_the_guide_streams_and_reports_a_denial(guide: dict[str, Any]) -> None:
+    async def stream(model: str) -> str:
         async with guide["paced_anthropic"]() as client:
-            for model in ("open", "blocked"):
-                await guide["stream_reply"](client.with_options(max_retries=0), model, "hi")
+            messages = client.with_options(max_retries=0).messages
+            async with messages.stream(model=model, max_tokens=9, messages=[]) as reply:
+                return "".join([text async for text in reply.text_stream])
 
     guide["calls"].block("127.0.0.1 blocked", ms=600_000)
-    capsys.readouterr()
-    asyncio.run(main())
-    assert capsys.readouterr().out.startswith("hellobusy, try again in ")
+    assert asyncio.run(stream("open")) == "hello"
+    with pytest.raises(anthropic.APIConnectionError) as raised:
+        asyncio.run(stream("blocked"))
+    assert isinstance(raised.value.__cause__, RateLimited)
 
 
 def test_the_guide_settles_a_reply_and_cancels_after_a_denial(guide: dict[str, Any], api: Api) -> None:

@@ -194,6 +194,7 @@ class Rule:
         """Detects at startup what would fail when the plan function first returns a policy string."""
         name = self.options.get("name")
         try:
+            # With a store, this validates the URL by opening a limit named `NAME-probe`, which stays empty.
             if only_counts(self.limiters.make("1/day", "-probe")):
                 self._require_no_refund()
             self._terms("1/day", [] if name is None else [name])

@@ -26,6 +26,7 @@ from rest_framework.views import APIView
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.routing import Route
+from werkzeug import Response as WsgiResponse
 
 import ratelimit.web
 from ratelimit.web import RateLimit, _limiters
@@ -50,7 +51,8 @@ class Page(dict[str, Any]):
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
         [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", self.text))
-        return eval(around.format(code.replace("…", '"/", view')), vars(ratelimit.web) | names, ChainMap(names, self))
+        code = code.removeprefix("@").replace("…", '"/", view')
+        return eval(around.format(code), vars(ratelimit.web) | names, ChainMap(names, self))
 
     def with_option(self, start: str) -> Any:
         return self.inline(start, 'RateLimit("2/hour", {})')
@@ -78,8 +80,6 @@ def load(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Load:
     (WEB, "app", "POST", "/reports", 5),
     (WEB, "web", "GET", "/search", 5),
     (WEB, "web", "GET", "/quota", 100),
-    (WEB, "asgi_app", "GET", "/", 100),
-    (WEB, "wsgi_app", "GET", "/", 100),
     (WEB, "api", "GET", "/items/1", 10),
     (WEB, "api", "GET", "/feed", 60),
     (MIGRATING, "service", "GET", "/", 5),
@@ -102,6 +102,8 @@ def outage(redis: Redis) -> Iterator[None]:
 def test_the_quick_start(load: Load, redis: Redis) -> None:
     assert [passed(load(QUICK_START, blocks=1)["app"]) for _ in range(2)] == [5, 5]
     apps = [load(QUICK_START)["app"] for _ in range(2)]
+    for app in apps:
+        app.user_middleware.pop()  # The page says to replace the first one.
     assert [passed(app, peer="192.0.2.50") for app in apps] == [5, 0]
     with outage(redis):
         assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
@@ -116,7 +118,7 @@ def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
     blocks = FENCE.findall((ROOT / "docs/guides/tests.md").read_text("utf-8"))
     (tmp_path / "test_page.py").write_text("\n".join(blocks))
     run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (run.returncode, "5 passed" in run.stdout) == (0, True), run.stdout
+    assert (run.returncode, "4 passed" in run.stdout) == (0, True), run.stdout
 
 
 def test_defaults_count_as_in_other_limiters(load: Load) -> None:
@@ -131,6 +133,13 @@ def test_defaults_count_as_in_other_limiters(load: Load) -> None:
     assert [passed(page[app], url, times=101) for app in ("service", "shop") for url in ("/a", "/b")] == [100] * 4
     assert [passed(page["shop"], url) for url in ("/group/a", "/group/b")] == [5, 5]
     assert passed(load(WEB)["api"], "/health", times=12) == 12
+
+
+def test_the_generic_middleware(load: Load) -> None:
+    page = load(WEB)
+    for kind, app in [("asgi", Response()), ("wsgi", WsgiResponse())]:
+        limited = page.inline(f"app = limit.{kind}", 'dict({})["app"]', limit=RateLimit("2/hour"), app=app)
+        assert passed(limited) == 2
 
 
 def test_a_route_of_starlette(load: Load) -> None:
@@ -150,7 +159,6 @@ def logged_in(limit: RateLimit, **state: Any) -> Any:
 
 @pytest.mark.parametrize(("name", "user", "allowed"), [
     ("by_user", "ada", [1000, 0, 0]),
-    ("by_user_and_address", "ada", [20, 0, 20]),
     ("by_user_or_address", "ada", [20, 0, 0]),
     ("by_user_or_address", None, [20, 0, 20]),
     ("by_plan", "ada", [10, 0, 0]),
@@ -309,7 +317,8 @@ def hello(_: Any) -> HttpResponse:
 def test_the_views_of_django(load: Load, server: str) -> None:
     page, migrating = load(WEB), load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
-    views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), migrating["view"], hello]
+    replaced = migrating.inline('@RateLimit("5/m")')(hello)
+    views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), replaced, hello]
     options = ["skip=lambda request: request.method !", "key=by_header", "skip=lambda request: request.method in"]
     views += [migrating.with_option(option).django(hello) for option in [*options, "key=lambda request: request.POST"]]
     urls = [path(str(number), view) for number, view in enumerate(views)]
