@@ -21,6 +21,10 @@ R = TypeVar("R")
 Timeout: TypeAlias = float | EllipsisType | None
 """The longest wait in seconds, None to wait indefinitely, or `...` not to wait."""
 
+# The last form covers the others. They keep strict pyright from reporting a lambda's parameters as unknown.
+OfArguments: TypeAlias = Callable[[Any], R] | Callable[[Any, Any], R] | Callable[[Any, Any, Any], R] | Callable[..., R]
+"""A function that receives the arguments of the decorated function's call."""
+
 
 class Permits:
     """Takes the permits for one call of a decorated function, or raises `RateLimited`."""

@@ -14,7 +14,7 @@ from typing import (
     Union,
 )
 
-from ._decorate import Timeout, decorate
+from ._decorate import OfArguments, Timeout, decorate
 from ._guard import Guard
 from ._ratelimit import Decision, Decisions, _Handle
 from ._sleep import finish, finish_in_loop, is_ready
@@ -444,8 +444,8 @@ class Handle(_Handle):
     def limit(
         self,
         *wrong: NoReturn,
-        key: Key | Callable[..., Key] | None = None,
-        cost: int | Callable[..., int] = 1,
+        key: Key | OfArguments[Key] | None = None,
+        cost: int | OfArguments[int] = 1,
         timeout: Timeout = ...,
     ) -> Callable[[Callable[P, R]], Callable[P, R]]:
         """Returns a decorator for a sync or async function: each call takes permits first, or raises `RateLimited`.

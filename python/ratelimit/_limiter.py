@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, ParamSpec, TypeAlias, TypeVar
 
 from . import _ratelimit
-from ._decorate import Timeout, decorate
+from ._decorate import OfArguments, Timeout, decorate
 from ._handle import Handle
 from ._handle import Key as Key
 from ._handle import Part as Part
@@ -246,10 +246,10 @@ class View(Limiter):
 
 
 def limit(
-    policies: str | Policy | Iterable[Policy] | Handle | Callable[..., Handle],
+    policies: str | Policy | Iterable[Policy] | Handle | OfArguments[Handle],
     *,
-    key: Key | Callable[..., Key] | None = None,
-    cost: int | Callable[..., int] = 1,
+    key: Key | OfArguments[Key] | None = None,
+    cost: int | OfArguments[int] = 1,
     timeout: Timeout = ...,
     max_identities: int = DEFAULT_MAX_IDENTITIES,
     clock: Clock | None = None,
