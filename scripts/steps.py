@@ -324,9 +324,8 @@ CHECK = {
         MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python"
-        guide="$CARGO_TARGET_DIR/python/pacing_guide.py"; echo "# pyright: strict" >"$guide"
-        sed -n '/^```python/,/^```/{{/^```/!p;}}' ../docs/guides/pacing.md >>"$guide"
-        "$BIN/mypy" "$guide"; "$BIN/pyright" --pythonpath "$BIN/python" "$guide" """,
+        pages="$CARGO_TARGET_DIR/python/pages"; "$PYTHON" ../scripts/extract_python.py "$pages"
+        "$BIN/mypy" "$pages"/*.py; "$BIN/pyright" --pythonpath "$BIN/python" "$pages"/*.py""",
         "build-venv",
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
