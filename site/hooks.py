@@ -141,10 +141,12 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     config.nav = list(expand(config.nav or [], pages))
 
 
-def on_page_markdown(markdown: str, page: Page, **_: Any) -> None:
+def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
     """Ranks the manual first in the search, and leaves out files that are in the site only as targets of links."""
     boost = 4 if re.match(r"docs/(?!internals|decisions)", page.file.src_uri) else 1
     page.meta["search"] = {"boost": boost, "exclude": page.file.inclusion.is_not_in_nav()}
+    # GitHub and rustdoc accept this attribute of a fence, but MkDocs does not.
+    return markdown.replace("```rust,no_run", "```rust")
 
 
 def on_post_build(config: MkDocsConfig) -> None:

@@ -28,7 +28,6 @@ ENVIRONMENT = {
 }
 # What the examples of the page need beside it.
 AROUND = """
-func isPaid(r *http.Request) bool { return r.Header.Get("X-Plan") == "paid" }
 func login(w http.ResponseWriter, r *http.Request) {}
 """
 

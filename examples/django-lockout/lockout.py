@@ -25,7 +25,7 @@ failures = RateLimit(
     lockout_ms=15 * 60_000,
     name="login",
     store=os.environ["REDIS_URL"],
-    on_store_error="local",  # Keeps limiting in each worker if Redis is down. The default fails open.
+    on_store_error="local",  # Keeps limiting in each worker if Redis is down.
 )
 
 

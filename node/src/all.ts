@@ -65,7 +65,8 @@ export function checkAll(parts: readonly Part<Limiter>[]): Held<number>;
  * Takes permits from several limiters, including shared ones, or from none of them.
  *
  * The parts are checked in order. If one is denied, the earlier ones are rolled back, so put the strictest limit first.
- * This is not atomic: a concurrent call can be denied permits that are rolled back a moment later.
+ * This is not atomic: a concurrent call can be denied permits that are rolled back a moment later. Limiters that have
+ * a `clock` must have the same one.
  *
  * @param parts - The checks, each as `[limiter, key]` or `[limiter, key, cost]`.
  * @returns A decision for each part, or the denial with the longest wait. It is a promise if any limiter comes from

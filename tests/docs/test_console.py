@@ -1,7 +1,7 @@
 """Runs the console blocks of every page and compares what they print with what the page says.
 
 A line that begins with `$ ` is a command for bash in the root of the project, the lines below it are what it prints;
-`...` stands for any text. A command that fails, fails the test, whatever it prints.
+`...` stands for any text. A backslash continues a command. A command that fails, fails the test, whatever it prints.
 """
 
 import doctest
@@ -23,7 +23,7 @@ def sessions(page):
     """Splits the console blocks of a page into pairs of a command and what it should print."""
     for block in FENCE.findall(page):
         for part in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
-            command, _, output = part.partition("\n")
+            command, output = re.split(r"(?<!\\)\n", part, maxsplit=1)
             yield command, output
 
 

@@ -21,7 +21,8 @@ IGNORED = re.compile(r"(^|\s)///? .*|^use .*|^.*ListenAndServe.*", re.MULTILINE)
 
 
 def code_of(text: str) -> str:
-    return "".join(IGNORED.sub("", text).split())
+    """Also drops trailing commas, which a formatter adds at the narrower width of a page."""
+    return re.sub(r",(?=[)}\]])", "", "".join(IGNORED.sub("", text).split()))
 
 
 class Recipes(unittest.TestCase):

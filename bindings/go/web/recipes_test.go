@@ -17,8 +17,6 @@ func login(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func isPaid(r *http.Request) bool { return r.Header.Get("X-Plan") == "paid" }
-
 func TestTheRecipeLimitsTheSiteAndFailedLogins(t *testing.T) {
 	clients := ratelimit.DefaultClientOptions()
 	clients.TrustedHops = 1 // There is one proxy in front of the server.
@@ -53,23 +51,4 @@ func TestTheRecipeLimitsTheSiteAndFailedLogins(t *testing.T) {
 		}
 	}
 	t.Error("the site has no limit")
-}
-
-func byPlan(free, paid *web.Limit, next http.Handler) http.Handler {
-	forFree, forPaid := free.Handler(next), paid.Handler(next)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isPaid(r) {
-			forPaid.ServeHTTP(w, r)
-		} else {
-			forFree.ServeHTTP(w, r)
-		}
-	})
-}
-
-func TestTheRecipeLimitsEachPlan(t *testing.T) {
-	free, _ := limited(t, "1/day", web.Options{})
-	paid, _ := limited(t, "2/day", web.Options{})
-	server := serve(t, byPlan(free, paid, hello))
-	expectStatuses(t, server, "GET", "/", nil, 200, 429)
-	expectStatuses(t, server, "GET", "/", []string{"X-Plan", "paid"}, 200, 200, 429)
 }

@@ -7,6 +7,9 @@ import type { Stats } from "../options.js";
  * What to report, keyed by the value of the `limiter` label. A value is a `Limiter`, a limiter from `shared`, a
  * middleware from `rateLimit`, a Fastify instance on which the plugin has a limit, or a Nest module from
  * `RateLimitModule`. The object or map is read at each collection, so entries can be added later.
+ *
+ * A middleware with plans reports the decisions of all plans together, and the keys of the fullest. A view reports the
+ * same numbers as its limiter, so register only the limiter.
  */
 export type Limiters = { readonly [name: string]: object } | ReadonlyMap<string, object>;
 

@@ -279,6 +279,13 @@ function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void 
  * app.post("/login", { config: { rateLimit: "5/minute" } }, login);
  * ```
  *
+ * - A route's limit runs after the plugin's, and after the route's own hooks of the same name. `setNotFoundHandler`
+ *   takes the same `config`. Outside the plugin's scope, `config.rateLimit` is ignored.
+ * - For two limits on a route, register the plugin with the first in an encapsulated scope that contains the route.
+ * - A route that inherits the plugin's store gets a default name such as `POST /login`, which clients see.
+ * - Without `limit`, `enabled: false` disables the limits of all routes.
+ * - If you do not `await` the registration, an invalid route option is only a warning, on the route's first request.
+ *
  * @param app - The Fastify instance or scope to limit, which `app.register` supplies.
  * @param options - The limit and its options.
  * @param done - Fastify's completion callback, which `app.register` supplies.

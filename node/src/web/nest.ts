@@ -249,7 +249,8 @@ function adding(rules: (place: string) => Rule[], ...others: MethodDecorator[]):
 
 /**
  * A decorator that gives a route or a controller its own limit, replacing that of `RateLimitModule`. It inherits
- * `enabled` and the store options from the module.
+ * `enabled` and the store options from the module. With that store, it gets a default name such as `Shop.logIn`, which
+ * clients see.
  *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.

@@ -10,7 +10,8 @@ import java.util.Optional;
 /**
  * One rate limit: an algorithm with its parameters.
  *
- * <p>Create a calendar window ({@code "10000/month"}) or a stepped sliding window with {@link #parse}.
+ * <p>Create a calendar window ({@code "10000/month"}) or a stepped sliding window with {@link #parse}. Keep its
+ * {@code refill} when you copy it: without that, a month is a plain window of 31 days.
  *
  * @param algorithm how permits are counted
  * @param limit permits in a window, or the capacity of a bucket
