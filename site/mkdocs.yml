@@ -50,7 +50,7 @@ plugins:
             separate_signature: true
             show_signature_annotations: true
             docstring_section_style: list
-            line_length: 100
+            line_length: 88
 
 nav:
   - Home: README.md
