@@ -30,6 +30,10 @@ PAGES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "doc
 LINK = re.compile(r"(?:\]\(|^\[.*\]: |src=\")([^)#\s\"]+)", re.MULTILINE)
 # Longer files, such as test vectors, take seconds to highlight.
 MAX_HIGHLIGHTED_CHARS = 20_000
+# What static/site.css makes room for.
+MAX_EXAMPLE_COLUMNS = 88
+FENCE = re.compile(r"^( *)```(\S*)\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
+COMMAND = re.compile(r"^\$ (?:.*\\\n)*.*", re.MULTILINE)
 
 log = logging.getLogger("mkdocs.hooks")
 
@@ -62,6 +66,17 @@ def source_text(path: str) -> str | None:
     return f"``````{language}\n{text}\n``````\n"
 
 
+def check_examples(path: str, text: str) -> None:
+    """Fails the build if a reader would have to scroll an example. Printed output may be wider."""
+    for indent, language, block in FENCE.findall(text):
+        code = re.sub(rf"(?m)^{indent}", "", block)
+        if language in ("console", "text"):
+            code = "\n".join(COMMAND.findall(code))
+        for line in code.expandtabs(4).splitlines():
+            if len(line) > MAX_EXAMPLE_COLUMNS:
+                log.warning(f"{path}: an example is wider than {MAX_EXAMPLE_COLUMNS} columns: {line}")
+
+
 def repository_files(config: MkDocsConfig) -> Iterator[File]:
     """Yields the pages and whatever their links lead to. MkDocs reports a link to anything else."""
     tracked = [path for path in git("ls-files", "--cached", "--others", "--exclude-standard") if (ROOT / path).exists()]
@@ -77,6 +92,7 @@ def repository_files(config: MkDocsConfig) -> Iterator[File]:
             continue
         elif path.endswith(".md"):
             text = (ROOT / path).read_text()
+            check_examples(path, text)
             yield File.generated(config, path, content=text, **options)
         elif code := source_text(path):
             yield SourcePage.generated(config, path, content=heading + code, **options)
