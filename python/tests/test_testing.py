@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+from interpreter import said
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from prometheus_client import CollectorRegistry, generate_latest
@@ -9,7 +11,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 import ratelimit
 from ratelimit import Limiter, Stats, testing
 from ratelimit.metrics.opentelemetry import observe
-from ratelimit.metrics.prometheus import LimiterCollector
+from ratelimit.metrics.prometheus import LimiterCollector, register
 
 
 def test_pytest_finds_the_fixture_automatically(manual_clock: testing.ManualClock) -> None:
@@ -66,6 +68,47 @@ def test_opentelemetry_reads_the_counts_when_it_collects() -> None:
     assert seen["ratelimit_identities", "login", None] == 1
     assert seen["ratelimit_max_identities", "idle", None] == 7
     assert len(seen) == 14
+
+
+def test_a_second_observe_adds_its_limiters_unless_a_name_is_taken() -> None:
+    reader = InMemoryMetricReader()
+    meter = MeterProvider([reader]).get_meter("test")
+    login, later = Limiter("1/day"), dict[str, Limiter]()
+    for watched in ({"login": login}, later, {"login": login}):
+        observe(watched, meter)
+    later["search"] = Limiter("1/day")
+    with pytest.raises(ValueError, match=r"limiters\['search'\] is already observed on this meter"):
+        observe({"other": login, "search": login}, meter)
+    observe({"search": login}, MeterProvider().get_meter("test"))
+    data: Any = reader.get_metrics_data()
+    for metric in data.resource_metrics[0].scope_metrics[0].metrics:
+        assert {point.attributes["limiter"] for point in metric.data.data_points} == {"login", "search"}
+
+
+@pytest.mark.parametrize("meter", ["None", "metrics.get_meter('app')"])
+def test_observe_adds_limiters_before_and_after_the_global_provider_is_set(meter: str) -> None:
+    program = f"""
+        from opentelemetry import metrics
+        from opentelemetry.sdk.metrics import MeterProvider
+        from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+        from ratelimit import Limiter
+        from ratelimit.metrics.opentelemetry import observe
+
+        observe(dict(a=Limiter("1/day")), {meter})
+        observe(dict(b=Limiter("1/day")), {meter})
+        metrics.set_meter_provider(MeterProvider([reader := InMemoryMetricReader()]))
+        observe(dict(c=Limiter("1/day")), {meter})
+        points = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics[0].data.data_points
+        print(*sorted(set(point.attributes["limiter"] for point in points)))
+    """
+    assert said(program) == "a b c\n"
+
+
+def test_a_second_register_raises() -> None:
+    registry = CollectorRegistry()
+    register({"login": Limiter("1/day")}, registry)
+    with pytest.raises(ValueError, match="Duplicated timeseries"):
+        register({"search": Limiter("1/day")}, registry)
 
 
 def test_another_thread_may_add_a_limiter_during_collection() -> None:

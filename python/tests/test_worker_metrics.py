@@ -205,6 +205,19 @@ def test_a_mistake_is_reported(program: str, message: str) -> None:
     assert message in run(f"from ratelimit.metrics.prometheus import *; {program}").stderr
 
 
+def test_a_scrape_skips_the_empty_file_of_a_worker_that_is_starting(directory: Path) -> None:
+    (directory / "counter_1.db").touch()
+    program = """
+        from prometheus_client import REGISTRY
+        from ratelimit import Limiter
+        from ratelimit.metrics.prometheus import register
+
+        register(dict(api=Limiter("5/day", max_identities=7)))
+        print(REGISTRY.get_sample_value("ratelimit_max_identities", dict(limiter="api")))
+    """
+    assert said(program) == "7.0\n"
+
+
 def test_a_directory_that_is_set_too_late_for_prometheus_client_is_ignored(tmp_path: Path) -> None:
     program = f"""
         import os, prometheus_client, ratelimit

@@ -1,6 +1,8 @@
 """Limiter metrics for OpenTelemetry."""
 
 from collections.abc import Iterator, Mapping
+from threading import Lock
+from weakref import WeakKeyDictionary
 
 from opentelemetry.metrics import CallbackOptions, Meter, Observation, get_meter
 
@@ -25,9 +27,17 @@ from . import (
     _validate,
 )
 
+_Mappings = list[Mapping[str, Handle]]
+
+_observed: WeakKeyDictionary[Meter, _Mappings] = WeakKeyDictionary()
+"""What each meter reports. OpenTelemetry ignores the callbacks of an instrument that it already has."""
+_lock = Lock()
+
 
 def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     """Registers observable instruments that report the limiters' statistics to OpenTelemetry.
+
+    A later call adds its limiters to those that the meter reports.
 
     Args:
         limiters: The limiters, keyed by the value of their `limiter` attribute. The mapping is read at each collection,
@@ -36,6 +46,7 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
 
     Raises:
         TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
+        ValueError: The meter already reports another limiter under one of the names.
 
     Examples:
         >>> from opentelemetry.sdk.metrics import MeterProvider
@@ -53,32 +64,58 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     """
     _validate(limiters)
     meter = meter or get_meter("ratelimit", _ratelimit.__version__)
+    with _lock:
+        mappings = next((each for known, each in _observed.items() if _identity(known) == _identity(meter)), None)
+        if mappings is None:
+            mappings = [limiters]
+            _create_instruments(meter, mappings)
+            _observed[meter] = mappings
+        elif not any(each is limiters for each in mappings):
+            _require_new_names(limiters, _merged(mappings))
+            mappings.append(limiters)
 
+
+def _identity(meter: Meter) -> object:
+    """Until the global provider is set, `get_meter` returns a new proxy each time. Equal ones become the same meter."""
+    return getattr(meter, "_real_meter", meter) or (meter.name, meter.version, meter.schema_url)
+
+
+def _merged(mappings: _Mappings) -> dict[str, Handle]:
+    return {name: limiter for mapping in mappings for name, limiter in list(mapping.items())}
+
+
+def _require_new_names(limiters: Mapping[str, Handle], known: Mapping[str, Handle]) -> None:
+    for name, limiter in list(limiters.items()):
+        if known.get(name, limiter) is not limiter:
+            raise ValueError(f"limiters[{name!r}] is already observed on this meter, must have another name")
+
+
+def _create_instruments(meter: Meter, mappings: _Mappings) -> None:
     def decisions(_: CallbackOptions) -> Iterator[Observation]:
-        for name, limiter in list(limiters.items()):
+        for name, limiter in _merged(mappings).items():
             for kind, count in limiter.stats()._asdict().items():
                 yield Observation(count, {"limiter": name, "kind": kind})
 
     def degraded(_: CallbackOptions) -> Iterator[Observation]:
-        for name, limiter in list(limiters.items()):
+        for name, limiter in _merged(mappings).items():
             for reason in REASONS:
                 yield Observation(getattr(limiter.stats(), reason), {"limiter": name, "reason": reason})
 
     def identities(_: CallbackOptions) -> Iterator[Observation]:
-        for name, limiter in list(limiters.items()):
+        for name, limiter in _merged(mappings).items():
             if size := limiter._size():
                 yield Observation(size[0], {"limiter": name})
 
     def max_identities(_: CallbackOptions) -> Iterator[Observation]:
-        for name, limiter in list(limiters.items()):
+        for name, limiter in _merged(mappings).items():
             if size := limiter._size():
                 yield Observation(size[1], {"limiter": name})
 
     def members(_: CallbackOptions) -> Iterator[Observation]:
-        return (Observation(count, labels) for labels, count in _cluster_members(limiters))
+        return (Observation(count, labels) for labels, count in _cluster_members(_merged(mappings)))
 
     def roles(_: CallbackOptions) -> Iterator[Observation]:
-        return (Observation(count, labels) for labels, count in _cluster_roles(limiters))
+        return (Observation(count, labels) for labels, count in _cluster_roles(_merged(mappings)))
 
     meter.create_observable_counter(DECISIONS, [decisions], "{decision}", DECISIONS_SAYS)
     meter.create_observable_counter(DEGRADED, [degraded], "{decision}", DEGRADED_SAYS)
