@@ -132,8 +132,10 @@ async function command(name) {
  */
 function addonFiles() {
   // The tracer of Next and Vercel can evaluate `os.platform()`, but not `process.platform`.
-  const traced = ["-gnu", "-musl", ""].map((libc) => `\`ratelimit-rs-\${os.platform()}-\${os.arch()}${libc}\``);
-  const files = { traced, bundled: PLATFORMS.map((platform) => `"${platformName(platform)}"`) };
+  const traced = ADDON_PREFIXES.flatMap((prefix) =>
+    ["-gnu", "-musl", ""].map((libc) => `\`${prefix}\${os.platform()}-\${os.arch()}${libc}\``));
+  const bundled = ADDON_PREFIXES.flatMap((prefix) => PLATFORMS.map((platform) => `"${prefix}${platformName(platform)}"`));
+  const files = { traced, bundled };
   for (const [file, names] of Object.entries(files)) {
     const head = names === traced ? ['const os = require("os");'] : [];
     const lines = [...head, "let addon;", ...names.map((name) => `try { addon ??= require(${name}); } catch {}`)];

@@ -1,9 +1,10 @@
-// The exporters, read back through prom-client and OpenTelemetry's SDK.
+// The exporters, read back through both Prometheus clients and OpenTelemetry's SDK.
 import assert from "node:assert/strict";
 import { Controller, Get, Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { metrics } from "@opentelemetry/api";
 import { MeterProvider, MetricReader } from "@opentelemetry/sdk-metrics";
+import { Registry as RenamedRegistry } from "@prometheus-io/client";
 import Fastify from "fastify";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -56,13 +57,16 @@ const parsed = (text) => Object.fromEntries([...text.matchAll(/^(\w+)\{(.*)\} (\
 const only = (samples, pattern) => Object.fromEntries(Object.entries(samples).filter(([name]) => pattern.test(name)));
 const withoutZeros = (samples) => Object.fromEntries(Object.entries(samples).filter(([, value]) => value !== 0));
 
+const scraped = (Class) => (limiters) => {
+  const registry = new Class();
+  registerMetrics(limiters, registry);
+  return async () => parsed(await registry.metrics());
+};
+
 /** Each registers limiters, and returns the function that collects their samples. */
 const EXPORTERS = {
-  "prom-client"(limiters) {
-    const registry = new Registry();
-    registerMetrics(limiters, registry);
-    return async () => parsed(await registry.metrics());
-  },
+  "prom-client": scraped(Registry),
+  "prometheus-io": scraped(RenamedRegistry),
   OpenTelemetry(limiters) {
     const reader = observed(limiters);
     return async () => Object.fromEntries((await reader.metrics()).flatMap(({ descriptor, dataPoints }) =>
@@ -172,6 +176,25 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
     }
   });
 }
+
+test("a second registerMetrics throws, and a second observe adds its limiters or warns that it replaces one", async () => {
+  const [login, search] = [new Limiter("1/s"), new Limiter("1/s")];
+  for (const registry of [new Registry(), new RenamedRegistry()]) {
+    registerMetrics({ login }, registry);
+    assert.throws(() => registerMetrics({ search }, registry), /already been registered/);
+  }
+
+  warnings.length = 0;
+  const reader = new Reader();
+  const meter = new MeterProvider({ readers: [reader] }).getMeter("test");
+  for (const limiters of [{ login }, { search }, { login }]) observe(limiters, meter);
+  observed({ login: search });
+  const [{ dataPoints }] = await reader.metrics();
+  assert.deepEqual(new Set(dataPoints.map(({ attributes }) => attributes.limiter)), new Set(["login", "search"]));
+  assert.equal(warnings.includes("metrics"), false);
+  observe({ login: search }, meter);
+  assert.equal(warnings.includes("metrics"), true);
+});
 
 test("a Fastify instance reports the limits of its plugin", async () => {
   const app = Fastify();

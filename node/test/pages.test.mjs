@@ -38,7 +38,7 @@ mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 const { node, folder: installed } = await project({});
-for (const name of ["prom-client", "@opentelemetry", "@anthropic-ai", "openai"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
+for (const name of ["prom-client", "@prometheus-io", "@opentelemetry", "@anthropic-ai", "openai"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", text);
 
 test("the JavaScript of every page runs", async () => {

@@ -35,7 +35,9 @@ type Middleware = { readonly [LIMIT]?: { limiters(): unknown[] } };
 const isMeasured = (value: unknown): value is Measured => typeof (value as Measured | null)?.stats === "function";
 const limitOf = (value: unknown) => (value as Middleware | null)?.[LIMIT];
 const behind = (value: unknown) => limitOf(value)?.limiters() ?? [value];
-const entriesOf = (limiters: Limiters): [string, unknown][] =>
+
+/** @internal */
+export const entriesOf = (limiters: Limiters): [string, unknown][] =>
   Symbol.iterator in limiters ? [...(limiters as ReadonlyMap<string, object>)] : Object.entries(limiters);
 
 /**
