@@ -340,7 +340,7 @@ PACKAGES = {
         f"""set -e; release="$CARGO_TARGET_DIR/npm-release"; rm -rf "$release/package"
         {NPM_BUILD} package "$release/package"
         node node/test/check-release.mjs "$release/package" "$release/addon-here"
-        .github/publish-npm.sh "$release" --dry-run""",
+        node node/test/check-publish.mjs "$release/package" "$release/addon-here" """,
         "build-npm build-wasi build-addon",
         "redis-server",
     ),

@@ -1,6 +1,7 @@
 # Builds the npm package and one addon package for each platform, installs and runs them there, and publishes them for a tag.
 #
-# The platforms are those of `node/build/platforms.mjs`. CONTRIBUTING.md describes the first publication.
+# The platforms are those of `node/build/platforms.mjs`. CONTRIBUTING.md describes the first release, which is
+# published by hand.
 name: npm
 
 on:
@@ -14,6 +15,8 @@ permissions:
 jobs:
   package:
     runs-on: ubuntu-24.04
+    outputs:
+      platforms: ${{ steps.platforms.outputs.matrix }}
     env:
       RELEASE: "yes"
       TESTS: test-javascript test-javascript-stores test-javascript-folder test-javascript-pages test-runtimes test-wasi
@@ -26,6 +29,8 @@ jobs:
       - run: node node/build/main.mjs package target/package
       - uses: actions/upload-artifact@v7
         with: { name: package, path: target/package }
+      - id: platforms
+        run: echo "matrix=$(node node/build/main.mjs platforms)" >>"$GITHUB_OUTPUT"
 
   addon:
     needs: package
@@ -36,15 +41,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { name: linux-x64-gnu, runner: ubuntu-24.04, optional: false }
-          - { name: linux-arm64-gnu, runner: ubuntu-24.04-arm, optional: false }
-          - { name: linux-x64-musl, runner: ubuntu-24.04, optional: false }
-          - { name: linux-arm64-musl, runner: ubuntu-24.04-arm, optional: false }
-          - { name: darwin-arm64, runner: macos-15, optional: false }
-          - { name: win32-x64, runner: windows-2025, optional: false }
-          - { name: darwin-x64, runner: macos-15-intel, optional: true }
-          - { name: win32-arm64, runner: windows-11-arm, optional: true }
+        include: ${{ fromJSON(needs.package.outputs.platforms) }}
     env:
       BUILD_AND_TEST: >-
         node node/build/main.mjs addon target/addon &&
@@ -86,10 +83,8 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
+        # Trusted publishing needs Node.js 22.14 and npm 11.5.1, or later. It adds provenance by itself.
         with: { node-version: "24" }
       - uses: actions/download-artifact@v8
         with: { path: packages }
-      - run: .github/publish-npm.sh packages
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-          NPM_CONFIG_PROVENANCE: "true"
+      - run: node node/build/main.mjs publish packages

@@ -132,3 +132,5 @@ jobs:
       - uses: actions/download-artifact@v8
         with: { path: dist, merge-multiple: true }
       - uses: pypa/gh-action-pypi-publish@release/v1
+        # So that running the job again completes a partial release.
+        with: { skip-existing: true }

@@ -3,13 +3,13 @@ import { build } from "esbuild";
 import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { PLATFORMS, platformName } from "./platforms.mjs";
+import { ADDON_PREFIXES, PLATFORMS, platformName } from "./platforms.mjs";
 import { empty, manifest, node, target } from "./system.mjs";
 import { writeTypes } from "./types.mjs";
 
 const dist = join(node, "dist");
 
-const define = { VERSION: JSON.stringify(manifest.version) };
+const define = { VERSION: JSON.stringify(manifest.version), ADDON_PREFIXES: JSON.stringify(ADDON_PREFIXES.join()) };
 
 /** Imports the bundle that was just written, to list its exports. On Windows `import()` rejects a path. */
 const importBuilt = () => import(pathToFileURL(join(dist, "wasm.mjs")).href);
@@ -111,11 +111,13 @@ async function middlewares(format) {
 
 /** Builds the metrics exporters. */
 function exporters(format) {
-  const extension = format === "esm" ? ".mjs" : ".cjs";
+  const isEsm = format === "esm";
+  const files = ["prometheus.ts", "opentelemetry.ts", ...(isEsm ? [] : ["required.cts"])];
   return build({
-    entryPoints: ["prometheus", "opentelemetry"].map((name) => join(node, "src/metrics", `${name}.ts`)),
-    outdir: join(dist, "metrics"), outExtension: { ".js": extension }, packages: "external", plugins: [internalFor(format)],
-    ...COMMON, format,
+    ...COMMON, format, entryPoints: files.map((file) => join(node, "src/metrics", file)),
+    outdir: join(dist, "metrics"), outExtension: { ".js": isEsm ? ".mjs" : ".cjs" },
+    packages: "external", external: ["./required.cjs"], plugins: [internalFor(format)],
+    define: isEsm ? define : { ...define, "import.meta.url": "__filename" },
   });
 }
 

@@ -3,8 +3,9 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { buildAddon, buildForOldGlibc, libraryName, requireOldGlibc } from "./addon.mjs";
-import { here, platformOf } from "./platforms.mjs";
+import { PLATFORMS, here, platformName, platformOf } from "./platforms.mjs";
 import { isPrepared, markPrepared } from "./prepared.mjs";
+import { publishRelease } from "./publish.mjs";
 import { addTarget, hasTarget, hostTarget, missingTarget } from "./rust.mjs";
 import { stageAddon, stageCode, stagePackage } from "./stage.mjs";
 import { BuildError, empty, manifest, node, npm, root, target } from "./system.mjs";
@@ -20,6 +21,9 @@ From source:
 For a release:
   addon DIRECTORY      build the addon, and write its package
   package DIRECTORY    write the main package from what the steps below have built
+  platforms            print the workflow's matrix as JSON
+  publish DIRECTORY    publish DIRECTORY/addon-*, then DIRECTORY/package. GITHUB_REPOSITORY must be OWNER/NAME.
+                       --wait-s SECONDS limits each wait for the registry to serve an upload (default: 1800)
 
 Options of archive and addon:
   --target TRIPLE      the addon's Rust target, if it is not for this machine
@@ -32,7 +36,7 @@ Steps of scripts/steps.py:
 
 const CLI = join(target, "wasm/command.wasm");
 
-/** @typedef {{ target?: string, addon?: string, probe?: boolean }} Options */
+/** @typedef {{ target?: string, addon?: string, probe?: boolean, "wait-s"?: string }} Options */
 
 /** @type {(options: Options) => import("./platforms.mjs").Platform} */
 function platformFor({ target: triple }) {
@@ -107,6 +111,14 @@ const COMMANDS = {
     if (!existsSync(CLI)) throw new BuildError(`${CLI} is missing. Run \`RELEASE=yes make build-wasi\``);
     stagePackage(directory, { cli: CLI });
   },
+  platforms() {
+    const matrix = PLATFORMS.map((each) => ({ name: platformName(each), runner: each.runner, optional: each.isOptional ?? false }));
+    console.log(JSON.stringify(matrix));
+  },
+  publish({ "wait-s": seconds = "1800" }, directory) {
+    if (!/^\d+$/.test(seconds)) throw new BuildError(`--wait-s is "${seconds}", must be a number of seconds`);
+    return publishRelease(directory, seconds * 1000);
+  },
   wasm: ({ probe }) => (probe ? process.exit(moduleToolchain() ? 0 : 1) : buildModule()),
   wasi: ({ probe }) => (probe ? process.exit(hasTarget(CLI_TARGET) ? 0 : 1) : buildCli(process.env.RELEASE === "yes" ? "wasm" : "dev")),
   javascript: () => buildJavaScript(true),
@@ -125,9 +137,9 @@ const COMMANDS = {
 };
 
 try {
-  const known = { target: { type: "string" }, addon: { type: "string" }, probe: { type: "boolean" } };
+  const known = { target: { type: "string" }, addon: { type: "string" }, probe: { type: "boolean" }, "wait-s": { type: "string" } };
   const { values, positionals: [name, ...directories] } = parseArgs({ options: known, allowPositionals: true });
-  const takesDirectory = ["archive", "addon", "package"].includes(name);
+  const takesDirectory = ["archive", "addon", "package", "publish"].includes(name);
   if (!Object.hasOwn(COMMANDS, name) || directories.length !== Number(takesDirectory)) throw new BuildError(USAGE);
   await COMMANDS[name]({ ...values, addon: values.addon && resolve(values.addon) }, ...directories.map((each) => resolve(each)));
 } catch (error) {

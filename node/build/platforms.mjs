@@ -1,25 +1,42 @@
 // The platforms that have a native addon, and the names of their packages.
 import { manifest } from "./system.mjs";
 
-/** @typedef {{ os: string, cpu: string, libc?: "glibc" | "musl", triple?: string }} Platform In the words of npm, and of Rust. */
+/** The npm organization that owns the addons' packages. npm's spam filter rejects unscoped names that contain `win32`. */
+export const SCOPE = "@ratelimit-rs";
+
+/** The prefixes under which an addon is looked for. An archive from an older checkout has an unscoped name. */
+export const ADDON_PREFIXES = [`${SCOPE}/`, `${manifest.name}-`];
+
+/**
+ * @typedef {object} Platform
+ * @property {string} os As npm names it, like `cpu` and `libc`.
+ * @property {string} cpu
+ * @property {"glibc" | "musl"} [libc]
+ * @property {string} [triple] The Rust target.
+ * @property {string} [runner] The GitHub runner that builds and tests the addon.
+ * @property {boolean} [isOptional] Whether a release goes on without this addon if it cannot be built or published.
+ */
 
 /** @type {Platform[]} The platforms whose addon is published. `.github/workflows/npm.yml` builds them. */
 export const PLATFORMS = [
-  { os: "linux", cpu: "x64", libc: "glibc", triple: "x86_64-unknown-linux-gnu" },
-  { os: "linux", cpu: "arm64", libc: "glibc", triple: "aarch64-unknown-linux-gnu" },
-  { os: "linux", cpu: "x64", libc: "musl", triple: "x86_64-unknown-linux-musl" },
-  { os: "linux", cpu: "arm64", libc: "musl", triple: "aarch64-unknown-linux-musl" },
-  { os: "darwin", cpu: "x64", triple: "x86_64-apple-darwin" },
-  { os: "darwin", cpu: "arm64", triple: "aarch64-apple-darwin" },
-  { os: "win32", cpu: "x64", triple: "x86_64-pc-windows-msvc" },
-  { os: "win32", cpu: "arm64", triple: "aarch64-pc-windows-msvc" },
+  { os: "linux", cpu: "x64", libc: "glibc", triple: "x86_64-unknown-linux-gnu", runner: "ubuntu-24.04" },
+  { os: "linux", cpu: "arm64", libc: "glibc", triple: "aarch64-unknown-linux-gnu", runner: "ubuntu-24.04-arm" },
+  { os: "linux", cpu: "x64", libc: "musl", triple: "x86_64-unknown-linux-musl", runner: "ubuntu-24.04" },
+  { os: "linux", cpu: "arm64", libc: "musl", triple: "aarch64-unknown-linux-musl", runner: "ubuntu-24.04-arm" },
+  { os: "darwin", cpu: "arm64", triple: "aarch64-apple-darwin", runner: "macos-15" },
+  { os: "win32", cpu: "x64", triple: "x86_64-pc-windows-msvc", runner: "windows-2025" },
+  { os: "darwin", cpu: "x64", triple: "x86_64-apple-darwin", runner: "macos-15-intel", isOptional: true },
+  { os: "win32", cpu: "arm64", triple: "aarch64-pc-windows-msvc", runner: "windows-11-arm", isOptional: true },
 ];
 
-/** @type {(platform: Platform) => string} */
+/** @type {(platform: Platform) => string} Returns a name such as `linux-x64-gnu`. */
 export function platformName({ os, cpu, libc }) {
   const suffix = libc === undefined ? "" : libc === "glibc" ? "-gnu" : "-musl";
-  return `${manifest.name}-${os}-${cpu}${suffix}`;
+  return `${os}-${cpu}${suffix}`;
 }
+
+/** @type {(platform: Platform) => string} Returns the name of the package that has the platform's addon. */
+export const addonPackage = (platform) => `${SCOPE}/${platformName(platform)}`;
 
 /** @type {(platform: Platform) => Platform | undefined} */
 const published = ({ os, cpu, libc }) => PLATFORMS.find((each) => each.os === os && each.cpu === cpu && each.libc === libc);

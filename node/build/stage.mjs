@@ -2,7 +2,7 @@
 // in one package, which needs no registry.
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PLATFORMS, platformName } from "./platforms.mjs";
+import { PLATFORMS, addonPackage } from "./platforms.mjs";
 import { empty, manifest, node, root } from "./system.mjs";
 
 /** @typedef {{ platform: import("./platforms.mjs").Platform, library: string }} Addon */
@@ -21,7 +21,7 @@ export function stageCode(directory, { cli, addon }) {
   if (cli !== undefined) cpSync(cli, join(dist, "command.wasm"));
   // The code resolves the addon by the name of its package. Here it is found without being a dependency, which the root
   // package.json could not name for one platform alone.
-  if (addon !== undefined) stageAddon(join(dist, "node_modules", platformName(addon.platform)), addon);
+  if (addon !== undefined) stageAddon(join(dist, "node_modules", addonPackage(addon.platform)), addon);
   cpSync(join(node, "wasm"), join(directory, "wasm"), { recursive: true });
 }
 
@@ -33,8 +33,8 @@ export function stagePackage(directory, parts) {
   for (const file of ["README.md", "usage-rules.md"]) cpSync(join(node, file), join(directory, file));
   // Only the repository builds itself, and keeps this package's pages in `node`.
   const { scripts, ...built } = { ...manifest, files: manifest.files.map((file) => file.replace("node/", "")) };
-  const optionalDependencies = Object.fromEntries(PLATFORMS.map((each) => [platformName(each), manifest.version]));
-  write(directory, parts.addon === undefined ? { ...built, optionalDependencies } : built);
+  const optionalDependencies = Object.fromEntries(PLATFORMS.map((each) => [addonPackage(each), manifest.version]));
+  writeManifest(directory, parts.addon === undefined ? { ...built, optionalDependencies } : built);
 }
 
 /** @type {(directory: string, addon: Addon) => void} Writes the package of an addon. */
@@ -47,9 +47,10 @@ export function stageAddon(directory, { platform, library }) {
   const description = `The native addon of ${manifest.name} for ${os} ${cpu}`;
   const where = { os: [os], cpu: [cpu], ...(libc === undefined ? {} : { libc: [libc] }) };
   const files = ["ratelimit.node", ...LICENSES];
-  write(directory, { name: platformName(platform), version, description, license, engines, ...where, main: files[0], files });
+  writeManifest(directory, { name: addonPackage(platform), version, description, license, engines, ...where, main: files[0], files });
 }
 
-function write(directory, contents) {
+/** @type {(directory: string, contents: object) => void} */
+export function writeManifest(directory, contents) {
   writeFileSync(join(directory, "package.json"), `${JSON.stringify(contents, null, 2)}\n`);
 }

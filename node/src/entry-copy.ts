@@ -3,7 +3,7 @@
 import { cpSync, existsSync, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
-import { installAdvice } from "./find-addon.js";
+import { addonPackages, installAdvice } from "./find-addon.js";
 
 const USAGE = `usage: ratelimit-rs-copy DIRECTORY
 
@@ -37,10 +37,11 @@ function main([output, ...others]: string[]): void {
   if (output === undefined || others.length > 0) exit(`give one directory\n${USAGE}`);
   if (!statSync(output, { throwIfNoEntry: false })?.isDirectory()) exit(`DIRECTORY is "${output}", must be a directory. Build first`);
   const { name, optionalDependencies = {} } = require("ratelimit-rs/package.json");
-  // All that are installed, because the build may run on another platform than this one.
-  const addons = Object.keys(optionalDependencies).filter(directoryOf);
   // A package that was built from source contains its addon.
   const containsAddon = existsSync(new URL("./node_modules", import.meta.url));
+  // All that are installed, because the build may run on another platform than this one. The project may also have
+  // installed one itself.
+  const addons = containsAddon ? [] : [...new Set([...Object.keys(optionalDependencies), ...addonPackages()])].filter(directoryOf);
   if (addons.length === 0 && !containsAddon) exit(`no native addon is installed. ${installAdvice(require)}`);
   for (const each of [name, ...addons]) copy(each, output);
   console.log(`Copied ${[name, ...addons].join(", ")} to ${join(output, "node_modules")}`);

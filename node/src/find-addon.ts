@@ -11,11 +11,14 @@ declare const process: {
 declare const __filename: string;
 /** The version of the package, which the build fills in. */
 declare const VERSION: string;
+/** The prefixes of the addons' package names, separated by commas. The build fills them in from `platforms.mjs`. */
+declare const ADDON_PREFIXES: string;
 
 /** Returns the packages that may contain the addon for this platform. */
 export function addonPackages(): string[] {
-  const name = `ratelimit-rs-${process.platform}-${process.arch}`;
-  return process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
+  const name = `${process.platform}-${process.arch}`;
+  const names = process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
+  return ADDON_PREFIXES.split(",").flatMap((prefix) => names.map((each) => prefix + each));
 }
 
 /** Returns how to get the addon. Only the published package has it as an optional dependency: one from source contains it. */

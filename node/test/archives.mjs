@@ -1,6 +1,6 @@
 // What `make build-npm` packs for the tests.
 import { join } from "node:path";
-import { here, platformName } from "../build/platforms.mjs";
+import { addonPackage, here } from "../build/platforms.mjs";
 import { manifest, node, run, target } from "../build/system.mjs";
 
 export const packed = join(target, "npm-tests");
@@ -9,7 +9,7 @@ export const packed = join(target, "npm-tests");
 export const archives = {
   whole: join(packed, "whole", `${manifest.name}-${manifest.version}.tgz`),
   package: join(packed, `${manifest.name}-${manifest.version}.tgz`),
-  addon: join(packed, `${platformName(here)}-${manifest.version}.tgz`),
+  addon: join(packed, `${addonPackage(here).slice(1).replace("/", "-")}-${manifest.version}.tgz`),
 };
 
 /** Packs what is built as `make npm` does, with an addon that does not load here. Returns the archive. */

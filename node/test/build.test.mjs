@@ -1,12 +1,12 @@
-// The build's own rules. check-git.mjs and check-release.mjs test whole builds before a release.
+// The build's own rules. The check-*.mjs files test whole builds, and publishing, before a release.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { PLATFORMS, here, platformName } from "../build/platforms.mjs";
-import { manifest, node, root } from "../build/system.mjs";
+import { here } from "../build/platforms.mjs";
+import { node } from "../build/system.mjs";
 import { packed } from "./archives.mjs";
 
 const scratch = mkdtempSync(join(tmpdir(), "ratelimit-build-"));
@@ -52,17 +52,8 @@ test("an addon that needs a newer glibc is not released", { skip: here.libc !== 
   assert.match(failure(args), /must load with glibc 2\.17, but uses \w+@GLIBC_2\.\d\d/);
 });
 
-test("the published package builds nothing, and depends only on the addons that are published with it", () => {
-  const release = join(scratch, "release");
-  const [name] = PLATFORMS.map(platformName);
-  for (const each of ["addon-first", "bin"]) mkdirSync(join(release, each), { recursive: true });
-  cpSync(join(packed, "package/package.json"), join(release, "package/package.json"));
-  writeFileSync(join(release, "addon-first/package.json"), JSON.stringify({ name, version: manifest.version }));
-  writeFileSync(join(release, "bin/npm"), "#!/bin/sh\n", { mode: 0o755 });
-  const env = { PATH: `${release}/bin:${process.env.PATH}` };
-  assert.equal(spawnSync(join(root, ".github/publish-npm.sh"), [release, "--dry-run"], { env }).status, 0);
-  const { optionalDependencies, scripts } = read(release, "package");
-  assert.deepEqual([optionalDependencies, scripts], [{ [name]: manifest.version }, undefined]);
+test("the published package builds nothing", () => {
+  assert.equal(read(packed, "package").scripts, undefined);
 });
 
 test("users build with the versions of the tools that the tests build with", () => {
