@@ -6,18 +6,17 @@ If RATELIMIT_BUILT names another folder, its native files are measured, and carg
 """
 
 import os
-import socket
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TextIO
 
 import postgres
+import redis_server
 import steps
 from run import Run
 from tools import ROOT, TARGET
@@ -109,28 +108,14 @@ def build(parts: list[str]) -> dict[str, str]:
     return {part: reason for part in parts if (reason := run.obstacle(steps.Step("", needs[part])))}
 
 
-@contextmanager
-def redis(folder: str) -> Iterator[dict[str, str]]:
-    """Runs a server, and yields the variables with its URLs."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    path = f"{folder}/redis.sock"
-    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--unixsocket", path, "--save", ""]
-    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as server:
-        try:
-            if not any("Ready to accept" in line for line in server.stdout or []):
-                raise OSError("redis-server did not start")
-            yield {"REDIS_URL": f"redis://127.0.0.1:{port}", "REDIS_SOCKET_URL": f"unix://{path}"}
-        finally:
-            server.kill()
-
-
 def run_program(program: str, log: TextIO, rows: str) -> str:
     with ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
         variables = {**os.environ, "FOLDER": folder, "ROWS": rows}
         if "$REDIS_" in program:
-            variables |= stack.enter_context(redis(folder))
+            path = f"{folder}/redis.sock"
+            variables["REDIS_URL"] = stack.enter_context(redis_server.running("--unixsocket", path)).url
+            variables["REDIS_SOCKET_URL"] = f"unix://{path}"
         if "$POSTGRES_URL" in program:
             variables["POSTGRES_URL"] = stack.enter_context(postgres.running()).url
         output = subprocess.check_output(["bash", "-ec", program], cwd=ROOT, env=variables, encoding="utf-8")

@@ -98,10 +98,14 @@ def pytest(arguments: str) -> str:
     )
 
 
+# With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
+NO_EXTRA_CAS = "unset NODE_EXTRA_CA_CERTS\n"
+
+
 def node_test(names: set[str]) -> str:
     files = " ".join(f"{name}.test.mjs" for name in sorted(names))
     options = "--test-concurrency=1 --test-reporter=spec --test-timeout=${TEST_LIMIT_S}000"
-    return f"cd node/test; node --test {options} ${{ARGS:-{files}}}"
+    return f"{NO_EXTRA_CAS}cd node/test; node --test {options} ${{ARGS:-{files}}}"
 
 
 def scripting(language: str, command: str, ending: str) -> Step:
@@ -214,11 +218,13 @@ TEST = {
     "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server postgresql openssl"),
     "test-javascript-folder": Step(node_test(JS_FOLDER), "build-npm", linux_only=True),
     "test-javascript-pages": Step(node_test({"pages"}), "build-npm", "redis-server", linux_only=True),
-    "test-web": Step(unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"),
+    "test-web": Step(
+        NO_EXTRA_CAS + unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"
+    ),
     "test-python-types": Step(
         """cd python/tests
         "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
-        cd ../../tests/released/python
+        cd ../../tests/released/python; export MYPYPATH=../../../scripts
         "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
         for program in *.py; do "$BIN/python" $program; done""",
         "build-wheel",
@@ -321,7 +327,8 @@ CHECK = {
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys
-        MYPYPATH=python "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" tests/platforms/*.py
+        MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
+            tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python"
         pages="$CARGO_TARGET_DIR/python/pages"; "$PYTHON" ../scripts/extract_python.py "$pages"

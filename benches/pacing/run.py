@@ -7,19 +7,19 @@ range of each column.
 
 import itertools
 import os
-import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
 from mock_api import MockApi
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import redis_server
 
 HERE = Path(__file__).parent
 CLIENTS = {"Python": [sys.executable, str(HERE / "client.py")], "JavaScript": ["node", str(HERE / "client.mjs")]}
@@ -39,23 +39,6 @@ class Result(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.used:.0%} | {self.denied:.1%} | {self.failed:.1%}"
-
-
-@contextmanager
-def redis() -> Iterator[str]:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-    with (
-        tempfile.TemporaryDirectory() as directory,
-        subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as server,
-    ):
-        try:
-            if not any("Ready to accept" in line for line in server.stdout):
-                raise OSError("redis-server did not start")
-            yield f"redis://127.0.0.1:{port}"
-        finally:
-            server.kill()
 
 
 def measure(seconds: float, *store: str) -> list[Result]:
@@ -96,8 +79,8 @@ def measure(seconds: float, *store: str) -> list[Result]:
 
 def main(seconds: int) -> None:
     load = os.getloadavg()[0]
-    with redis() as redis_url:
-        paced = measure(seconds, redis_url)
+    with redis_server.running() as redis:
+        paced = measure(seconds, redis.url)
     plain = measure(seconds / 4)
     print("| SDK | limit | capacity used | 429s | failed calls | plain: capacity used | 429s | failed calls |")
     print("|---|---|--:|--:|--:|--:|--:|--:|")

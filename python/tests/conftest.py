@@ -1,26 +1,30 @@
 """Starts servers for the tests, on free ports."""
 
 import asyncio
-import os
+import gc
 import shutil
 import signal
-import socket
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager, suppress
-from typing import NamedTuple
 
 import pytest
+import redis_server
 from redis import Redis as Client
 
 PATIENCE_S = 60
+Redis = redis_server.Server
+free_port = redis_server.free_port
 
 
 def pytest_configure() -> None:
     # A shell starts background jobs with SIGINT ignored, and tests of Ctrl-C would wait for ever.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_collection_finish() -> None:
+    # Otherwise each full garbage collection traverses the vectors and every imported framework.
+    gc.freeze()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -39,22 +43,6 @@ def pytest_runtest_call() -> Generator[None, None, None]:
         raise
 
 
-class Redis(NamedTuple):
-    """A running server."""
-
-    url: str
-    process: subprocess.Popen[bytes]
-
-    @contextmanager
-    def stopped(self) -> Iterator[None]:
-        """Stops the server for a while, so that it does not answer."""
-        os.kill(self.process.pid, signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            os.kill(self.process.pid, signal.SIGCONT)
-
-
 async def eventually(is_so: Callable[[], bool]) -> None:
     """Waits until something is so, while the event loop goes on."""
     end = time.monotonic() + PATIENCE_S
@@ -63,29 +51,18 @@ async def eventually(is_so: Callable[[], bool]) -> None:
         await asyncio.sleep(0.005)
 
 
-def free_port() -> int:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return int(free.getsockname()[1])
+def stay_in_one_minute(seconds: float) -> None:
+    """Waits for the next minute if this one ends within `seconds`. For examples with a fixed window."""
+    while time.time() % 60 > 60 - seconds:
+        time.sleep(0.05)
 
 
 @pytest.fixture(scope="session")
-def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Redis]:
+def redis() -> Iterator[Redis]:
     if not shutil.which("redis-server"):
         pytest.skip("NOT RUN: tests that need redis-server")
-    port, folder = free_port(), tmp_path_factory.mktemp("redis")
-    command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(folder)]
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL)
-    try:
-        end = time.monotonic() + PATIENCE_S
-        while process.poll() is None and time.monotonic() < end:
-            with suppress(OSError), socket.create_connection(("127.0.0.1", port)):
-                break
-            time.sleep(0.01)
-        yield Redis(f"redis://127.0.0.1:{port}", process)
-    finally:
-        process.kill()
-        process.wait()
+    with redis_server.running() as server:
+        yield server
 
 
 @pytest.fixture

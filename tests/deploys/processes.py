@@ -3,7 +3,6 @@
 import glob
 import json
 import os
-import socket
 import subprocess
 import sys
 import tempfile
@@ -15,8 +14,10 @@ from pathlib import Path
 
 import redis
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import redis_server
+
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parents[1] / "scripts"))
 
 
 def seconds(utc):
@@ -85,6 +86,8 @@ class Processes(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.directory = Path(directory.name)
+        self.stack = ExitStack()
+        self.addCleanup(self.stack.close)
 
     def clock(self, now_s):
         return Clock(Path(tempfile.mkdtemp(dir=self.directory), "clock"), now_s)
@@ -101,19 +104,11 @@ class Processes(unittest.TestCase):
 
     def redis(self, clock=None, *options):
         """Returns a client of a new server, and its URL."""
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
-        flags = ["--bind", "127.0.0.1", "--port", str(port), "--save", "", "--repl-diskless-sync-delay", "0"]
-        self.start(["redis-server", *flags, "--dbfilename", f"{port}.rdb", *options], clock, stdout=subprocess.DEVNULL)
-
-        def listens():
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", port)) == 0
-
-        until(listens)
-        client = redis.Redis("127.0.0.1", port)
-        self.addCleanup(client.close)
-        return client, f"redis://127.0.0.1:{port}"
+        running = redis_server.running(
+            "--repl-diskless-sync-delay", "0", *options, environment=clock and clock.environment()
+        )
+        server = self.stack.enter_context(running)
+        return self.stack.enter_context(redis.Redis("127.0.0.1", server.port)), server.url
 
     def postgres(self, clock):
         """Returns the URL of a new server."""
@@ -122,9 +117,7 @@ class Processes(unittest.TestCase):
         # Under root the server runs as `nobody`, and has to read the clock.
         for directory in (self.directory, clock.path.parent):
             directory.chmod(0o711)
-        stack = ExitStack()
-        self.addCleanup(stack.close)
-        return stack.enter_context(running("fsync=off", environment=clock.environment())).url
+        return self.stack.enter_context(running("fsync=off", environment=clock.environment())).url
 
     def cluster(self, leader, *followers):
         """Joins workers in a cluster, which each of them has as `store`. No clock may be behind the leader's."""

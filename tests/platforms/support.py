@@ -6,11 +6,12 @@ import shutil
 import socket
 import subprocess
 import sys
-import tempfile
-import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import redis_server
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -52,27 +53,9 @@ def conda(platform: str, package: str) -> Path:
 @contextmanager
 def redis() -> Iterator[str]:
     """Runs Redis on a free port, and yields its URL. Exits if the block has stored nothing in it."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
-    with tempfile.TemporaryDirectory() as directory:
-        command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", directory]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
-            try:
-                while count_keys(port) is None:
-                    if server.poll() is not None:
-                        sys.exit(f"redis-server has exited with status {server.returncode}")
-                    time.sleep(0.01)
-                yield f"redis://127.0.0.1:{port}"
-                if not count_keys(port):
-                    sys.exit("the program has stored no key in Redis")
-            finally:
-                server.kill()
-
-
-def count_keys(port: int) -> int | None:
-    """Returns None if no server listens."""
-    with suppress(ConnectionError), socket.create_connection(("127.0.0.1", port)) as connection:
-        connection.sendall(b"DBSIZE\r\n")
-        return int(connection.recv(64)[1:])
-    return None
+    with redis_server.running() as server:
+        yield server.url
+        with socket.create_connection(("127.0.0.1", server.port)) as connection:
+            connection.sendall(b"DBSIZE\r\n")
+            if not int(connection.recv(64)[1:]):
+                sys.exit("the program has stored no key in Redis")

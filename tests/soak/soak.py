@@ -9,7 +9,6 @@ import asyncio
 import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -19,6 +18,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import bounds
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import redis_server
 
 STORES = ("memory", "folder", "redis", "cluster")
 WORKERS = 3
@@ -32,13 +34,8 @@ MAY_FAIL = {
 MAY_ADD = {"memory": (), "folder": (), "redis": (), "cluster": ("pause worker", "kill worker")}
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
-
-
 class Program:
-    """A worker or a server, which can be started again."""
+    """A process that can be started again."""
 
     def __init__(self, role: str, folder: Path, command: list[str]) -> None:
         self.role, self.folder, self.command = role, folder, command
@@ -49,8 +46,7 @@ class Program:
         with path.open("a") as output, (self.folder / "warnings.log").open("a") as warnings, path.open() as written:
             written.seek(output.tell())
             self.process = subprocess.Popen(self.command, cwd=self.folder, stdout=output, stderr=warnings)
-            sign = "Ready to accept" if self.role == "server" else f"{self.process.pid} check"
-            while sign not in written.read():
+            while f"{self.process.pid} check" not in written.read():
                 self.expect(None)
                 await asyncio.sleep(0.1)
 
@@ -89,20 +85,32 @@ class Program:
         return int(status["RssAnon"].split()[0]), int(status["Threads"]), len(list((folder / "fd").iterdir()))
 
 
+class Redis(Program):
+    """It writes each change to its file before it answers, so a restart must cost no count."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__("server", folder, [])
+        options = ["--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-min-size", "256kb"]
+        self.server = redis_server.Server(folder, *options)
+        self.process = self.server.process
+
+    async def start(self) -> None:
+        if self.process.poll() is not None:
+            await asyncio.to_thread(self.server.start)
+            self.process = self.server.process
+
+
 def programs_of(store: str, folder: Path) -> list[Program]:
-    servers = []
+    servers: list[Program] = []
     if store == "memory":
         addresses = ["memory://"]
     elif store == "folder":
         addresses = [(folder / "limits").as_uri()] * WORKERS
     elif store == "redis":
-        port = free_port()
-        # It writes each change to its file before it answers, so a restart must cost no count.
-        options = f"--bind 127.0.0.1 --port {port} --appendonly yes --appendfsync no --auto-aof-rewrite-min-size 256kb"
-        servers = [Program("server", folder, ["redis-server", *options.split()])]
-        addresses = [f"redis://127.0.0.1:{port}"] * WORKERS
+        redis = Redis(folder)
+        servers, addresses = [redis], [redis.server.url] * WORKERS
     else:
-        members = [f"127.0.0.1:{free_port()}" for _ in range(WORKERS)]
+        members = [f"127.0.0.1:{redis_server.free_port()}" for _ in range(WORKERS)]
         addresses = [f"cluster://{','.join(members)}?listen={member}" for member in members]
     worker = str(Path(__file__).resolve().with_name("worker.py"))
     return servers + [Program("worker", folder, [sys.executable, worker, address]) for address in addresses]

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import free_port
+import redis_server
 from serving import HERE, PATIENCE_S, Answer, serve, until
 
 import ratelimit
@@ -60,16 +60,11 @@ class OnRedis(Deployment):
         super().__init__(stack, directory, self._start_redis(stack))
 
     def _start_redis(self, stack: ExitStack) -> str:
-        library, port = self.directory / "clock.so", free_port()
+        library = self.directory / "clock.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE / "stopped_clock.c"], check=True)
-        command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", ""]
         environment = os.environ | {"LD_PRELOAD": str(library), "CLOCK_FILE": str(self.directory / "clock")}
-        self.redis = subprocess.Popen(command, cwd=self.directory, env=environment, stdout=subprocess.DEVNULL)
-        stack.enter_context(self.redis)
-        stack.callback(self.redis.kill)
-        url = f"redis://127.0.0.1:{port}"
-        ratelimit.shared("1/day", name="probe", store=url).ready(PATIENCE_S)
-        return url
+        self.redis = stack.enter_context(redis_server.running(environment=environment))
+        return self.redis.url
 
     def set_time(self, utc: str) -> None:
         written = self.directory / "next-clock"
@@ -114,7 +109,6 @@ def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api
     assert api.statuses(60) == {200: 46, 429: 14}
 
     api.redis.kill()
-    api.redis.wait()
     assert api.get("/usage").status == 503
 
 

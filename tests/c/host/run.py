@@ -18,6 +18,9 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
+sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts"))
+import redis_server
+
 PREFIX = Path(os.environ["RATELIMIT_PREFIX"])
 PROGRAM = Path(os.environ["CARGO_TARGET_DIR"], "c-host")
 LIMIT_S = int(os.environ["TEST_LIMIT_S"])
@@ -63,12 +66,12 @@ def started(directory: str, *command: str | Path) -> Iterator["subprocess.Popen[
 @contextmanager
 def server(store: str, directory: str) -> Iterator[int]:
     """Starts what a store connects to, and returns its port."""
-    port = free_port()
-    command: list[str | Path]
     if store == "redis":
-        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--requirepass", SECRET]
-    else:
-        command = [PROGRAM, "lead", f"cluster://?listen=127.0.0.1:{port}&secret_file=secret"]
+        with redis_server.running("--requirepass", SECRET) as redis:
+            yield redis.port
+        return
+    port = free_port()
+    command = [str(PROGRAM), "lead", f"cluster://?listen=127.0.0.1:{port}&secret_file=secret"]
     with started(directory, *command) as process:
         assert process.stdout and any("ready" in line.lower() for line in process.stdout), f"{command} did not start"
         yield port

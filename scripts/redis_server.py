@@ -1,0 +1,84 @@
+"""Starts a throwaway Redis on a loopback port, for tests and benchmarks."""
+
+import signal
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+START_LIMIT_S = 120
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return int(free.getsockname()[1])
+
+
+class Server:
+    """A server in `directory`, which also has its log. It writes no snapshots."""
+
+    process: "subprocess.Popen[bytes]"
+
+    def __init__(self, directory: Path, *options: str, environment: dict[str, str] | None = None) -> None:
+        self.directory, self.options, self.environment = directory, options, environment
+        # Another process can take a free port before the server binds it.
+        for attempts_left in reversed(range(10)):
+            self.port = free_port()
+            try:
+                self.start()
+                break
+            except OSError as error:
+                if "already in use" not in str(error) or not attempts_left:
+                    raise
+        self.url = f"redis://127.0.0.1:{self.port}"
+
+    def start(self) -> None:
+        """Returns when the server accepts connections. Call it to restart a server that has exited."""
+        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(self.port), "--save", "", *self.options]
+        log, ends = self.directory / "redis.log", time.monotonic() + START_LIMIT_S
+        with log.open("ab") as output:
+            offset = output.tell()
+            self.process = subprocess.Popen(
+                command,
+                cwd=self.directory,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=self.environment,
+            )
+        try:
+            # A connection would prove only that some process listens on the port.
+            while b"Ready to accept" not in log.read_bytes()[offset:]:
+                if self.process.poll() is not None or time.monotonic() > ends:
+                    raise OSError(f"redis-server did not start:\n{log.read_bytes()[offset:].decode(errors='replace')}")
+                time.sleep(0.005)
+        except BaseException:
+            self.kill()
+            raise
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    @contextmanager
+    def stopped(self) -> Iterator[None]:
+        """Suspends the server, so that it does not answer."""
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
+
+@contextmanager
+def running(*options: str, environment: dict[str, str] | None = None) -> Iterator[Server]:
+    """Runs a new server with options such as `"--appendonly", "yes"`."""
+    with tempfile.TemporaryDirectory(prefix="redis-") as directory:
+        server = Server(Path(directory), *options, environment=environment)
+        try:
+            yield server
+        finally:
+            server.kill()
