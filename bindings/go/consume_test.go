@@ -39,6 +39,20 @@ func TestConsumeReturnsAtOnceIfTheDeadlineIsTooEarly(t *testing.T) {
 	}
 }
 
+// watchedContext reports that a call waits: only then does it ask for the Done channel.
+type watchedContext struct {
+	context.Context
+	waiting chan struct{}
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	select {
+	case c.waiting <- struct{}{}:
+	default:
+	}
+	return c.Context.Done()
+}
+
 func TestAWaitEndsWithItsContextOrLimiter(t *testing.T) {
 	limiter := MustNew("sliding 1/day")
 	limiter.Check("ada")
@@ -49,17 +63,18 @@ func TestAWaitEndsWithItsContextOrLimiter(t *testing.T) {
 		expect(t, decision.Allowed(), false)
 		results <- err
 	}
-	// Usually the waits have begun after this time. The results are the same if not.
-	const begin = 20 * time.Millisecond
-	go consume(ctx)
-	time.Sleep(begin)
+	start := func(ctx context.Context) {
+		watched := watchedContext{ctx, make(chan struct{}, 1)}
+		go consume(watched)
+		<-watched.waiting
+	}
+	start(ctx)
 	cancel()
 	expect(t, <-results, context.Canceled)
 	go consume(ctx)
 	expect(t, <-results, context.Canceled)
 
-	go consume(context.Background())
-	time.Sleep(begin)
+	start(context.Background())
 	limiter.Close()
 	if err := <-results; !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v", err)

@@ -1,4 +1,5 @@
-// A process of a cluster. It sends how many of its calls were allowed, and leaves.
+// A process of a cluster. It sends how many of its calls were allowed, and leaves when it gets a message.
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, shared } from "ratelimit-rs";
 
@@ -10,7 +11,7 @@ const limiter = shared("10/366d", options);
 while ((await limiter.check("warm")).degraded) await sleep(20);
 let allowed = 0;
 for (let call = 0; call < 10; call++) allowed += Number((await limiter.check("ada")).allowed);
-await sleep(500);
-const left = await cluster.leave();
-process.send({ allowed, left });
+process.send(allowed);
+await once(process, "message");
+process.send(await cluster.leave());
 process.disconnect();

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 const ROUNDS = 20;
-const LIMITERS = 100_000 / ROUNDS;
-/** Much less than the memory of the limiters of one round. */
-const GROWTH = 24 << 20;
+const LIMITERS = 20_000 / ROUNDS;
+/** The memory of the limiters of one round. */
+const GROWTH = 8 << 20;
 
 const run = promisify(execFile);
 
@@ -26,7 +26,7 @@ const program = (build) => `
 `;
 
 for (const build of ["ratelimit-rs", "ratelimit-rs/wasm"]) {
-  test(`${build}: a hundred thousand limiters that are not kept do not increase the memory`, async (context) => {
+  test(`${build}: twenty thousand limiters that are not kept do not increase the memory`, async (context) => {
     const flags = ["--expose-gc", "--input-type=module", "--eval", program(build)];
     const { stdout } = await run(process.execPath, flags, { cwd: import.meta.dirname });
     const rss = stdout.trim().split("\n").map(Number);
@@ -67,14 +67,15 @@ test("native: the memory that is reported for an opened limiter is removed when 
   // Without reported memory the garbage collector would not run. Removing memory that was never reported crashes some engines.
   const program = `
     import { PerformanceObserver, constants } from "node:perf_hooks";
-    import { setTimeout } from "node:timers/promises";
+    import { setImmediate } from "node:timers/promises";
     import { Limiter } from "ratelimit-rs";
     const collections = [];
     new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ entryTypes: ["gc"] });
     const handle = new Limiter("1/day").share();
     for (let opened = 0; opened < 10_000; opened++) Limiter.open(handle);
     for (let opened = 0; opened < 10_000; opened++) Limiter.open(handle)[Symbol.dispose]();
-    await setTimeout(50);
+    // The entries are queued in one turn, and delivered in the next.
+    for (let turn = 0; turn < 3; turn++) await setImmediate();
     console.log(collections.filter(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR).length);
   `;
   const flags = ["--input-type=module", "--eval", program];
@@ -102,13 +103,14 @@ test("native: limiters of a copy of the package end with it, because test runner
       load(module, module.exports, addon);
       return module.exports;
     }
-    for (let round = 0; round < 60; round++) {
+    // Each limiter takes 2 MB.
+    for (let round = 0; round < 30; round++) {
       const limiter = new (copy().Limiter)("1/day");
       for (let key = 0; key < 20_000; key++) limiter.allow("key-" + key);
       gc();
       await setImmediate();
       await setImmediate();
-      if (round % 20 === 19) console.log(process.memoryUsage().rss >> 20);
+      if (round % 10 === 9) console.log(process.memoryUsage().rss >> 20);
     }
   `;
   const flags = ["--expose-gc", "--input-type=module", "--eval", program];

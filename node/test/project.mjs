@@ -1,6 +1,6 @@
 // Empty projects with only this package, packed and installed by npm.
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -15,16 +15,27 @@ export const modules = join(import.meta.dirname, "node_modules");
 const root = mkdtempSync(join(tmpdir(), "ratelimit-packages-"));
 process.on("exit", () => rmSync(root, { recursive: true, force: true }));
 
-let projects = 0;
+let directories = 0;
+const newDirectory = () => join(root, `project-${(directories += 1)}`);
+const npmIn = (cwd) => (...args) => run(NPM, [...args, "--offline", "--no-audit", "--no-fund"], { cwd });
+
+async function install(installed, settings) {
+  const directory = newDirectory();
+  mkdirSync(directory);
+  writeFileSync(join(directory, "package.json"), JSON.stringify({ name: "empty", private: true, ...settings }));
+  // The published package names the addons of all platforms, which only a registry has.
+  await npmIn(directory)("install", ...installed, ...(installed.includes(archives.package) ? ["--omit=optional"] : []));
+  return directory;
+}
+
+/** npm takes seconds, so equal projects are copies of one installation. */
+const installations = new Map();
 
 /** Makes a project with these files and archives, and returns how to run programs in it. */
 export async function project(files, installed = [archives.whole], settings = {}) {
-  const folder = join(root, `project-${(projects += 1)}`);
-  mkdirSync(folder);
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "empty", private: true, ...settings }));
+  const [key, folder] = [JSON.stringify([installed, settings]), newDirectory()];
+  if (!installations.has(key)) installations.set(key, install(installed, settings));
+  cpSync(await installations.get(key), folder, { recursive: true, verbatimSymlinks: true });
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
-  const npm = (...args) => run(NPM, [...args, "--offline", "--no-audit", "--no-fund"], { cwd: folder });
-  // The published package names the addons of all platforms, which only a registry has.
-  await npm("install", ...installed, ...(installed.includes(archives.package) ? ["--omit=optional"] : []));
-  return { folder, npm, node: (...args) => run(process.execPath, args, { cwd: folder }) };
+  return { folder, npm: npmIn(folder), node: (...args) => run(process.execPath, args, { cwd: folder }) };
 }

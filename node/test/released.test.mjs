@@ -13,20 +13,12 @@ const node = (...args) => execFileSync(process.execPath, args, { cwd: folder, st
 const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "--target", "es2022", "--module", "nodenext",
   "--lib", "es2022,esnext.disposable,dom"];
 
-for (const [name, ...flags] of [
-  ["program", "--types", ""], ["quotas", "--types", ""], ["edge", "--types", ""], ["web", "--types", "node", "--skipLibCheck"],
-  ["usage", "--types", ""],
-  ["held", "--types", ""],
-  ["clocks", "--types", ""],
-  ["metrics", "--types", "node", "--skipLibCheck"],
-  ["web-settle", "--types", "node", "--skipLibCheck"],
-  ["pacing", "--types", ""],
-  ["commands", "--types", "node", "--skipLibCheck"],
-  ["errors", "--types", "node", "--skipLibCheck"],
-  ["web-entries", "--types", "node", "--skipLibCheck"],
+for (const [flags, names] of [
+  [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "edge", "usage", "held", "clocks", "pacing"]],
+  [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries"]],
 ]) {
-  test(`the released ${name}.mts compiles and runs`, () => {
-    node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, `${name}.mts`);
-    node(`${name}.mjs`);
+  test(`the released programs compile: ${names.join(", ")}`, async (context) => {
+    node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, ...names.map((name) => `${name}.mts`));
+    for (const name of names) await context.test(`the released ${name}.mts runs`, () => void node(`${name}.mjs`));
   });
 }

@@ -1,15 +1,16 @@
 // Limits in Redis and in a cluster of processes: only with the native addon.
 import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Cluster, onWarning, shared } from "ratelimit-rs";
 import * as wasm from "ratelimit-rs/wasm";
+import { until } from "./programs.mjs";
 import { freePort, startRedis } from "./redis.mjs";
 
 const run = promisify(execFile);
@@ -19,6 +20,8 @@ before(async () => (redis = await startRedis()));
 after(() => redis.server.kill("SIGKILL"));
 
 const options = (name, more) => ({ name, store: redis.url, ...more });
+/** Redis replies in order, so earlier calls have their permits or are queued when this resolves. */
+const roundTrip = (limiter) => limiter.remaining("ada");
 
 test("every method works in Redis", async () => {
   const limiter = shared("sliding 5/day; bucket 9 + 1/366d", options("all"));
@@ -71,7 +74,7 @@ test("calls wait for permits in Redis in their order, and an aborted one takes n
   const calls = [];
   for (let call = 0; call < 5; call++) {
     calls.push(limiter.consume("ada", forEver).then(() => order.push(call)));
-    await sleep(10);
+    await roundTrip(limiter);
   }
   await Promise.all(calls);
   assert.deepEqual(order, [0, 1, 2, 3, 4]);
@@ -80,15 +83,15 @@ test("calls wait for permits in Redis in their order, and an aborted one takes n
   assert.equal((await daily.consume("ada", { timeoutMs: 1000 })).timedOut, true);
   const controller = new AbortController();
   const wait = daily.consume("ada", { ...forEver, signal: controller.signal });
-  await sleep(20);
+  await roundTrip(daily);
   controller.abort(new Error("the user went away"));
   await assert.rejects(wait, { message: "the user went away" });
   const next = daily.consume("ada", forEver);
-  await sleep(20);
+  await roundTrip(daily);
   await daily.refund("ada", decision);
   assert.equal((await next).allowed, true);
   const ended = assert.rejects(daily.consume("ada", forEver), { code: "closed" });
-  await sleep(20);
+  await roundTrip(daily);
   daily.close();
   await ended;
 });
@@ -104,8 +107,7 @@ test("calls that are aborted while Redis answers give their permits back", async
     return asked.then(({ allowed }) => Number(allowed), () => 0);
   });
   const kept = (await Promise.all(calls)).reduce((sum, count) => sum + count);
-  for (let tries = 0; (await limiter.remaining("ada")) !== 40 - kept && tries < 200; tries++) await sleep(10);
-  assert.equal(await limiter.remaining("ada"), 40 - kept);
+  await until(() => limiter.remaining("ada"), (remaining) => remaining === 40 - kept);
   assert.ok(kept >= 10);
 });
 
@@ -187,12 +189,13 @@ test("two processes in a cluster share a limit without a server", async () => {
   const addresses = ports.map((port) => `127.0.0.1:${port}`);
   const secret = "0123456789abcdef".repeat(4);
   const processes = addresses.map((listen) => fork(new URL("cluster-member.mjs", import.meta.url), [JSON.stringify({ addresses, listen, secret })]));
-  const counts = await Promise.all(processes.map((member) => new Promise((resolve, reject) => {
-    let count;
-    member.on("message", (message) => (count = message)).on("exit", (code) => (code === 0 ? resolve(count) : reject(new Error(`ended with ${code}`))));
-  })));
-  assert.equal(counts.reduce((sum, { allowed }) => sum + allowed, 0), 10, JSON.stringify(counts));
-  assert.ok(counts.every(({ left }) => left === true || left === false));
+  const exits = Promise.all(processes.map((member) => once(member, "exit")));
+  const replies = () => Promise.all(processes.map(async (member) => (await once(member, "message"))[0]));
+  const counts = await replies();
+  for (const member of processes) member.send("leave");
+  assert.deepEqual((await replies()).map((left) => typeof left), ["boolean", "boolean"]);
+  assert.deepEqual(await exits, [[0, null], [0, null]]);
+  assert.equal(counts[0] + counts[1], 10, `${counts}`);
 });
 
 test("the status of a cluster names the leader and the connected and missing members", async () => {
@@ -213,7 +216,7 @@ test("a process of the cluster with another secret is reported", async () => {
   const listen = `127.0.0.1:${await freePort()}`;
   const first = Cluster.join([], { listen, secret: "a".repeat(32) });
   const second = Cluster.join([listen], { listen: "127.0.0.1:0", secret: "b".repeat(32) });
-  for (let tries = 0; warnings.length === 0 && tries < 3000; tries++) await sleep(10);
+  await until(() => warnings.length, (count) => count > 0);
   assert.equal(warnings[0]?.code, "store");
   assert.match(warnings[0].message, /secret/);
   await Promise.all([first.leave(), second.leave()]);

@@ -1,17 +1,8 @@
 // The same application in every framework, on a free port: for tests of what the middlewares have in common.
-import { serve as serveFetch } from "@hono/node-server";
-import { All, Controller, Module, Req, Res, UseGuards } from "@nestjs/common";
-import { NestFactory } from "@nestjs/core";
-import { FastifyAdapter } from "@nestjs/platform-fastify";
-import express from "express";
-import express4 from "express4";
-import Fastify from "fastify";
-import { Hono } from "hono";
-import Koa from "koa";
+// Each framework is imported when it is used, because all together take longer to load than most tests run.
 import { once } from "node:events";
 import { createServer, request as httpRequest } from "node:http";
 import { Readable } from "node:stream";
-import "reflect-metadata";
 
 /**
  * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL, the
@@ -45,8 +36,9 @@ async function listening(server) {
   return server;
 }
 
-function onExpress(make) {
+function onExpress(packageName) {
   return async ({ rateLimit }, routes) => {
+    const { default: make } = await import(packageName);
     const app = make();
     // By path: to look through hundreds of routes would take longer than all else.
     const found = new Map(routes.map((route) => {
@@ -63,6 +55,7 @@ function onExpress(make) {
 }
 
 async function onFastify({ rateLimit, settle, refund }, routes) {
+  const { default: Fastify } = await import("fastify");
   const app = Fastify({ exposeHeadRoutes: true });
   await app.register(rateLimit);
   for (const route of routes) {
@@ -93,6 +86,7 @@ async function onFastify({ rateLimit, settle, refund }, routes) {
 }
 
 async function onKoa({ rateLimit }, routes) {
+  const { default: Koa } = await import("koa");
   const app = new Koa();
   app.silent = true;
   const found = new Map(routes.map((route) => [route.path, limitsOf(route, rateLimit)]));
@@ -112,7 +106,10 @@ async function onKoa({ rateLimit }, routes) {
   return listening(createServer(app.callback()));
 }
 
+const serveFetch = async (fetch) => (await import("@hono/node-server")).serve({ fetch, port: 0, hostname: "127.0.0.1" });
+
 async function onHono({ rateLimit }, routes) {
+  const { Hono } = await import("hono");
   const app = new Hono();
   for (const route of routes) {
     const limits = limitsOf(route, rateLimit);
@@ -121,7 +118,7 @@ async function onHono({ rateLimit }, routes) {
       return new Response(webStreamOf(body), { status, headers });
     });
   }
-  return pretend(await listening(serveFetch({ fetch: app.fetch, port: 0, hostname: "127.0.0.1" })));
+  return pretend(await listening(await serveFetch(app.fetch)));
 }
 
 async function onFetch({ rateLimit }, routes) {
@@ -134,11 +131,13 @@ async function onFetch({ rateLimit }, routes) {
   }));
   const fetch = (request, { incoming }) =>
     found.get(new URL(request.url).pathname)(request, { remoteAddr: { hostname: incoming.socket.remoteAddress } });
-  return listening(serveFetch({ fetch, port: 0, hostname: "127.0.0.1" }));
+  return listening(await serveFetch(fetch));
 }
 
 function onNest(everything, adapter) {
   return async ({ rateLimit, RateLimitModule }, routes) => {
+    const { All, Controller, Module, Req, Res, UseGuards } = await import("@nestjs/common");
+    const { NestFactory } = await import("@nestjs/core");
     const found = new Map(routes.map((route) => [route.path, { route, guards: limitsOf(route, rateLimit) }]));
     const pathOf = ({ url }) => url.split("?")[0];
     class Routes {
@@ -165,7 +164,7 @@ function onNest(everything, adapter) {
     class App {}
     const everywhere = RateLimitModule.forRoot(() => null);
     Module({ controllers: [Routes], imports: [everywhere] })(App);
-    const app = await NestFactory.create(App, ...adapter(), { logger: false });
+    const app = await NestFactory.create(App, ...(await adapter()), { logger: false });
     await app.init();
     await app.getHttpAdapter().getInstance().ready?.();
     return listening(app.getHttpServer());
@@ -174,14 +173,14 @@ function onNest(everything, adapter) {
 
 /** Each framework with the entry point of the package that is for it. */
 export const frameworks = {
-  "Express 5": ["express", onExpress(express)],
-  "Express 4": ["express", onExpress(express4)],
+  "Express 5": ["express", onExpress("express")],
+  "Express 4": ["express", onExpress("express4")],
   Fastify: ["fastify", onFastify],
   Koa: ["koa", onKoa],
   Hono: ["hono", onHono],
   fetch: ["fetch", onFetch],
   "Nest on Express": ["nest", onNest("{*path}", () => [])],
-  "Nest on Fastify": ["nest", onNest("*", () => [new FastifyAdapter()])],
+  "Nest on Fastify": ["nest", onNest("*", async () => [new (await import("@nestjs/platform-fastify")).FastifyAdapter()])],
 };
 
 /** Starts an application for a test, and returns how to ask it. */

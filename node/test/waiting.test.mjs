@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as turn } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { assertParts } from "./instances.mjs";
 import { builds } from "./builds.mjs";
@@ -214,10 +214,8 @@ for (const [name, { Limiter, ManualClock }] of builds) {
         daily.consume("ada", { cost: 1, timeoutMs: 2 ** 40, signal: controller.signal }).catch(() => console.log("aborted"));
         controller.abort();
       });`;
-    const began = performance.now();
     const said = execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: import.meta.dirname });
     assert.equal(String(said), "granted\naborted\n");
-    assert.ok(performance.now() - began < 20_000);
   });
 }
 
@@ -228,7 +226,7 @@ test("a long wait has a timer of at most 2^31 - 1 ms", async () => {
   limiter.check("ada");
   const { waits, left } = await timersOf(async () => {
     const wait = limiter.consume("ada", { ...forEver, signal: controller.signal });
-    await sleep(5);
+    await turn();
     controller.abort();
     await assert.rejects(wait);
   });

@@ -1,8 +1,10 @@
-"""Runs programs in separate interpreters."""
+"""Runs programs in separate interpreters, and inspects the threads of this one."""
 
 import subprocess
 import sys
 import textwrap
+import threading
+import traceback
 from pathlib import Path
 
 
@@ -17,3 +19,9 @@ def said(program: str, *options: str) -> str:
     done = run(program, *options)
     assert done.returncode == 0, done.stderr
     return done.stdout + done.stderr
+
+
+def is_waiting(thread: threading.Thread) -> bool:
+    """Returns whether a thread sleeps in a blocking call of a limiter."""
+    frame = sys._current_frames().get(thread.ident or 0)
+    return frame is not None and "sleep(" in traceback.format_stack(frame, 1)[0]

@@ -2,10 +2,10 @@
 
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
+from conftest import stay_in_one_minute
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
@@ -18,8 +18,7 @@ def run(program: str, *arguments: object) -> list[str]:
 
 
 def test_counts_in_sqlite_go_on_in_the_next_process(tmp_path: Path) -> None:
-    # Not around the end of a window.
-    time.sleep(max(0, 10 - 60 + time.time() % 60))
+    stay_in_one_minute(10)
     assert run("own-store-python/in_sqlite.py", tmp_path / "counts.db") == [
         *(f"allowed, {left} left" for left in (4, 3, 2, 1, 0)),
         *["denied, 0 left"] * 2,
@@ -28,7 +27,7 @@ def test_counts_in_sqlite_go_on_in_the_next_process(tmp_path: Path) -> None:
 
 
 def test_counts_in_postgres(postgres) -> None:
-    time.sleep(max(0, 10 - 60 + time.time() % 60))
+    stay_in_one_minute(10)
     said = [run("own-store-python/in_postgres.py", postgres.url) for _ in range(2)]
     assert said == [["5 of 7 logins are allowed"], ["0 of 7 logins are allowed"]]
 

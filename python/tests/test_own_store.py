@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 import trio
+from conftest import eventually
 from interpreter import said
 
 import ratelimit
@@ -125,15 +126,16 @@ def test_many_keys_are_counted_one_after_the_other() -> None:
 
 
 def test_a_blocking_function_runs_in_a_thread_while_the_event_loop_goes_on() -> None:
-    counts, go_on = Counts(), threading.Event()
+    counts, entered, go_on = Counts(), threading.Event(), threading.Event()
 
     def increment(*hit: Any) -> int:
+        entered.set()
         assert go_on.wait(60)
         return counts.increment(*hit)
 
     async def run() -> bool:
         asked = asyncio.ensure_future(shared(increment).acheck("ada"))
-        await asyncio.sleep(0.01)
+        await eventually(entered.is_set)
         assert not asked.done()
         go_on.set()
         return bool(await asked)
@@ -249,7 +251,7 @@ def test_a_cancelled_call_does_not_make_a_dead_function_look_slow() -> None:
             await asyncio.sleep(0)
         time.sleep(0.02)
         cancelled.cancel()
-        await asyncio.sleep(0.01)
+        await asyncio.wait([cancelled])
         for _ in range(100):
             await limiter.acheck("ada")
         assert limiter.stats().failed
@@ -265,7 +267,7 @@ def test_a_function_that_waits_for_a_thread_past_its_deadline_is_not_started() -
         asyncio.get_running_loop().set_default_executor(pool)
         pool.submit(go_on.wait, 60)
         assert (await shared(counts.increment, deadline_ms=10).acheck("ada")).degraded
-        await asyncio.sleep(0.01)
+        await asyncio.sleep(0.01)  # The pool is slower than the deadline by more than a tick of the clock.
         go_on.set()
         await asyncio.to_thread(int)
 
@@ -312,7 +314,8 @@ def test_the_function_is_cancelled_with_its_call_or_after_a_grace_period(
         with suppress(TimeoutError):
             check = shared(increment, deadline_ms=LONG_MS if is_cancelled else 10).acheck("ada")
             await current().with_timeout(0.05 if is_cancelled else 60, check)
-        for _ in range(10):
+        end = time.monotonic() + 60
+        while not seen and time.monotonic() < end:
             await library.sleep(0.001)
         assert seen == ["cancelled"]
 

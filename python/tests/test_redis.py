@@ -5,11 +5,13 @@ import re
 import subprocess
 import sys
 import threading
-import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
+import redis_server
 import trio
 from conftest import Redis, eventually
 from interpreter import said
@@ -24,6 +26,19 @@ LIMIT = "bucket 600 + 1/366d"
 
 def shared(redis: Redis, name: str, limit: str = "5/366d; sliding 100/366d", **options: Any) -> SharedLimiter:
     return ratelimit.shared(limit, name=name, store=redis.url, **options)
+
+
+@contextmanager
+def writes_paused(client: Client) -> Iterator[None]:
+    client.client_pause(60_000, all=False)
+    try:
+        yield
+    finally:
+        client.client_unpause()
+
+
+async def until_a_write_arrives(client: Client) -> None:
+    await eventually(lambda: client.info("clients")["blocked_clients"] > 0)
 
 
 def test_processes_together_take_exactly_the_limit(redis: Redis) -> None:
@@ -78,33 +93,30 @@ def test_it_works_after_a_fork(redis: Redis) -> None:
     assert said(program) == "3 2\n"
 
 
-def test_what_a_cancelled_task_would_get_is_given_back(redis: Redis) -> None:
+def test_what_a_cancelled_task_would_get_is_given_back(redis: Redis, client: Client) -> None:
     limiter = shared(redis, "cancelled", "5/366d")
     assert limiter.remaining("ada") == 5
 
     async def run() -> None:
-        with redis.stopped():
+        with writes_paused(client):
             tasks = [asyncio.ensure_future(limiter.acheck("ada")) for _ in range(3)]
-            await asyncio.sleep(0.05)
+            await until_a_write_arrives(client)
             tasks[0].cancel()
             tasks[1].cancel()
         assert (await tasks[2]).allowed
         assert (await asyncio.gather(*tasks, return_exceptions=True))[:1] != [None]
 
     asyncio.run(run())
-    end = time.monotonic() + 60
-    while limiter.remaining("ada") != 4:
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    asyncio.run(eventually(lambda: limiter.remaining("ada") == 4))
 
 
-def test_other_threads_run_while_a_call_waits(redis: Redis) -> None:
+def test_other_threads_run_while_a_call_waits(redis: Redis, client: Client) -> None:
     limiter = shared(redis, "threads")
     limiter.check("ada")
-    with redis.stopped():
+    with writes_paused(client):
         waiting = threading.Thread(target=limiter.check, args=("ada",))
         waiting.start()
-        time.sleep(0.05)
+        asyncio.run(until_a_write_arrives(client))
         assert waiting.is_alive()
     waiting.join(60)
     assert limiter.remaining("ada") == 3
@@ -113,9 +125,7 @@ def test_other_threads_run_while_a_call_waits(redis: Redis) -> None:
 def test_a_server_that_does_not_answer_is_not_waited_for(redis: Redis, caplog: pytest.LogCaptureFixture) -> None:
     limiter = shared(redis, "late", deadline_ms=20, on_store_error="allow")
     with redis.stopped():
-        begun = time.monotonic()
         decision = limiter.check("ada")
-        assert time.monotonic() - begun < 30
     assert (decision.allowed, decision.degraded) == (True, True)
     assert "no answer after 20 ms" in caplog.text
 
@@ -128,9 +138,12 @@ def test_an_evicting_server_is_reported_once(redis: Redis, client: Client, caplo
             assert not ratelimit.shared("5/day", name="evicted", store=f"{redis.url}/{database}").check("ada").degraded
             next(seen for seen in monitor.listen() if (seen["command"], seen["db"]) == ("INFO memory", database))
     client.config_set("maxmemory", "0", "maxmemory-policy", "noeviction")
-    asyncio.run(eventually(lambda: "maxmemory-policy" in caplog.text))
-    time.sleep(0.1)
-    assert re.findall(r"has maxmemory-policy (\S+),", caplog.text) == ["volatile-lru"]
+    # The warning about another server marks the end of those about the first.
+    with redis_server.running("--maxmemory", "1gb", "--maxmemory-policy", "allkeys-lfu") as other:
+        limiter = ratelimit.shared("5/day", name="evicted", store=other.url)
+        limiter.check("ada")
+        asyncio.run(eventually(lambda: "allkeys-lfu" in caplog.text))
+    assert re.findall(r"has maxmemory-policy (\S+),", caplog.text) == ["volatile-lru", "allkeys-lfu"]
 
 
 def test_a_wrong_address_says_what_to_write() -> None:

@@ -124,7 +124,8 @@ def test_green_threads_go_on_while_calls_wait(redis: Redis) -> None:
         print(sum(check.get() for check in checks))
         # Only a wake-up ends these before tomorrow.
         waits = [gevent.spawn(limiter.consume, "ada", timeout=None) for _ in range(20)]
-        gevent.sleep(0.05)
+        gevent.sleep(0)
+        limiter.remaining("ada")  # Redis replies in order, so the others have been denied by now.
         waits.pop(0).kill()
         limiter.reset("ada")
         print(sum(bool(wait.get(timeout=30)) for wait in waits))

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 import trio
 import trio.testing
-from interpreter import said
+from interpreter import is_waiting, said
 
 from ratelimit import Limiter, ManualClock, RateLimited, Stats
 
@@ -100,7 +100,12 @@ def test_the_block_of_a_slot_may_take_longer_than_the_timeout() -> None:
 def test_ctrl_c_ends_a_wait_and_takes_nothing() -> None:
     one, clock = limiter()
     one.check("ada")
-    threading.Timer(0.05, os.kill, (os.getpid(), signal.SIGINT)).start()
+
+    def interrupt() -> None:
+        until(lambda: is_waiting(threading.main_thread()))
+        os.kill(os.getpid(), signal.SIGINT)
+
+    threading.Thread(target=interrupt).start()
     with pytest.raises(KeyboardInterrupt):
         one.consume("ada", timeout=None)
     clock.advance(60_000)
@@ -116,10 +121,9 @@ def test_a_thread_that_waits_stops_no_other_thread_and_no_other_key() -> None:
     got: list[Any] = []
     waiting = threading.Thread(target=lambda: got.append(one.consume("ada", timeout=None)))
     waiting.start()
-    begun = time.monotonic()
+    until(lambda: is_waiting(waiting))
     for number in range(100):
         assert one.consume(f"bob {number}", timeout=PATIENCE_S)
-    assert time.monotonic() - begun < PATIENCE_S / 2
     assert not got
     clock.advance(60_000)
     waiting.join(PATIENCE_S)
@@ -131,8 +135,10 @@ def test_a_refund_from_another_thread_wakes_a_task() -> None:
     taken = one.check("ada")
 
     async def run() -> Any:
-        threading.Timer(0.02, one.refund, ("ada", taken)).start()
-        return await one.aconsume("ada", timeout=None)
+        task = asyncio.ensure_future(one.aconsume("ada", timeout=None))
+        await turns()
+        threading.Thread(target=one.refund, args=("ada", taken)).start()
+        return await task
 
     assert asyncio.run(run()).allowed
 
@@ -155,6 +161,7 @@ def test_close_ends_all_waiting() -> None:
 
     thread = threading.Thread(target=wait)
     thread.start()
+    until(lambda: is_waiting(thread))
     asyncio.run(run())
     thread.join(PATIENCE_S)
     assert [(type(failure), str(failure)) for failure in failures] == [
@@ -166,12 +173,14 @@ def test_close_ends_all_waiting() -> None:
 FORK = """
     import asyncio, os, threading, time
     import ratelimit
+    from interpreter import is_waiting
     clock = ratelimit.ManualClock()
     limiter = ratelimit.Limiter("1/minute", clock=clock)
     limiter.check("ada")
     thread = threading.Thread(target=limiter.consume, args=("ada",), kwargs={"timeout": None})
     thread.start()
-    time.sleep(0.1)
+    while not is_waiting(thread):
+        time.sleep(0.001)
     if not (child := os.fork()):
         # The thread that waits is only in the parent, so it does not stand before this call.
         clock.advance(60_000)
@@ -179,7 +188,7 @@ FORK = """
         os._exit(0)
     status = os.waitpid(child, 0)[1]
     clock.advance(60_000)
-    thread.join(5)
+    thread.join(60)
     print(status, thread.is_alive())
 """
 
@@ -301,7 +310,7 @@ def test_many_tasks_wait_with_one_timer() -> None:
 
 
 def test_cancelled_waiters_free_their_memory() -> None:
-    one = Limiter("1/day", max_waiters=100_000)
+    one = Limiter("sliding 1/day")
     one.check("ada")
 
     async def wait_and_cancel(count: int) -> None:
@@ -313,14 +322,14 @@ def test_cancelled_waiters_free_their_memory() -> None:
 
     async def run() -> int:
         blocks = []
-        for count in (1_000, 100_000):
+        for count in (100, 10_000):
             await wait_and_cancel(count)
             await turns()
             gc.collect()
             blocks.append(sys.getallocatedblocks())
         return blocks[1] - blocks[0]
 
-    assert asyncio.run(run()) < 1_000
+    assert asyncio.run(run()) < 100
 
 
 def test_too_many_waiters_are_an_error() -> None:

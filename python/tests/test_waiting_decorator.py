@@ -67,7 +67,8 @@ def test_an_async_call_waits_without_blocking_the_loop(function: Callable[[int],
     async def run() -> None:
         assert await call(1) == 1
         second = asyncio.ensure_future(call(2))
-        await asyncio.sleep(0.03)
+        for _ in range(3):
+            await asyncio.sleep(0)
         assert not second.done()
         clock.advance(20)
         assert await second == 2

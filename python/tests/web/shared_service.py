@@ -2,9 +2,7 @@
 
 import logging
 import os
-
-from fastapi import FastAPI
-from flask import Flask
+from typing import Any
 
 from ratelimit import Limiter, shared
 from ratelimit.web import RateLimit, RateLimitMiddleware, by_header
@@ -16,25 +14,28 @@ logins = (
     shared(LIMIT, name="login", store=PLACE) if PLACE.startswith("redis:") else Limiter(LIMIT, name="login", path=PLACE)
 )
 
-asgi = FastAPI()
-asgi.add_middleware(
-    RateLimitMiddleware, limit=logins, key=by_header("x-client"), skip=lambda request: request.url.path == "/ready"
-)
-wsgi = Flask(__name__)
+
+# Each worker imports only its own framework, because that takes most of the test's time.
+def asgi() -> Any:
+    from fastapi import FastAPI
+
+    app = FastAPI()
+    app.add_middleware(
+        RateLimitMiddleware, limit=logins, key=by_header("x-client"), skip=lambda request: request.url.path == "/ready"
+    )
+    app.get("/ready")(hello)
+    app.get("/login")(hello)
+    return app
 
 
-@asgi.get("/ready")
-@wsgi.get("/ready")
-def ready() -> str:
-    return "ready"
+def wsgi() -> Any:
+    from flask import Flask
+
+    app = Flask(__name__)
+    app.get("/ready", endpoint="ready")(hello)
+    app.get("/login")(RateLimit(logins, key=by_header("x-client")).flask(hello))
+    return app
 
 
-@asgi.get("/login")
-def log_in() -> int:
-    return os.getpid()
-
-
-@wsgi.get("/login")
-@RateLimit(logins, key=by_header("x-client")).flask
-def log_in_by_flask() -> str:
-    return str(os.getpid())
+def hello() -> str:
+    return "hello"

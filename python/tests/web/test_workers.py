@@ -9,11 +9,11 @@ from conftest import Redis
 from serving import serve
 
 SERVERS = {
-    "gunicorn": ["gunicorn", "--workers", "4", "--bind", "127.0.0.1:PORT", "shared_service:wsgi"],
+    "gunicorn": ["gunicorn", "--workers", "4", "--bind", "127.0.0.1:PORT", "shared_service:wsgi()"],
     "gunicorn, made before the fork": [
-        *["gunicorn", "--preload", "--workers", "4", "--bind", "127.0.0.1:PORT", "shared_service:wsgi"]
+        *["gunicorn", "--preload", "--workers", "4", "--bind", "127.0.0.1:PORT", "shared_service:wsgi()"]
     ],
-    "uvicorn": ["uvicorn", "--workers", "4", "--port", "PORT", "shared_service:asgi"],
+    "uvicorn": ["uvicorn", "--workers", "4", "--port", "PORT", "--factory", "shared_service:asgi"],
 }
 
 

@@ -23,9 +23,6 @@ import org.junit.jupiter.api.Timeout;
 class ConsumeTest {
     private static final Duration LONG = Duration.ofHours(1);
 
-    /** Usually a wait has begun after this time. The results are the same if not. */
-    private static final long BEGIN_MS = 20;
-
     /** Runs a function as what follows a wait that had no answer yet. */
     static Decision afterAWait(Callable<Decision> function) throws Exception {
         Limiter limiter = new Limiter("sliding 1/day");
@@ -118,7 +115,9 @@ class ConsumeTest {
         FutureTask<Decision> task = new FutureTask<>(() -> limiter.consume("ada", 1, days));
         Thread thread = new Thread(task);
         thread.start();
-        Thread.sleep(BEGIN_MS);
+        while (thread.getState() != Thread.State.WAITING) {
+            Thread.sleep(1);
+        }
         thread.interrupt();
         assertInstanceOf(
                 InterruptedException.class, assertThrows(ExecutionException.class, task::get).getCause());
