@@ -12,6 +12,8 @@
 //! - [`Worlds::stream`] starts the generator of random worlds and hands them over one by one.
 //!
 //! A [`Report`] says how much ran, names what was left out, and holds every failure as text.
+//!
+//! [`redis::Server`] and [`PostgresServer`] are the servers of all Rust tests.
 
 mod case;
 mod decision;
@@ -20,10 +22,12 @@ pub mod http;
 mod key;
 mod postgres;
 pub mod quotas;
+pub mod redis;
 mod report;
 mod step;
 pub mod strings;
 mod subject;
+mod support;
 mod vectors;
 pub mod waiting;
 mod way;
@@ -37,6 +41,7 @@ pub use postgres::PostgresServer;
 pub use report::Report;
 pub use step::{Call, Given, Step};
 pub use subject::{Limiter, Subject};
+pub use support::{free_port, until};
 pub use vectors::{VectorFile, Vectors};
 pub use way::Way;
 pub use worlds::{Summary, Worlds, seed};

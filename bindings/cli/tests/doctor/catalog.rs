@@ -1,8 +1,9 @@
 //! `ratelimit limits`, and `ratelimit key` with what the catalog knows.
 
 use crate::run;
-use crate::server::{Server, free_port};
 use ratelimit_any::Handle;
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;

@@ -1,8 +1,9 @@
 //! `ratelimit key show` and `list`.
 
 use crate::run;
-use crate::server::{Server, free_port};
 use ratelimit_any::{Handle, Key, KeyRef};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use serde_json::{Value, json};
 use std::process::Command;
 

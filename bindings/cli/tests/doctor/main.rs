@@ -8,13 +8,9 @@ mod catalog;
 mod directory;
 mod key;
 mod redis;
-#[allow(dead_code, reason = "the tests of the Redis store use the rest")]
-#[path = "../../../../stores/redis/tests/redis/server.rs"]
-mod server;
 
 use serde_json::Value;
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 /// Every password in these tests contains it.
 const SECRET: &str = "hidden";
@@ -62,14 +58,6 @@ impl Report {
     fn failed(&self) -> Vec<(&str, &str)> {
         let failed = self.0.iter().filter(|check| check["status"] == "failed");
         failed.map(|check| (check["target"].as_str().unwrap(), check["check"].as_str().unwrap())).collect()
-    }
-}
-
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !is_so().await {
-        assert!(start.elapsed() < Duration::from_secs(40), "waited in vain until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 

@@ -1,5 +1,6 @@
-use crate::server::{Server, free_port, valkey};
 use crate::{Report, command, run};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 

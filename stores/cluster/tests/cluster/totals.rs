@@ -33,7 +33,7 @@ fn three_processes_grant_exactly_the_limit() {
 fn callers_that_do_not_wait_give_their_permits_back() {
     let (_, mut processes) = start::<2>();
     processes.iter_mut().for_each(|process| assert_eq!(process.ask("drop 100/day 50"), 0));
-    sleep(Duration::from_millis(500));
+    processes.iter_mut().for_each(|process| process.until("left 100/day", 99..));
     assert_eq!(check(&mut processes, 200), 100);
 }
 
@@ -110,7 +110,7 @@ fn a_third_process_replaces_a_broken_link() {
         Process::start_with(ports[1], &ports[2..], &[("CLUSTER_ANNOUNCE", &announce(1))]),
         Process::start(ports[2], &[]),
     ];
-    sleep(Duration::from_millis(1_500));
+    processes.iter_mut().for_each(|process| process.until("connected", 2..));
     assert_eq!(check(&mut processes, 20), 60);
     proxies.iter().for_each(|proxy| proxy.cut(true));
     assert_eq!(check(&mut processes, 100), 40);
@@ -130,7 +130,7 @@ fn two_sides_of_a_cut_network_grant_a_limit_each_and_then_agree() {
     // The side of the leader still counts all 40 permits, the other one its own 20.
     assert_eq!(check(&mut processes, 200), 60 + 80);
     proxies.iter().for_each(|proxy| proxy.cut(false));
-    sleep(Duration::from_secs(3));
+    processes.iter_mut().for_each(|process| process.until("connected", 1..));
     assert_eq!(check(&mut processes, 200), 0);
 }
 

@@ -5,7 +5,6 @@ use ratelimit_core::{AsKey, Policy};
 use ratelimit_shared::{OnStoreError, Shared, SharedOptions, Store};
 use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
 use std::ops::RangeBounds;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,8 +24,7 @@ pub(crate) struct Process {
 
 /// Returns ports that nobody uses.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap().port())
+    [(); N].map(|()| ratelimit_testkit::free_port())
 }
 
 impl Process {
@@ -127,6 +125,7 @@ impl log::Log for Warnings {
 /// - `check LIMIT CALLS`: makes calls for one key from 8 tasks; returns how many were allowed;
 /// - `load LIMIT`: does so in the background, 8 calls every 5 ms, until `stop` returns how many were allowed;
 /// - `drop LIMIT CALLS`: starts calls, but does not wait for the answers;
+/// - `left LIMIT`: returns how many permits a check would leave;
 /// - `fill KEYS`: asks for the only permit of so many keys; returns how many were allowed;
 /// - `burst LIMIT CALLS`: makes all calls at once, with default options; returns how many were allowed;
 /// - `leads`, `connected`, `missing`: returns that part of the status, as a number;
@@ -181,6 +180,7 @@ async fn run() {
                 (0..calls.parse().unwrap()).for_each(|_| drop(counts.decide("ada".as_key(), None, 1, true)));
                 0
             }
+            ["left", limit] => open(&cluster, limit).peek("ada").await.unwrap().remaining.into(),
             ["load", limit] => {
                 let limiter = open(&cluster, limit);
                 load = Some(tokio::spawn(check(limiter, u64::MAX, Duration::from_millis(5), stopped.clone())));

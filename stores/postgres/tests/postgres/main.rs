@@ -16,12 +16,3 @@ use std::sync::Arc;
 fn open(url: &str, limit: &str) -> Arc<dyn Counts> {
     Postgres::new(url).unwrap().open("api", &Policy::parse_stack(limit).unwrap()).unwrap()
 }
-
-/// Lets the store work until something is true, at most for a minute.
-async fn until(mut is_true: impl AsyncFnMut() -> bool) {
-    let start = std::time::Instant::now();
-    while !is_true().await {
-        assert!(start.elapsed().as_secs() < 60, "it did not happen");
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
-}

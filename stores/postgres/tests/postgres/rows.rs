@@ -1,9 +1,9 @@
 //! Locks, cleanup and unusual rows.
 
-use crate::{open, until};
+use crate::open;
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
-use ratelimit_testkit::PostgresServer;
+use ratelimit_testkit::{PostgresServer, until};
 use std::time::Duration;
 use tokio::time::{advance, pause, resume};
 
@@ -74,7 +74,7 @@ async fn calls_delete_expired_rows_and_an_idle_process_disconnects() {
 
     let sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit'";
     assert_eq!(server.run(sessions), "1");
-    until(async || {
+    until("the idle session is closed", async || {
         // Lets the store read the reply to its last COMMIT first.
         tokio::time::sleep(Duration::from_millis(100)).await;
         pause();
@@ -88,6 +88,6 @@ async fn calls_delete_expired_rows_and_an_idle_process_disconnects() {
         let both = join_all([&counts, &other].map(|counts| counts.decide("ada".as_key(), None, 1, false))).await;
         assert!(both.into_iter().all(|decision| decision.unwrap().remaining == 3));
     }
-    until(async || server.run(ROWS) == "1").await;
+    until("expired rows are deleted", async || server.run(ROWS) == "1").await;
     assert_eq!(server.run("SELECT count(*) FROM ratelimit.catalog_v1"), "0");
 }

@@ -1,9 +1,9 @@
 //! Each form of address reaches its server.
 
-use crate::server::Server;
 use crate::{open, take, until};
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
+use ratelimit_testkit::redis::Server;
 use std::sync::Mutex;
 
 async fn remaining(url: &str) -> Result<u32, String> {

@@ -1,13 +1,13 @@
 //! What calendar and stepped windows need of a server: boundaries, expiry and memory.
 
 use crate::client::{TextClient, usage};
-use crate::server::{Server, valkey};
 use crate::{open, policies};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
 use ratelimit_redis_script::Script;
 use ratelimit_shared::Remote;
+use ratelimit_testkit::redis::{Server, valkey};
 
 const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 86_400_000;

@@ -1,12 +1,12 @@
 //! The catalog of a name's policy strings. `stores/shared/tests/catalog.rs` has the rules that all stores share.
 
-use crate::server::Server;
 use crate::{policies, until};
 use futures_util::future::join_all;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis::{Redis, catalog};
 use ratelimit_shared::catalog::{Catalog, header, updated};
 use ratelimit_shared::{Shared, SharedOptions, wall_clock_ms};
+use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -168,7 +168,7 @@ async fn it_works_behind_a_proxy_and_through_a_sentinel() {
 
 #[tokio::test]
 async fn in_a_cluster_no_check_waits_for_the_node_of_the_catalog() {
-    let buses = [(); 2].map(|()| crate::server::free_port().to_string());
+    let buses = [(); 2].map(|()| ratelimit_testkit::free_port().to_string());
     let start = |bus| Server::start("redis-server", &["--cluster-enabled", "yes", "--cluster-port", bus]);
     let (nodes, slot) = ([start(&buses[0]), start(&buses[1])], ratelimit_redis_script::key::slot(KEY.as_bytes()));
     nodes[0].run(&format!("CLUSTER ADDSLOTSRANGE 0 {} {} 16383", slot - 1, slot + 1));

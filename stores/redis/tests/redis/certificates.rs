@@ -1,7 +1,8 @@
 //! Which certificates are accepted. Each way to accept one is also tried with wrong ones.
 
-use crate::server::{FILE, Server, free_port};
 use crate::{open, take};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::{FILE, Server};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

@@ -1,10 +1,10 @@
 //! A client as users have one: it carries only text, and follows a cluster's redirections.
 
 use crate::policies;
-use crate::server::Server;
 use ratelimit_core::driver::{Backend, Failure, Operation, Query, Reply, Sent, Task, Times};
 use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
+use ratelimit_testkit::redis::Server;
 use redis::{Cmd, Connection};
 use std::future::ready;
 use std::sync::{Arc, Mutex};

@@ -1,11 +1,12 @@
 //! Clusters whose servers fail and whose slots move while limiters use them.
 
-use crate::server::{Server, free_port, valkey};
 use crate::tls::Certificates;
 use crate::{limiter, open, policies, take, until};
 use ratelimit_core::{AsKey, DecidedBy};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, Store, StoreError};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};

@@ -1,11 +1,11 @@
 //! Which commands the calls become, and in which order.
 
-use crate::server::Server;
 use crate::{open, take};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_core::driver::Operation;
 use ratelimit_shared::{StoreError, Times, now_ms};
+use ratelimit_testkit::redis::Server;
 use std::time::Duration;
 use tokio::time::timeout;
 

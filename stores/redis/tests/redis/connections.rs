@@ -1,12 +1,13 @@
 //! When connections are made and ended, and what the limiter learns about them.
 
 use crate::network::Network;
-use crate::server::{Server, free_port};
 use crate::{open, take, until};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_core::driver::Operation;
 use ratelimit_shared::{Counts, StoreError, Times, now_ms};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};

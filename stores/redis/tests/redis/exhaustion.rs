@@ -1,10 +1,11 @@
 //! Servers that are up, but out of connections or memory, or blocked by a script. The local fallback keeps the limit.
 
-use crate::server::{Server, free_port};
 use crate::tls::Certificates;
 use crate::{limiter, until};
 use ratelimit_core::DecidedBy;
 use ratelimit_shared::Shared;
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use redis::{Connection, cmd};
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};

@@ -1,10 +1,11 @@
 //! What other programs do to the server, and servers that restart.
 
-use crate::server::{Server, free_port};
 use crate::{open, policies};
 use ratelimit_core::{AsKey, Decision};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, Store};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 

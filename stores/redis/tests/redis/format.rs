@@ -1,9 +1,9 @@
 //! Counts that version 1 of the format has in a server.
 
 use crate::client::{TextClient, usage};
-use crate::server::Server;
 use crate::{open, policies};
 use ratelimit_core::AsKey;
+use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
 use std::fmt::Write;
 

@@ -1,12 +1,12 @@
 //! Listing reads a page of keys with one command, and finds every key where that does not work.
 
 use crate::cluster::start_cluster;
-use crate::server::{Server, valkey};
 use crate::{open, policies};
 use futures_util::future::try_join_all;
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
 use ratelimit_redis::list::list_keys;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};

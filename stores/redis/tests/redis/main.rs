@@ -19,7 +19,6 @@ mod quotas;
 mod random;
 mod refunds;
 mod sentinels;
-mod server;
 mod shared;
 mod through;
 mod tls;
@@ -27,8 +26,8 @@ mod tls;
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, Shared, Store};
+use ratelimit_testkit::until;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 fn policies(text: &str) -> Vec<Policy> {
     Policy::parse_stack(text).expect("the text is a limit")
@@ -38,15 +37,6 @@ fn policies(text: &str) -> Vec<Policy> {
 fn take(counts: &Arc<dyn Counts>, key: &str) -> impl Future<Output = Result<u32, String>> + use<> {
     let answer = counts.decide(key.as_key(), None, 1, true);
     async { answer.await.map(|decision| decision.remaining).map_err(|error| error.to_string()) }
-}
-
-/// Waits until something is so.
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !is_so().await {
-        assert!(start.elapsed() < Duration::from_secs(40), "waited in vain until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 fn limiter(url: &str, limit: &str) -> Shared {

@@ -1,6 +1,6 @@
 //! An address whose server can change, as a name in DNS does.
 
-use crate::server::Server;
+use ratelimit_testkit::redis::Server;
 use std::io;
 use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};

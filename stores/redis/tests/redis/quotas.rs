@@ -1,12 +1,13 @@
 //! What views, charges and blocks need of a server, beyond right decisions.
 
-use crate::server::{Server, free_port};
 use crate::{open, policies, take, until};
 use futures_util::future::join_all;
 use ratelimit_core::driver::{Operation, Supervisor, Transport};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, OpenError, Remote, Store, Times, default_settings};
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use tokio::time::sleep;
 

@@ -3,11 +3,11 @@
 
 use crate::client::{TextClient, apply, usage};
 use crate::policies;
-use crate::server::{Server, valkey};
 use ratelimit_core::driver::{Backend, Operation, Reply};
 use ratelimit_core::{AsKey, Decision, KeyRef, Kind, Records};
 use ratelimit_redis::Redis;
 use ratelimit_shared::Remote;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
 
 const LAST_MS: u64 = (1 << 52) - 1;

@@ -1,9 +1,9 @@
 //! The work of a refund in a long sliding log.
 
 use crate::open;
-use crate::server::Server;
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
+use ratelimit_testkit::redis::Server;
 
 const START_MS: u64 = 1_767_225_600_000;
 /// 200 chunks.

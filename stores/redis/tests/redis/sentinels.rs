@@ -1,8 +1,9 @@
 //! A primary, its replica and the Sentinels that choose between them.
 
-use crate::server::{Server, free_port, valkey};
 use crate::{limiter, open, take, until};
 use ratelimit_core::AsKey;
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::{Server, valkey};
 
 /// Returns the primary, the replica and a Sentinel.
 async fn start(program: &str) -> [Server; 3] {

@@ -1,10 +1,10 @@
 //! The limiter `Shared` while the server or the network to it stops.
 
 use crate::network::Network;
-use crate::server::Server;
 use crate::{limiter, policies, until};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{OnStoreError, SharedOptions};
+use ratelimit_testkit::redis::Server;
 use std::sync::mpsc;
 use std::time::Duration;
 

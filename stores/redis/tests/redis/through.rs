@@ -2,11 +2,11 @@
 
 use crate::client::{TextClient, apply};
 use crate::cluster::start_cluster;
-use crate::server::{Server, valkey};
 use crate::{open, policies};
 use ratelimit_core::driver::{Backend, Failure, Member, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, KeyRef};
 use ratelimit_shared::default_settings;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;

@@ -1,8 +1,9 @@
 //! Connections with TLS.
 
-use crate::server::{Server, free_port, valkey};
 use crate::{limiter, open, take};
 use futures_util::future::join_all;
+use ratelimit_testkit::free_port;
+use ratelimit_testkit::redis::{Server, valkey};
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;

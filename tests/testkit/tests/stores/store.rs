@@ -1,11 +1,10 @@
 //! Starts a store of each kind, and other processes that use it.
 
 use crate::proxy::delayed;
-use crate::until;
 use ratelimit_any::{Handle, Options, Policy};
-use ratelimit_testkit::PostgresServer;
+use ratelimit_testkit::redis::{Server, valkey};
+use ratelimit_testkit::{PostgresServer, free_port};
 use std::io::{BufRead, BufReader, stdin};
-use std::net::{TcpListener, TcpStream};
 use std::process::{self, Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -39,12 +38,18 @@ impl Kind {
     }
 }
 
+/// What serves a remote store. It stops when this value is dropped.
+pub(crate) enum Running {
+    Redis(Server),
+    Postgres(PostgresServer),
+    /// The leader of a cluster.
+    Leader(Process),
+}
+
 pub(crate) struct Store {
     pub(crate) kind: Kind,
     pub(crate) address: String,
-    /// The server, or the process of a cluster that decides.
-    pub(crate) server: Option<Process>,
-    database: Option<PostgresServer>,
+    pub(crate) server: Option<Running>,
     pub(crate) folder: TempDir,
     /// The port of the server, and the one at which clients reach it.
     ports: (u16, u16),
@@ -61,8 +66,8 @@ impl Store {
         serve_if_asked();
         let (port, round_trip) = (free_port(), Duration::from_millis(round_trip_ms));
         let (ports, folder) = ((port, delayed(port, round_trip)), tempfile::tempdir().unwrap());
-        let (address, server, database, warnings) = Default::default();
-        let mut store = Store { kind, address, server, database, folder, ports, round_trip, warnings };
+        let (address, server, warnings) = Default::default();
+        let mut store = Store { kind, address, server, folder, ports, round_trip, warnings };
         store.start_server();
         store.address = store.address_for_a_process();
         store
@@ -70,27 +75,19 @@ impl Store {
 
     pub(crate) fn start_server(&mut self) {
         let (port, far) = self.ports;
-        let program = match self.kind {
+        let redis = |program: &str| Running::Redis(Server::start_at(port, program, &["--requirepass", "hunter2"]));
+        self.server = Some(match self.kind {
             Kind::Memory | Kind::Folder => return,
+            Kind::Redis => redis("redis-server"),
+            Kind::Valkey => redis(&valkey()),
+            Kind::Postgres => Running::Postgres(PostgresServer::start(&["--port", &port.to_string()])),
+            Kind::Pgbouncer => Running::Postgres(PostgresServer::start(&["--port", &port.to_string(), "--pooler"])),
             Kind::Cluster => {
                 let address =
                     format!("cluster://127.0.0.1:{far}?listen=127.0.0.1:{port}&announce=127.0.0.1:{far}&name={port}");
-                self.server = Some(Process::checking(&address, 0).0);
-                return;
+                Running::Leader(Process::checking(&address, 0).0)
             }
-            Kind::Postgres | Kind::Pgbouncer => {
-                let arguments = ["--port", &port.to_string(), "--pooler"];
-                self.database =
-                    Some(PostgresServer::start(&arguments[..if self.kind == Kind::Postgres { 2 } else { 3 }]));
-                return;
-            }
-            Kind::Redis => "redis-server".to_owned(),
-            Kind::Valkey => env::var("VALKEY_SERVER").unwrap_or_else(|_| "valkey-server".to_owned()),
-        };
-        let mut command = Command::new(&program);
-        command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", "", "--requirepass", "hunter2"]);
-        self.server = Some(Process(command.current_dir(&self.folder).stdout(Stdio::null()).spawn().expect(&program)));
-        until(|| TcpStream::connect(("127.0.0.1", port)).is_ok());
+        });
     }
 
     pub(crate) fn address_for_a_process(&self) -> String {
@@ -129,11 +126,13 @@ impl Store {
 
     /// Sends the server a signal, such as -STOP.
     pub(crate) fn signal(&self, signal: &str) {
-        if let Some(database) = &self.database {
-            return drop(database.run(signal));
+        match self.server.as_ref().unwrap() {
+            Running::Redis(server) => server.signal(&signal[1..]),
+            Running::Postgres(server) => drop(server.run(signal)),
+            Running::Leader(Process(leader)) => {
+                assert!(Command::new("kill").args([signal, &leader.id().to_string()]).status().unwrap().success());
+            }
         }
-        let server = self.server.as_ref().unwrap().0.id().to_string();
-        assert!(Command::new("kill").args([signal, &server]).status().unwrap().success());
     }
 }
 
@@ -145,10 +144,6 @@ pub(crate) fn open_ready(options: &Options, limit: &str) -> Handle {
     let handle = open(options, limit);
     handle.ready(MINUTE).wait().unwrap();
     handle
-}
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 /// A process that is killed when this value is dropped.

@@ -1,11 +1,12 @@
-//! Starts servers on free ports of this machine, and stops them.
+//! Starts Redis, Valkey, Sentinel and twemproxy on loopback ports, and stops them. Every failure is a panic.
 
-use crate::until;
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a failure here fails the test")]
+
+use crate::{free_port, until};
 use std::io::{self, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -14,35 +15,30 @@ use tempfile::TempDir;
 const END: &str = "end-of-answer";
 
 /// The name of the file with the configuration.
-pub(crate) const FILE: &str = "server.conf";
+pub const FILE: &str = "server.conf";
 
 /// A running server. It is stopped when this value is dropped.
-pub(crate) struct Server {
+#[derive(Debug)]
+pub struct Server {
     process: Child,
-    pub(crate) port: u16,
+    /// The port on 127.0.0.1.
+    pub port: u16,
     _folder: TempDir,
 }
 
-/// Returns a port that no program uses. It is below the ephemeral range, where a connection of any other test could take
-/// it before the server has started.
-pub(crate) fn free_port() -> u16 {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    let start = std::process::id() % 100 * 100;
-    let ports = (0..10_000).map(|_| 10_000 + (start + TRIED.fetch_add(1, Ordering::Relaxed)) % 10_000);
-    ports.flat_map(u16::try_from).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).expect("a port is free")
-}
-
-/// Returns the program of Valkey, which `make test-redis` unpacks.
-pub(crate) fn valkey() -> String {
+/// Returns the program of Valkey, which `make test-valkey` unpacks.
+pub fn valkey() -> String {
     std::env::var("VALKEY_SERVER").unwrap_or_else(|_| "valkey-server".to_owned())
 }
 
 impl Server {
-    pub(crate) fn start(program: &str, options: &[&str]) -> Server {
+    /// Starts a program that takes the options of `redis-server`.
+    pub fn start(program: &str, options: &[&str]) -> Server {
         Server::start_at(free_port(), program, options)
     }
 
-    pub(crate) fn start_at(port: u16, program: &str, options: &[&str]) -> Server {
+    /// Does the same on a given port.
+    pub fn start_at(port: u16, program: &str, options: &[&str]) -> Server {
         let address = ["--port", &port.to_string(), "--bind", "127.0.0.1"];
         Server::spawn(
             port,
@@ -53,14 +49,14 @@ impl Server {
     }
 
     /// Starts a Sentinel that calls a server `main`.
-    pub(crate) fn start_sentinel(program: &str, primary: &Server) -> Server {
+    pub fn start_sentinel(program: &str, primary: &Server) -> Server {
         let (port, main) = (free_port(), primary.port);
         let file = format!("sentinel monitor main 127.0.0.1 {main} 1\nsentinel failover-timeout main 5000\n");
         Server::spawn(port, program, &file, &[FILE, "--sentinel", "--port", &port.to_string(), "--bind", "127.0.0.1"])
     }
 
     /// Starts twemproxy, which sends each command to the server of its first key.
-    pub(crate) fn start_twemproxy(servers: &[Server]) -> Server {
+    pub fn start_twemproxy(servers: &[Server]) -> Server {
         let port = free_port();
         let list: String = servers.iter().map(|server| format!("   - 127.0.0.1:{}:1\n", server.port)).collect();
         let file = format!("all:\n  listen: 127.0.0.1:{port}\n  redis: true\n  hash: murmur\n  servers:\n{list}");
@@ -74,7 +70,8 @@ impl Server {
         )
     }
 
-    pub(crate) fn spawn(port: u16, program: &str, file: &str, options: &[&str]) -> Server {
+    /// Starts a program in a directory where [`FILE`] contains `file`, and waits until it listens.
+    pub fn spawn(port: u16, program: &str, file: &str, options: &[&str]) -> Server {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(FILE), file).unwrap();
         let process = Command::new(program).args(options).current_dir(&folder).stdout(Stdio::null()).spawn();
@@ -88,36 +85,37 @@ impl Server {
     }
 
     /// Makes the user `limits` with the line that the manual has for it.
-    pub(crate) fn add_documented_user(&self) {
-        let line = include_str!("../../../../docs/reference/redis.md")
-            .lines()
-            .find(|line| line.starts_with("ACL SETUSER limits"));
+    pub fn add_documented_user(&self) {
+        let page =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/redis.md")).unwrap();
+        let line = page.lines().find(|line| line.starts_with("ACL SETUSER limits"));
         assert_eq!(self.run(line.unwrap()), "+OK");
     }
 
     /// Waits until the answer to a command contains a text.
-    pub(crate) async fn wait_for(&self, command: &str, text: &str) {
+    pub async fn wait_for(&self, command: &str, text: &str) {
         until(&format!("{command} answers {text}"), async || self.run(command).contains(text)).await;
     }
 
     /// Returns the number after a name in `INFO`, or 0.
-    pub(crate) fn number(&self, name: &str) -> u64 {
+    pub fn number(&self, name: &str) -> u64 {
         let info = self.run("INFO all");
         info.split_once(name).map_or(0, |(_, rest)| rest.split([',', '\r']).next().unwrap().parse().unwrap())
     }
 
     /// Sends the process a signal, such as STOP or CONT.
-    pub(crate) fn signal(&self, name: &str) {
+    pub fn signal(&self, name: &str) {
         let sent = Command::new("kill").args([&format!("-{name}"), &self.process.id().to_string()]).status();
         assert!(sent.is_ok_and(|status| status.success()), "the signal {name} cannot be sent");
     }
 
-    pub(crate) fn url(&self) -> String {
+    /// Returns the server's URL, without a login.
+    pub fn url(&self) -> String {
         format!("redis://127.0.0.1:{}", self.port)
     }
 
     /// Sends one command and returns the answer as the server writes it.
-    pub(crate) fn run(&self, command: &str) -> String {
+    pub fn run(&self, command: &str) -> String {
         self.try_run(command).unwrap_or_else(|error| panic!("{command}: {error}"))
     }
 
