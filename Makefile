@@ -124,6 +124,7 @@ test-loom: ## Every interleaving of two threads in the key table, with loom
 test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
 test-postgres-all: ## The PostgreSQL store: the whole conformance suite, PgBouncer, TLS and failures
+test-searches: ## All seeds of the random scenarios and simulations. `make test` runs an eighth
 test-cluster: ## The cluster store, with killed, paused and partitioned processes
 test-deploys: ## The stores while their clocks jump, and the runbook
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events

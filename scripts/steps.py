@@ -131,6 +131,9 @@ POSTGRES = "ratelimit-postgres/postgres"
 # The tests of the conformance suite that `make test` runs with PostgreSQL.
 SHORT_POSTGRES = ["every_world_holds::postgres", "a_burst_does_not_turn_the_limit_off::postgres"]
 LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
+# The programs and tests of which `make test` runs a sample of the seeds.
+SEARCHES = "ratelimit-core/worlds ratelimit-core/simulation ratelimit-cluster/ratelimit_cluster"
+SEARCH_TESTS = "random_worlds the_invariants_hold tests::simulation"
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
 OVER_C = ["go", "tomcat"]
@@ -147,8 +150,8 @@ JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
 
 BUILDS = {
     "build-native": build(
-        f"""cargo build {ALL} --lib --bins --tests --examples --message-format json-render-diagnostics \
-            >"$CARGO_TARGET_DIR/built.json" """,
+        f"""cargo build {ALL} --lib --tests --examples --bin ratelimit --bin cluster-model --bin example-cluster \
+            --message-format json-render-diagnostics >"$CARGO_TARGET_DIR/built.json" """,
         needs="cargo cc",
     ),
     "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", is_build=True),
@@ -204,7 +207,9 @@ if IS_RELEASE:
 
 # In each group the longest steps come first.
 TEST = {
-    "test-rust": Step(f"{RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"),
+    "test-rust": Step(
+        f"RATELIMIT_SAMPLE=yes {RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"
+    ),
     "test-javascript": Step(node_test(JS.keys() - JS_RUNTIMES - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"),
     "test-python": Step(pytest("--ignore tests/web -m 'not postgres'"), "build-wheel", wants="redis-server openssl"),
     "test-python-web": Step(pytest("tests/web -m 'not postgres'"), "build-wheel", wants="redis-server"),
@@ -259,6 +264,7 @@ REST = {
         "postgresql pgbouncer redis-server openssl",
     ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
+    "test-searches": Step(f"{RUST} {SEARCHES} -- {SEARCH_TESTS}", "build-native"),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
@@ -337,7 +343,12 @@ CHECK = {
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
     "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
-    "check-project": Step(f"{XTASK} tidy; {XTASK} surface; {XTASK} header --check", "build-native"),
+    # With --examples, cargo chooses the features of build-native, and so builds nothing twice.
+    "check-project": Step(
+        f"""cargo build {ALL} --examples --bin xtask; cargo test {ALL} --bin xtask
+        {XTASK} tidy; {XTASK} surface; {XTASK} header --check""",
+        "build-native",
+    ),
 }
 
 PACKAGES = {

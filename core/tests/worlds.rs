@@ -2,17 +2,17 @@
 
 mod subject;
 
-use ratelimit_testkit::{Way, Worlds, drive_world, seed};
+use ratelimit_testkit::{Way, Worlds, drive_world, sample, seed};
 use subject::Core;
 
 /// Without std the decisions are the same code under another lock, which fewer worlds show.
-const WORLDS: usize = if cfg!(feature = "std") { 10_000 } else { 1_000 };
+const WORLDS: u32 = if cfg!(feature = "std") { 10_000 } else { 1_000 };
 
 #[test]
 fn random_worlds_come_out_as_the_model_says() {
-    let seed = seed();
+    let (seed, count) = (seed(), sample(WORLDS) as usize);
     println!("RATELIMIT_SEED={seed}");
-    let mut worlds = Worlds::stream(seed, WORLDS).unwrap();
+    let mut worlds = Worlds::stream(seed, count).unwrap();
     let mut ways = [0; Way::ALL.len()];
     let mut seen = 0;
     while let Some(world) = worlds.read().unwrap() {
@@ -32,5 +32,5 @@ fn random_worlds_come_out_as_the_model_says() {
         println!("  {:<16} {worlds:>6} worlds", way.name());
         assert!(worlds > 0, "no world was run as {}", way.name());
     }
-    assert_eq!((seen, summary.worlds), (WORLDS, WORLDS));
+    assert_eq!((seen, summary.worlds), (count, count));
 }

@@ -23,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::catch_unwind;
 use std::sync::Arc;
 
-/// The number of fixed seeds, which take about 20 s without optimization.
-const FIXED_SEEDS: u64 = 4_000;
+/// The number of fixed seeds. Together they hit every verb with every fault.
+const FIXED_SEEDS: u32 = 4_000;
 const TRACE_LINES: usize = 40;
 
 fn variable(name: &str) -> Option<u64> {
@@ -67,7 +67,7 @@ fn coverage(history: &History<'_>) -> Vec<(Verb, Fault)> {
 #[test]
 fn the_invariants_hold() {
     let (first, count) = match (variable("RATELIMIT_SEED"), variable("SEEDS")) {
-        (None, None) => (0, FIXED_SEEDS),
+        (None, None) => (0, ratelimit_testkit::sample(FIXED_SEEDS).into()),
         (None, Some(count)) => (ratelimit_testkit::seed() * 1_000_000, count),
         (Some(seed), count) => (seed, count.unwrap_or(1)),
     };
@@ -84,7 +84,7 @@ fn the_invariants_hold() {
     let verbs = VERBS.iter().map(|(verb, _)| *verb).filter(|verb| *verb != Verb::Close);
     let missing: Vec<_> =
         verbs.flat_map(|verb| FAULTS.map(|fault| (verb, fault))).filter(|pair| !covered.contains(pair)).collect();
-    assert!(count < FIXED_SEEDS || missing.is_empty(), "never occurred: {missing:?}");
+    assert!(count < FIXED_SEEDS.into() || missing.is_empty(), "never occurred: {missing:?}");
 }
 
 #[test]

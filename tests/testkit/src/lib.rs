@@ -44,4 +44,4 @@ pub use subject::{Limiter, Subject};
 pub use support::{free_port, until};
 pub use vectors::{VectorFile, Vectors};
 pub use way::Way;
-pub use worlds::{Summary, Worlds, seed};
+pub use worlds::{Summary, Worlds, sample, seed};

@@ -52,6 +52,12 @@ pub fn seed() -> u64 {
     }
 }
 
+/// Returns how many of a long search's seeds to run: an eighth if `$RATELIMIT_SAMPLE` is set, as in `make test`.
+#[must_use]
+pub fn sample(count: u32) -> u32 {
+    if env::var_os("RATELIMIT_SAMPLE").is_some() { count.div_ceil(8) } else { count }
+}
+
 /// Starts `generate.py` with these arguments by the Python that `$PYTHON` names, else `python3`.
 fn start(what: &str, seed: u64, count: usize) -> Result<Child> {
     let generate = Path::new(env!("CARGO_MANIFEST_DIR")).join("../reference/generate.py");

@@ -153,12 +153,12 @@ fn one_fault(network: &mut Network, faults: Faults) -> bool {
 }
 
 /// Runs simulations for each seed, or those that `SIMULATIONS` says: a number, or `seed=` and a seed.
-fn simulate_all(faults: Faults, usual: u64) {
+fn simulate_all(faults: Faults, usual: u32) {
     let asked = std::env::var("SIMULATIONS").unwrap_or_default();
     if let Some(seed) = asked.strip_prefix("seed=") {
         return simulate(seed.parse().expect("a seed is a number"), faults);
     }
-    for seed in 0..asked.parse().unwrap_or(usual) {
+    for seed in 0..asked.parse().unwrap_or(ratelimit_testkit::sample(usual).into()) {
         simulate(seed, faults);
     }
 }
