@@ -30,6 +30,12 @@ PAGES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "doc
 LINK = re.compile(r"(?:\]\(|^\[.*\]: |src=\")([^)#\s\"]+)", re.MULTILINE)
 # Longer files, such as test vectors, take seconds to highlight.
 MAX_HIGHLIGHTED_CHARS = 20_000
+# Pages name these in italics, because on GitHub there is nothing to link to.
+API_REFERENCES = {
+    "Python API": "api/python/ratelimit.md",
+    "TypeScript API": "api/typescript/ratelimit-rs.md",
+    "Rust API": "api/rust.md",
+}
 # What static/site.css makes room for.
 MAX_EXAMPLE_COLUMNS = 88
 FENCE = re.compile(r"^( *)```(\S*)\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
@@ -158,9 +164,11 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
 
 
 def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
-    """Ranks the manual first in the search, and leaves out files that are in the site only as targets of links."""
+    """Links to the API references, ranks the manual first in the search, and leaves mere link targets out of it."""
     boost = 4 if re.match(r"docs/(?!internals|decisions)", page.file.src_uri) else 1
     page.meta["search"] = {"boost": boost, "exclude": page.file.inclusion.is_not_in_nav()}
+    for title, path in API_REFERENCES.items():
+        markdown = markdown.replace(f"*{title}*", f"[{title}]({'../' * page.file.src_uri.count('/')}{path})")
     # GitHub and rustdoc accept this attribute of a fence, but MkDocs does not.
     return markdown.replace("```rust,no_run", "```rust")
 

@@ -65,7 +65,7 @@ async fn the_site_and_failed_logins_are_limited() -> Result<(), Error> {
 async fn the_site_is_limited_in_a_store() -> Result<(), OpenError> {
     /// `store` is a URL such as `redis://cache:6379`.
     fn site_limit(store: &str) -> Result<RateLimitLayer, OpenError> {
-        // If the store is down, keep limiting in this process. The default fails open.
+        // If the store is down, keep limiting in this process.
         let options = Options::new().name("site").address(store).on_store_error(OnStoreError::Local);
         let handle = options.open_str("100/minute")?;
         let limited = SharedLimited::from_handle(handle, &TermsOptions::default())?;
