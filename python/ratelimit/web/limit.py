@@ -266,7 +266,7 @@ class RateLimit:
 
         A denied view returns its 429. A function that has returned anything but a response, or is annotated to return
         `bool`, is not a view: a warning is logged, and its denials are raised as `RateLimited`. Before its first
-        result, testing its 429 for truth raises the denial too.
+        result, testing its 429 for truth raises the denial too, but ignoring it or comparing it with None does not.
 
         Args:
             view: The view function, sync or async, or a `View` class.
