@@ -88,6 +88,6 @@ fn a_url_that_cannot_be_checked_is_a_usage_error() {
 fn a_failed_check_sets_the_status_even_if_nobody_reads_the_report() {
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let url = format!("redis://127.0.0.1:{}", server::free_port());
+    let url = format!("redis://127.0.0.1:{}", ratelimit_testkit::free_port());
     assert_eq!(command().arg(url).stdout(writer).stderr(Stdio::null()).status().unwrap().code(), Some(1));
 }
