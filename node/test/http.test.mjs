@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { assertParts } from "./instances.mjs";
-import { here, platformName } from "../build/platforms.mjs";
+import { here, addonPackage } from "../build/platforms.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 const bundled = join(modules, ".http.mjs");
@@ -27,7 +27,7 @@ const cases = files.flatMap((file) => JSON.parse(readFileSync(join(folder, file)
 const wasm = readFileSync(join(modules, "ratelimit-rs/dist/ratelimit.wasm"));
 const engines = {
   wasm: () => rust.useWasm(new WebAssembly.Module(wasm)),
-  native: () => rust.useAddon(createRequire(import.meta.resolve("ratelimit-rs"))(platformName(here))),
+  native: () => rust.useAddon(createRequire(import.meta.resolve("ratelimit-rs"))(addonPackage(here))),
 };
 
 const bytes = ({ text, hex }) => (text === undefined ? Buffer.from(hex, "hex") : text);
