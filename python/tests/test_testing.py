@@ -70,19 +70,22 @@ def test_opentelemetry_reads_the_counts_when_it_collects() -> None:
     assert len(seen) == 14
 
 
-def test_a_second_observe_adds_its_limiters_unless_a_name_is_taken() -> None:
+def test_a_second_observe_adds_its_limiters_and_warns_if_it_replaces_one(caplog: pytest.LogCaptureFixture) -> None:
     reader = InMemoryMetricReader()
     meter = MeterProvider([reader]).get_meter("test")
-    login, later = Limiter("1/day"), dict[str, Limiter]()
+    login, later = Limiter("1/day", max_identities=1), dict[str, Limiter]()
     for watched in ({"login": login}, later, {"login": login}):
         observe(watched, meter)
-    later["search"] = Limiter("1/day")
-    with pytest.raises(ValueError, match=r"limiters\['search'\] is already observed on this meter"):
-        observe({"other": login, "search": login}, meter)
+    later["search"] = Limiter("1/day", max_identities=2)
     observe({"search": login}, MeterProvider().get_meter("test"))
+    assert not caplog.records
+    observe({"login": Limiter("1/day", max_identities=3)}, meter)
+    assert caplog.messages == [
+        "limiters['login'] is already observed on this meter, so it replaces the earlier limiter"
+    ]
     data: Any = reader.get_metrics_data()
-    for metric in data.resource_metrics[0].scope_metrics[0].metrics:
-        assert {point.attributes["limiter"] for point in metric.data.data_points} == {"login", "search"}
+    caps = next(m for m in data.resource_metrics[0].scope_metrics[0].metrics if m.name == "ratelimit_max_identities")
+    assert {point.attributes["limiter"]: point.value for point in caps.data.data_points} == {"login": 3, "search": 2}
 
 
 @pytest.mark.parametrize("meter", ["None", "metrics.get_meter('app')"])

@@ -1,5 +1,6 @@
 """Limiter metrics for OpenTelemetry."""
 
+import logging
 from collections.abc import Iterator, Mapping
 from threading import Lock
 from weakref import WeakKeyDictionary
@@ -27,6 +28,8 @@ from . import (
     _validate,
 )
 
+logger = logging.getLogger("ratelimit")
+
 _Mappings = list[Mapping[str, Handle]]
 
 _observed: WeakKeyDictionary[Meter, _Mappings] = WeakKeyDictionary()
@@ -37,7 +40,7 @@ _lock = Lock()
 def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     """Registers observable instruments that report the limiters' statistics to OpenTelemetry.
 
-    A later call adds its limiters to those that the meter reports.
+    A later call adds its limiters. One that reuses a name replaces the earlier limiter, with a `metrics` warning.
 
     Args:
         limiters: The limiters, keyed by the value of their `limiter` attribute. The mapping is read at each collection,
@@ -46,7 +49,6 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
 
     Raises:
         TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
-        ValueError: The meter already reports another limiter under one of the names.
 
     Examples:
         >>> from opentelemetry.sdk.metrics import MeterProvider
@@ -65,14 +67,17 @@ def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
     _validate(limiters)
     meter = meter or get_meter("ratelimit", _ratelimit.__version__)
     with _lock:
-        mappings = next((each for known, each in _observed.items() if _identity(known) == _identity(meter)), None)
+        mappings = next((each for other, each in _observed.items() if _identity(other) == _identity(meter)), None)
         if mappings is None:
-            mappings = [limiters]
+            mappings = []
             _create_instruments(meter, mappings)
             _observed[meter] = mappings
-        elif not any(each is limiters for each in mappings):
-            _require_new_names(limiters, _merged(mappings))
-            mappings.append(limiters)
+        known = _merged(mappings)
+        mappings[:] = [*(each for each in mappings if each is not limiters), limiters]
+    for name, limiter in list(limiters.items()):
+        if known.get(name, limiter) is not limiter:
+            message = "limiters[%r] is already observed on this meter, so it replaces the earlier limiter"
+            logger.warning(message, name, extra={"ratelimit_warning": "metrics"})
 
 
 def _identity(meter: Meter) -> object:
@@ -81,13 +86,7 @@ def _identity(meter: Meter) -> object:
 
 
 def _merged(mappings: _Mappings) -> dict[str, Handle]:
-    return {name: limiter for mapping in mappings for name, limiter in list(mapping.items())}
-
-
-def _require_new_names(limiters: Mapping[str, Handle], known: Mapping[str, Handle]) -> None:
-    for name, limiter in list(limiters.items()):
-        if known.get(name, limiter) is not limiter:
-            raise ValueError(f"limiters[{name!r}] is already observed on this meter, must have another name")
+    return {name: limiter for mapping in list(mappings) for name, limiter in list(mapping.items())}
 
 
 def _create_instruments(meter: Meter, mappings: _Mappings) -> None:
