@@ -212,8 +212,8 @@ def test_green_threads_take_turns_and_a_fork_goes_on(redis: Redis) -> None:
             os._exit(limiter.with_limits("sliding 9/day").check(0).remaining)
         print(sum(bool(one.get()) for one in made), os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
     """
-    # On a loaded machine, warnings that the client is busy follow.
-    assert said(program).startswith("240 6\n")
+    # A loaded machine adds warnings that the client is busy.
+    assert [line for line in said(program).splitlines() if not line.startswith("the store of ")] == ["240 6"]
 
 
 def test_a_plain_view_of_django_undoes_a_limit_with_an_async_client(redis: Redis) -> None:

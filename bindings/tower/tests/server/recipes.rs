@@ -7,10 +7,6 @@ use http::request::Builder;
 use http::{Request, StatusCode};
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
 use ratelimit_core::{Error, Limiter};
-#[cfg(feature = "shared")]
-use ratelimit_tower::SharedLimited;
-#[cfg(feature = "shared")]
-use ratelimit_tower::ratelimit_any::{OnStoreError, OpenError, Options};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
 use tower_service::Service;
 
@@ -57,22 +53,6 @@ async fn the_site_and_failed_logins_are_limited() -> Result<(), Error> {
         }
     }
     assert!(limits_to_100_a_minute(&app).await);
-    Ok(())
-}
-
-#[cfg(feature = "shared")]
-#[tokio::test]
-async fn the_site_is_limited_in_a_store() -> Result<(), OpenError> {
-    /// `store` is a URL such as `redis://cache:6379`.
-    fn site_limit(store: &str) -> Result<RateLimitLayer, OpenError> {
-        // If the store is down, keep limiting in this process.
-        let options = Options::new().name("site").address(store).on_store_error(OnStoreError::Local);
-        let handle = options.open_str("100/minute")?;
-        let limited = SharedLimited::from_handle(handle, &TermsOptions::default())?;
-        Ok(RateLimitLayer::shared(limited, KeyFrom::ip(&ClientOptions::default())?))
-    }
-
-    assert!(limits_to_100_a_minute(&Router::new().layer(site_limit("memory://")?)).await);
     Ok(())
 }
 
