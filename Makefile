@@ -96,7 +96,6 @@ test-c-host: ## The C library with every store, in programs that daemonize, bloc
 test-c-install: ## The installed C library, found by pkg-config and CMake
 test-python: ## The Python wheel
 test-python-web: ## The Python middleware, in real servers
-test-python-types: ## The type stubs, and programs written for released versions
 test-javascript: ## The npm package in Node.js, as a native addon and as WebAssembly
 test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
 test-javascript-folder: ## The npm package with the file store
@@ -116,11 +115,15 @@ test-ruby: ## Ruby over the C library
 test-php: ## PHP over the C library
 test-luajit: ## LuaJIT and nginx over the C library
 test-languages-page: ## The Ruby, PHP and LuaJIT examples in the manual
+test-python-types: ## The type stubs, and programs written for released versions
+test-python-deployed: ## The wheel under gunicorn, and installed for each Python version
+test-javascript-package: ## The npm package as installed, bundled and built from source
 test-runtimes: ## The npm package in Bun, Deno, workerd, Next, SvelteKit, Nitro and Chromium
 test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
 test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
+test-redis-long: ## The tests of the Redis store that take more than ten seconds each
 test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
 test-postgres-all: ## The PostgreSQL store: the whole conformance suite, PgBouncer, TLS and failures

@@ -134,6 +134,14 @@ LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
 # The programs and tests of which `make test` runs a sample of the seeds.
 SEARCHES = "ratelimit-core/worlds ratelimit-core/simulation ratelimit-cluster/ratelimit_cluster"
 SEARCH_TESTS = "random_worlds the_invariants_hold tests::simulation"
+# These take more than ten seconds each.
+LONG_WITH_REDIS = [
+    *(f"{test}::{store}" for test in ("a_64th_too_long", "remaining_in_no_view") for store in ("redis", "cluster")),
+    "sparse_calls_to_a_slow_server",
+    "an_idle_client_learns",
+]
+# These files start gunicorn or install into new environments.
+PYTHON_DEPLOYED = ["tests/test_gunicorn.py", "tests/test_worker_metrics.py", "tests/test_installation.py"]
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
 OVER_C = ["go", "tomcat"]
@@ -145,7 +153,8 @@ FRAMEWORKS = " ".join(
 JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
 OTHER_RUNTIME = re.compile('"miniflare"|"playwright-core"|"./workerd.mjs"')
 JS_RUNTIMES = {name for name, text in JS.items() if OTHER_RUNTIME.search(text)} | {"web-next", "frameworks"}
-JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - {"pages"}
+JS_PACKAGING = {"build", "metrics-clients", "package", "tools"}
+JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - JS_PACKAGING - {"pages"}
 JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
 
 BUILDS = {
@@ -210,11 +219,19 @@ TEST = {
     "test-rust": Step(
         f"RATELIMIT_SAMPLE=yes {RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"
     ),
-    "test-javascript": Step(node_test(JS.keys() - JS_RUNTIMES - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"),
-    "test-python": Step(pytest("--ignore tests/web -m 'not postgres'"), "build-wheel", wants="redis-server openssl"),
+    "test-javascript": Step(
+        node_test(JS.keys() - JS_RUNTIMES - JS_PACKAGING - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"
+    ),
+    "test-python": Step(
+        pytest(f"--ignore tests/web --ignore {' --ignore '.join(PYTHON_DEPLOYED)} -m 'not postgres'"),
+        "build-wheel",
+        wants="redis-server openssl",
+    ),
     "test-python-web": Step(pytest("tests/web -m 'not postgres'"), "build-wheel", wants="redis-server"),
     "test-redis": Step(
-        f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS)} $ARGS", "build-native", "redis-server openssl"
+        f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS + LONG_WITH_REDIS)} $ARGS",
+        "build-native",
+        "redis-server openssl",
     ),
     "test-postgres": Step(
         f"{RUST} {POSTGRES} -- $ARGS\n{RUST} {WITH_REDIS} -- {' '.join(SHORT_POSTGRES)}", "build-native", "postgresql"
@@ -225,14 +242,6 @@ TEST = {
     "test-javascript-pages": Step(node_test({"pages"}), "build-npm", "redis-server", linux_only=True),
     "test-web": Step(
         NO_EXTRA_CAS + unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"
-    ),
-    "test-python-types": Step(
-        """cd python/tests
-        "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
-        cd ../../tests/released/python; export MYPYPATH=../../../scripts
-        "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
-        for program in *.py; do "$BIN/python" $program; done""",
-        "build-wheel",
     ),
     "test-c": over_c(
         '"$PYTHON" tests/c/run.py $ARGS\n'
@@ -265,6 +274,19 @@ REST = {
     ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-searches": Step(f"{RUST} {SEARCHES} -- {SEARCH_TESTS}", "build-native"),
+    "test-javascript-package": Step(node_test(JS_PACKAGING), "build-npm", "redis-server"),
+    "test-redis-long": Step(f"{RUST} {WITH_REDIS} -- {' '.join(LONG_WITH_REDIS)}", "build-native", "redis-server"),
+    "test-python-deployed": Step(
+        pytest(f"{' '.join(PYTHON_DEPLOYED)} -m 'not postgres'"), "build-wheel", wants="redis-server"
+    ),
+    "test-python-types": Step(
+        """cd python/tests
+        "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
+        cd ../../tests/released/python; export MYPYPATH=../../../scripts
+        "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
+        for program in *.py; do "$BIN/python" $program; done""",
+        "build-wheel",
+    ),
     "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
@@ -389,6 +411,7 @@ GROUPS = {
     "check": list(CHECK),
     "release-check": [
         *PACKAGES,
-        *["test-c", "test-c-host", "test-c-install", "test-command", "test-python", "test-javascript"],
+        *["test-c", "test-c-host", "test-c-install", "test-command"],
+        *["test-python", "test-python-deployed", "test-javascript", "test-javascript-package"],
     ],
 }

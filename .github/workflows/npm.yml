@@ -19,7 +19,9 @@ jobs:
       platforms: ${{ steps.platforms.outputs.matrix }}
     env:
       RELEASE: "yes"
-      TESTS: test-javascript test-javascript-stores test-javascript-folder test-javascript-pages test-runtimes test-wasi
+      TESTS: >-
+        test-javascript test-javascript-stores test-javascript-folder test-javascript-pages test-javascript-package
+        test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
