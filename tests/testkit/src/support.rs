@@ -16,7 +16,7 @@ pub fn free_port() -> u16 {
     static RESERVED: Mutex<(u16, VecDeque<UdpSocket>)> = Mutex::new((0, VecDeque::new()));
     let (last, reserved) = &mut *RESERVED.lock().expect("a port was free");
     // Clients of a finished test may still reconnect, so programs also start far apart.
-    let first = (std::process::id() % 25 * 400) as u16;
+    let first = (std::process::id() % 25) as u16 * 400;
     for _ in 0..10_000 {
         *last = (*last + 1) % 10_000;
         let address = ("127.0.0.1", 10_000 + (first + *last) % 10_000);
