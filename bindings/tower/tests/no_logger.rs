@@ -12,7 +12,8 @@ use tower_service::Service;
 
 const IS_PROGRAM: &str = "RATELIMIT_TEST_WITHOUT_LOGGER";
 
-/// Serves two requests that do not say from which address they come, and two with an invalid plan.
+/// Serves two requests that do not say from which address they come, and two with an invalid plan. Then
+/// checks in a store that is down.
 async fn program() {
     let limiter: Limiter = "9/hour".parse().expect("the policy is right");
     let limit = Limited::new(limiter, &TermsOptions::default()).expect("the terms are right");
@@ -24,6 +25,12 @@ async fn program() {
     for _ in 0..2 {
         assert!(failing.call(Request::<Body>::default()).await.is_ok_and(|response| response.status() == 500));
         assert!(app.call(Request::<Body>::default()).await.is_ok_and(|response| response.status() == 200));
+    }
+    #[cfg(feature = "redis")]
+    {
+        let url = format!("redis://127.0.0.1:{}", ratelimit_testkit::free_port());
+        let handle = ratelimit_tower::ratelimit_any::Options::new().name("api").address(&url).open_str("9/hour");
+        assert!(handle.expect("the options are right").check("ada").await.degraded);
     }
 }
 
@@ -38,4 +45,5 @@ async fn without_a_logger_a_warning_is_written_to_standard_error_once() {
     assert!(done.status.success(), "{errors}");
     assert_eq!(errors.matches("ratelimit: unknown_peer: ").count(), 1, "{errors}");
     assert_eq!(errors.matches("ratelimit: view_failed: a request gets status 500: ").count(), 1, "{errors}");
+    assert_eq!(errors.contains("ratelimit: the store of the limit \"api\""), cfg!(feature = "redis"), "{errors}");
 }

@@ -196,7 +196,7 @@ impl Options {
         self
     }
 
-    /// Sets a callback for warnings. By default they go to the `log` crate.
+    /// Sets a callback for warnings. By default they go to the `log` crate or, without a logger, to standard error.
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> Options {
         self.settings.warn = Arc::new(warn);
         self

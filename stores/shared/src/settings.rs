@@ -3,6 +3,7 @@
 use crate::error::OpenError;
 use ratelimit_core::driver::{OnFailure, Settings};
 use std::fmt;
+use std::io::{self, Write};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -43,11 +44,17 @@ impl From<OnStoreError> for OnFailure {
     }
 }
 
-/// Returns the default settings of a handle, with warnings going to the `log` crate.
+/// Returns the default settings of a handle. Warnings go to the `log` crate or, without a logger, to standard error.
 #[doc(hidden)]
 #[must_use]
 pub fn default_settings() -> Settings {
-    Settings::new(|text| log::warn!(target: "ratelimit", "{text}"))
+    Settings::new(|text| {
+        log::warn!(target: "ratelimit", "{text}");
+        // Loggers raise this level when they are set up. Without one, the limit would fail open unnoticed.
+        if log::max_level() == log::LevelFilter::Off {
+            let _ = writeln!(io::stderr(), "ratelimit: {text}");
+        }
+    })
 }
 
 /// A callback for warnings. Clones share the callback.

@@ -71,7 +71,7 @@ impl OpenOptions {
         self
     }
 
-    /// Sets a callback for warnings. By default they go to the `log` crate.
+    /// Sets a callback for warnings. By default they go to the `log` crate or, without a logger, to standard error.
     ///
     /// The callback must not use the limiter that is being opened.
     #[must_use]

@@ -66,7 +66,7 @@ impl SharedOptions {
         self
     }
 
-    /// Sets a callback for warnings. By default they go to the `log` crate.
+    /// Sets a callback for warnings. By default they go to the `log` crate or, without a logger, to standard error.
     #[must_use]
     pub fn on_warning(mut self, warn: impl Fn(&str) + Send + Sync + 'static) -> SharedOptions {
         self.settings.warn = Arc::new(warn);
