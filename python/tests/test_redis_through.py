@@ -38,6 +38,8 @@ def test_threads_tasks_and_the_address_have_one_total(redis: Redis, client: Clie
     async def burst() -> list[Any]:
         async with AsyncClient.from_url(redis.url, decode_responses=True) as own:
             limiter = shared(limit, name=plain.name, store=redis_through(own.execute_command))
+            # While the threads hold the GIL on a loaded machine, the first connection can take a whole deadline.
+            await own.ping()
             # More than the client has connections.
             return await asyncio.gather(*(limiter.aconsume(key, timeout=PATIENCE_S) for _ in range(120)))
 
