@@ -84,12 +84,13 @@ impl Server {
         server
     }
 
-    /// Makes the user `limits` with the line that the manual has for it.
+    /// Makes the user `limits` with the lines that the manual has for it.
     pub fn add_documented_user(&self) {
         let page =
             std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/redis.md")).unwrap();
-        let line = page.lines().find(|line| line.starts_with("ACL SETUSER limits"));
-        assert_eq!(self.run(line.unwrap()), "+OK");
+        for line in page.lines().filter(|line| line.starts_with("ACL SETUSER limits")) {
+            assert_eq!(self.run(line), "+OK");
+        }
     }
 
     /// Waits until the answer to a command contains a text.
