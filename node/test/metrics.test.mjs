@@ -232,7 +232,7 @@ test("names, descriptions, types, units and labels are Python's", async () => {
   assert.deepEqual(found, wanted);
   const labels = new Set(reported.flatMap(({ dataPoints }) => dataPoints.flatMap(({ attributes }) => Object.keys(attributes))));
   const inPython = [...(python("__init__") + python("opentelemetry")).matchAll(/[{ ]"(\w+)": /g)].map(([, label]) => label);
-  assert.deepEqual(labels, new Set(inPython.filter((label) => label !== "login")));
+  assert.deepEqual(labels, new Set(inPython.filter((label) => !["login", "ratelimit_warning"].includes(label))));
 
   const registry = new Registry();
   registerMetrics(limiters, registry);
