@@ -79,7 +79,9 @@ fn keys(folder: &Path) {
 
 fn log(folder: &Path) {
     set_room(Some(32_768));
-    let limiter = HostLimiter::open(folder, "test", &policies("sliding 5000/10s")).unwrap();
+    // Standard error may be a file that is already longer than this limit.
+    let options = OpenOptions::new().on_warning(|_| {});
+    let limiter = options.open(folder, "test", &policies("sliding 5000/10s")).unwrap();
     let decisions = (0..3_000).map(|now_ms| limiter.check_at("ada", now_ms, 1).unwrap());
     let (taken, refused): (Vec<_>, Vec<_>) = decisions.partition(|decision| decision.is_allowed());
     assert!((1_000..1_300).contains(&taken.len()), "{}", taken.len());
