@@ -196,6 +196,18 @@ test("a second registerMetrics throws, and a second observe adds its limiters or
   assert.equal(warnings.includes("metrics"), true);
 });
 
+test("a limiter that a second observe replaces is no longer reported", async () => {
+  const [other, old] = [new Limiter("1/s"), new Limiter("1/s")];
+  old.check("ada");
+  const reader = new Reader();
+  const meter = new MeterProvider({ readers: [reader] }).getMeter("test");
+  observe({ other, login: old }, meter);
+  observe({ login: shared("1/s", { name: "login", store: () => 1 }) }, meter);
+  const points = (await reader.metrics()).flatMap(({ dataPoints }) => dataPoints);
+  const values = points.filter(({ attributes }) => attributes.limiter === "login").map(({ value }) => value);
+  assert.deepEqual(new Set(values), new Set([0]));
+});
+
 test("a Fastify instance reports the limits of its plugin", async () => {
   const app = Fastify();
   await app.register(onFastify, { limit: () => "sliding 2/day" });

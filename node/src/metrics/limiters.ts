@@ -37,7 +37,7 @@ const limitOf = (value: unknown) => (value as Middleware | null)?.[LIMIT];
 const behind = (value: unknown) => limitOf(value)?.limiters() ?? [value];
 
 /** @internal */
-export const entriesOf = (limiters: Limiters): [string, unknown][] =>
+export const entriesOf = (limiters: Limiters): [string, object][] =>
   Symbol.iterator in limiters ? [...(limiters as ReadonlyMap<string, object>)] : Object.entries(limiters);
 
 /**

@@ -9,8 +9,10 @@ export type { Limiters } from "./limiters.js";
 /** The version of the package, which the build fills in. */
 declare const VERSION: string;
 
-/** The limiters that each meter reports, by name. */
-const observed = new WeakMap<Meter, Map<string, unknown>>();
+/** What each meter was given to observe, oldest first. */
+const observed = new WeakMap<Meter, Limiters[]>();
+
+const limitersOf = (meter: Meter) => new Map(observed.get(meter)?.flatMap(entriesOf));
 
 /**
  * Registers observable instruments that report the limiters' statistics to OpenTelemetry. They are read at each
@@ -30,26 +32,25 @@ const observed = new WeakMap<Meter, Map<string, unknown>>();
 export function observe(limiters: Limiters, meter: Meter = globalMeter()): void {
   checkLimiters(limiters);
   if (typeof meter?.createObservableGauge !== "function") wrongType("meter", meter, 'a Meter. Write provider.getMeter("app")');
-  warnOfReplaced(limiters, meter);
-  for (const family of FAMILIES) {
-    const create = family.type === "counter" ? "createObservableCounter" : "createObservableGauge";
-    meter[create](family.name, { description: family.help, unit: family.unit }).addCallback(async (result) => {
-      for (const [attributes, value] of await samplesOf(family, limiters)) result.observe(value, attributes);
-    });
-  }
-}
-
-/** OpenTelemetry silently keeps only the last sample of a name. */
-function warnOfReplaced(limiters: Limiters, meter: Meter): void {
   if (meter === createNoopMeter()) return;
-  const known = observed.get(meter) ?? new Map<string, unknown>();
-  observed.set(meter, known);
+  if (!observed.has(meter)) createInstruments(meter);
+  const known = limitersOf(meter);
+  observed.set(meter, [...(observed.get(meter) ?? []).filter((each) => each !== limiters), limiters]);
   for (const [name, value] of entriesOf(limiters)) {
     if (known.has(name) && known.get(name) !== value) {
       const message = `limiters[${JSON.stringify(name)}] is already observed on this meter, so it replaces the earlier limiter`;
       report({ code: "metrics", message });
     }
-    known.set(name, value);
+  }
+}
+
+/** Runs once per meter. With callbacks for each call, a replaced limiter would still be reported. */
+function createInstruments(meter: Meter): void {
+  for (const family of FAMILIES) {
+    const create = family.type === "counter" ? "createObservableCounter" : "createObservableGauge";
+    meter[create](family.name, { description: family.help, unit: family.unit }).addCallback(async (result) => {
+      for (const [attributes, value] of await samplesOf(family, limitersOf(meter))) result.observe(value, attributes);
+    });
   }
 }
 
