@@ -1,4 +1,5 @@
 // Finds the Prometheus clients that are installed. `@prometheus-io/client` is the successor of `prom-client`.
+import Module from "node:module";
 import type * as Prometheus from "prom-client";
 import { misuse } from "../internal.js";
 import required from "./required.cjs";
@@ -11,7 +12,7 @@ const isClient = (value: unknown): value is Client => typeof (value as Client | 
 /** A bundle that is an ES module has no `require`, but the client may be installed beside it. */
 function besideBundle(name: string): unknown {
   try {
-    return process.getBuiltinModule("module").createRequire(import.meta.url)(name);
+    return Module.createRequire(import.meta.url)(name);
   } catch {
     return undefined;
   }
