@@ -37,9 +37,9 @@ jobs:
   addon:
     needs: package
     runs-on: ${{ matrix.runner }}
-    # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly. Timeouts are on
-    # steps, because that of a job cancels it, which would stop the release.
+    # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly.
     continue-on-error: ${{ matrix.optional }}
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -62,12 +62,10 @@ jobs:
       - if: runner.os == 'macOS'
         run: brew install redis
       - if: ${{ !endsWith(matrix.name, 'musl') }}
-        timeout-minutes: 45
         shell: bash
         run: eval "$BUILD_AND_TEST"
       # Jobs cannot run in an Alpine container on arm64: checkout finds no Node.js there.
       - if: endsWith(matrix.name, 'musl')
-        timeout-minutes: 45
         run: |
           docker run --rm --volume "$PWD:/src" --workdir /src rust:1.88-alpine \
             sh -c "apk add --no-cache musl-dev nodejs npm redis && $BUILD_AND_TEST"
@@ -75,7 +73,8 @@ jobs:
         with: { name: "addon-${{ matrix.name }}", path: target/addon }
 
   publish:
-    if: startsWith(github.ref, 'refs/tags/v')
+    # This also runs if an addon's job has timed out or got no runner. The script uploads nothing without the required addons.
+    if: ${{ !cancelled() && needs.package.result == 'success' && startsWith(github.ref, 'refs/tags/v') }}
     needs: [package, addon]
     runs-on: ubuntu-24.04
     environment: npm

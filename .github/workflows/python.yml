@@ -51,6 +51,7 @@ jobs:
           args: --release --locked --out dist ${{ endsWith(matrix.python, 't') && '--features pyo3/macros --interpreter python3.14t' || '' }}
       - if: matrix.emulated
         uses: docker/setup-qemu-action@v3
+        timeout-minutes: 20
       - name: Test the wheel
         timeout-minutes: 20
         env:
@@ -83,6 +84,7 @@ jobs:
           args: --release --locked --interpreter python --out dist ${{ matrix.python == '3.14t' && '--features pyo3/macros' || '' }}
       # Redis has no build for Windows. There the test uses only the cluster store.
       - if: runner.os == 'macOS'
+        timeout-minutes: 20
         run: brew install redis && redis-server --bind 127.0.0.1 --save "" --daemonize yes
       - name: Test the wheel
         timeout-minutes: 20

@@ -29,6 +29,9 @@ jobs:
         with: { python-version: "3.13" }
       - run: make tools
       - run: make test
+      # Packaging differs by system, and the job `rest` covers only Linux.
+      - if: runner.os == 'macOS'
+        run: make --keep-going test-javascript-package test-python-deployed test-python-types test-redis-long
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: "logs-${{ matrix.runner }}", path: target/logs }

@@ -1,4 +1,4 @@
-// Publishes a release: first the addons, then the main package. A second run publishes what the first left out.
+// Publishes a release: first the addons, then the main package. A second run completes a release that has stopped.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
