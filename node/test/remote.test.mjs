@@ -184,17 +184,18 @@ test("every option of a cluster arrives", async () => {
   assert.equal(await Cluster.join([], { listen: "0.0.0.0:0", insecure: true }).leave(), true);
 });
 
-test("two processes in a cluster share a limit without a server", async () => {
+test("two processes in a cluster share a limit without a server", async (context) => {
   const ports = [await freePort(), await freePort()];
   const addresses = ports.map((port) => `127.0.0.1:${port}`);
   const secret = "0123456789abcdef".repeat(4);
   const processes = addresses.map((listen) => fork(new URL("cluster-member.mjs", import.meta.url), [JSON.stringify({ addresses, listen, secret })]));
-  const exits = Promise.all(processes.map((member) => once(member, "exit")));
+  context.after(() => processes.forEach((member) => member.kill()));
+  const exits = processes.map(async (member) => assert.deepEqual(await once(member, "exit"), [0, null]));
   const replies = () => Promise.all(processes.map(async (member) => (await once(member, "message"))[0]));
-  const counts = await replies();
+  const counts = await Promise.race([replies(), ...exits]);
   for (const member of processes) member.send("leave");
-  assert.deepEqual((await replies()).map((left) => typeof left), ["boolean", "boolean"]);
-  assert.deepEqual(await exits, [[0, null], [0, null]]);
+  const [left] = await Promise.all([replies(), ...exits]);
+  assert.deepEqual(left.map((each) => typeof each), ["boolean", "boolean"]);
   assert.equal(counts[0] + counts[1], 10, `${counts}`);
 });
 
