@@ -15,6 +15,7 @@ from tools import NPM_BUILD, ROOT, TARGET
 # With RELEASE=yes the same tests run on optimized packages, built as for a release.
 IS_RELEASE = os.environ.get("RELEASE") == "yes"
 TEST_LIMIT_S = int(os.environ.get("TEST_LIMIT_S") or 300)
+BUILD_LIMIT_S = 12 * TEST_LIMIT_S
 
 
 @dataclass(frozen=True)
@@ -59,7 +60,7 @@ def environment() -> dict[str, str]:
 
 
 def build(script: str, after: str = "", needs: str = "", wants: str = "") -> Step:
-    return Step(script, after, needs, wants, is_build=True, limit_s=12 * TEST_LIMIT_S)
+    return Step(script, after, needs, wants, is_build=True, limit_s=BUILD_LIMIT_S)
 
 
 def over_c(script: str, needs: str, after: str = "", linux_only: bool = True) -> Step:
@@ -70,7 +71,7 @@ def over_c(script: str, needs: str, after: str = "", linux_only: bool = True) ->
 def on_platform(system: str, needs: str, after: str = "") -> Step:
     """Returns a step that builds packages for another system and tests them."""
     needs = f"cargo cc redis-server {needs}"
-    return Step(f"{OTHER_SYSTEMS} {system}", after, needs, linux_only=True, limit_s=12 * TEST_LIMIT_S)
+    return Step(f"{OTHER_SYSTEMS} {system}", after, needs, linux_only=True, limit_s=BUILD_LIMIT_S)
 
 
 def venv(name: str, requirements: str) -> str:
@@ -327,7 +328,7 @@ PLATFORMS = {
     "test-arm-python": on_platform("arm-python", "qemu gcc-arm64 rust-arm64 micromamba", "build-venv"),
     "test-free-threaded": on_platform("free-threaded", "micromamba", "build-venv"),
     "test-musl": on_platform("musl", "musl-gcc rust-musl qemu"),
-    "test-macos": Step(f"{OTHER_SYSTEMS} macos", needs="cargo cc rust-macos", limit_s=12 * TEST_LIMIT_S),
+    "test-macos": Step(f"{OTHER_SYSTEMS} macos", needs="cargo cc rust-macos", limit_s=BUILD_LIMIT_S),
 }
 
 CHECK = {
@@ -374,8 +375,8 @@ CHECK = {
 }
 
 PACKAGES = {
-    "check-crates": Step("scripts/check_crates.sh", needs="cargo cc"),
-    "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc"),
+    "check-crates": Step("scripts/check_crates.sh", needs="cargo cc", limit_s=BUILD_LIMIT_S),
+    "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc", limit_s=BUILD_LIMIT_S),
     "check-npm": Step(
         f"""set -e; release="$CARGO_TARGET_DIR/npm-release"; rm -rf "$release/package"
         {NPM_BUILD} package "$release/package"
@@ -392,7 +393,7 @@ PACKAGES = {
         linux_only=True,
     ),
     "check-npm-git": Step(
-        "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=12 * TEST_LIMIT_S
+        "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),
 }
 
