@@ -22,7 +22,7 @@ theme:
 
 markdown_extensions:
   - attr_list
-  - pymdownx.highlight
+  - pymdownx.highlight: { pygments_lang_class: true }
   - pymdownx.superfences
   # The same anchors as on GitHub.
   - toc: { permalink: true, toc_depth: 4, slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } }
@@ -56,6 +56,7 @@ nav:
   - Home: README.md
   - Quick start for Python: docs/quickstart/python.md
   - Quick start for JavaScript: docs/quickstart/javascript.md
+  - Quick start for Rust: docs/quickstart/rust.md
   - Concepts: docs/concepts.md
   - All pages: docs/README.md
   - Guides:
