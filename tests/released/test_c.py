@@ -10,9 +10,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
-RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage"]
-UNRELEASED = HERE / "c/open"
-"""It gets a copy of the header at the next release."""
+RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage", HERE / "c/open"]
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic", "-Wno-deprecated-declarations"]
 LIBRARY, SONAME = "libratelimit.so", "libratelimit.so.0"
 if sys.platform == "darwin":
@@ -34,7 +32,7 @@ class Released(unittest.TestCase):
             self.run_with(source, source)
 
     def test_a_released_program_compiles_with_the_header_of_today(self) -> None:
-        for source in [*RELEASES, UNRELEASED]:
+        for source in RELEASES:
             self.run_with(source, ROOT / "include")
 
 

@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -119,6 +120,25 @@ class Released(unittest.TestCase):
         statuses = {check["check"]: check["status"] for check in found["checks"]}
         for check in released["checks"]:
             self.assertEqual(statuses.get(check["check"]), check["status"], check["check"])
+
+    def test_doctor_keeps_the_checks_of_each_store(self) -> None:
+        checks = {"unix://{}/no-server": "clock calendar"}
+        for scheme in ("postgres", "postgresql", "postgresql+psycopg", "jdbc:postgresql", "postgis", "pgsql"):
+            url = scheme + "://app@/app?host={}"
+            checks[url] = "connection version tables permissions write round_trip persistence clock"
+        if (sys.platform, sys.byteorder) == ("linux", "little"):
+            checks["file://{}"] = "clock capacity lock"
+        for url, names in checks.items():
+            with self.subTest(url=url), tempfile.TemporaryDirectory() as folder:
+                command = [BUILT / "ratelimit", "doctor", "--json", url.format(folder)]
+                found = json.loads(subprocess.run(command, capture_output=True).stdout)
+                self.assertLessEqual(set(names.split()), {check["check"] for check in found["checks"]})
+
+    def test_doctor_prints_the_migration(self) -> None:
+        self.assertIn("CREATE TABLE", self.ratelimit("doctor", "--sql"))
+
+    def test_limits_takes_its_store_from_the_environment(self) -> None:
+        self.assertIn("RATELIMIT_STORE", self.ratelimit("limits", "--json", "--help"))
 
     def test_json_keeps_its_members(self) -> None:
         log = str(FIXTURES / "log.json")

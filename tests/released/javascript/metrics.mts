@@ -1,5 +1,6 @@
 /** Metrics for prom-client and OpenTelemetry. Released lines stay as they are. */
 import { createNoopMeter } from "@opentelemetry/api";
+import { Registry as ClientRegistry } from "@prometheus-io/client";
 import { Registry } from "prom-client";
 import { Limiter, shared } from "ratelimit-rs";
 import { rateLimit } from "ratelimit-rs/express";
@@ -13,3 +14,4 @@ registerMetrics(limiters) satisfies void;
 registerMetrics(inMap, new Registry());
 observe(inMap, createNoopMeter()) satisfies void;
 () => observe(limiters);
+registerMetrics(inMap, new ClientRegistry());

@@ -12,3 +12,5 @@ pacedFetch(shared("5/minute", { name: "pacing", store: "memory://" }), { timeout
 
 const error = new RateLimited(limiter.check("ada", 6), "ada");
 error satisfies Error & Details & { decision: Decision; key: KeyLike; code: "rate_limited" };
+
+await pacedFetch(new Limiter("0/day"), { ...options, cost: () => 0 })("https://api.example.com");

@@ -37,6 +37,7 @@ const limit = "5/minute";
 forKoa.rateLimit({ windowMs: 1000, limit: 5, standardHeaders: "draft-8", legacyHeaders: false });
 forFetch.rateLimit({ windowMs: 1000, limit: async () => 5, key: () => "ada", standardHeaders: false });
 forKoa.rateLimit({ limit, cost: 2 });
+forKoa.rateLimit({ limit, name: "clocks", store: "memory://", clock: () => 5 });
 ({ limit, perRoute: true, onDenied: () => undefined }) satisfies forKoa.Plan<unknown, unknown>;
 
 /** The storage of a Durable Object, as far as the class may use it. */

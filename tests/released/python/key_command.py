@@ -39,3 +39,5 @@ if sys.platform == "linux":
         assert service.check("eve", cost=2)
         by_name = [*command, "key", "reset", "eve", "--force", "--store", store, "--name", "api", "--json"]
         assert json.loads(subprocess.check_output(by_name))["usage"][0].items() >= USAGE.items()
+        assert isinstance(key(store, "show", "bob")["blocked_until_ms"], int)
+        assert key(store, "show", "eve")["blocked_until_ms"] is None

@@ -22,3 +22,6 @@ httpx2.AsyncClient(transport=AsyncPacedTransport(near, timeout=None))
 with requests.Session() as session:
     adapter = requests.adapters.HTTPAdapter()
     session.mount("https://", PacedAdapter(near, timeout=1, key="a", cost=lambda _: 1, max_pause_ms=1, adapter=adapter))
+
+with httpx.Client(transport=PacedTransport(Limiter("0/day"), timeout=0, cost=lambda _: 0, transport=inner)) as client:
+    assert client.get("https://api.example.com").status_code == 204

@@ -26,6 +26,7 @@ fn common_types_are_keys() {
     convert_to_keys!(&str, &String, String, &[u8], Vec<u8>, IpAddr, Ipv4Addr, Ipv6Addr);
     convert_to_keys!((u8,), (&str, u64), (u8, u8, u8), (u8, u8, u8, u8), (u8, u8, u8, u8, u8));
     convert_to_keys!((u8, u8, u8, u8, String, IpAddr));
+    convert_to_keys!([u8; 16], &[u8; 4], &u64, Box<str>, Rc<str>, Arc<[u8]>, Cow<'_, str>);
 }
 
 #[test]

@@ -23,3 +23,8 @@ int main(void) {
   puts("ok");
   return ratelimit_free(limiter);
 }
+
+typedef ratelimit_status refund_or_start(ratelimit_limiter *, const ratelimit_key *, const ratelimit_decision *,
+                                         ratelimit_consume_fn, void *, uint64_t *);
+refund_or_start *pin_refunds[] = {ratelimit_refund_or_start, ratelimit_undo_or_start};
+ratelimit_status (*pin_shares_counters)(ratelimit_limiter *, ratelimit_limiter *, bool *) = ratelimit_shares_counters;

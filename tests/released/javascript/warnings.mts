@@ -1,0 +1,43 @@
+/** The warning codes of the paced fetch, metrics and middleware. Released lines stay as they are. */
+import assert from "node:assert/strict";
+import { createNoopMeter, type Meter } from "@opentelemetry/api";
+import Fastify from "fastify";
+import { Limiter, onWarning, pacedFetch } from "ratelimit-rs";
+import { type FastifyLimit, rateLimit, settle } from "ratelimit-rs/fastify";
+import { observe } from "ratelimit-rs/opentelemetry";
+
+const codes: string[] = [];
+onWarning(({ code }) => void codes.push(code));
+
+function expectWarning(code: string): void {
+  assert.ok(codes.includes(code), `${code} is not in [${codes}]`);
+  codes.length = 0;
+}
+
+async function requestAndSettle(...limits: FastifyLimit[]): Promise<void> {
+  const app = Fastify();
+  for (const options of limits) await app.register(rateLimit, options);
+  app.get("/", (request) => settle(request, 2).then(() => "hello"));
+  assert.equal((await app.inject("/")).statusCode, 200);
+}
+
+const limit = new Limiter("99/day");
+const pausing = async () => new Response(null, { status: 429, headers: { "Retry-After": "120" } });
+await pacedFetch(limit, { timeoutMs: 0, fetch: pausing })("https://api.example.com");
+expectWarning("long_pause");
+
+// observe ignores the no-op meter itself.
+const meter: Meter = Object.create(createNoopMeter());
+for (const api of [limit, new Limiter("1/day")]) observe({ api }, meter);
+expectWarning("metrics");
+
+await requestAndSettle({ limit, cost: () => 0 });
+expectWarning("zero_estimate");
+await requestAndSettle({ limit, dryRun: true }, { limit });
+expectWarning("shared_counters");
+await requestAndSettle({ limit: "9/day", dryRun: true, cost: () => assert.fail() }, { limit });
+expectWarning("dry_run_failed");
+await requestAndSettle({ limit }, { limit: "9/day", dryRun: true });
+expectWarning("wrong_option");
+await requestAndSettle({ limit: "9/day", name: "api" }, { limit: "9/day", name: "api", lockoutMs: 1 });
+expectWarning("split_over_routes");
