@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 
-from processes import Processes, seconds
+from processes import Processes, seconds, until
 
 NOW, YEAR = seconds("2027-02-10 12:00:00"), 365 * 86_400
 OLDER, NEWER = os.environ["OLDER_PYTHON"], sys.executable
@@ -46,21 +46,33 @@ class ByUrl(Beside):
         environment = self.time.environment()
         return json.loads(subprocess.run(command, env=environment, stdout=subprocess.PIPE, check=True).stdout)
 
+    def catalog_names(self, python):
+        return [limit["name"] for limit in self.cli(python, "limits", self.url)["limits"]]
+
+    def wait_for_catalog(self, python, name):
+        until(lambda: name in self.catalog_names(python))
+
     def test_counts_outlast_an_upgrade_and_a_rollback(self):
         for used, python in [(10, OLDER), (20, NEWER), (30, OLDER)]:
             [worker] = self.join(python)
             self.assertEqual(worker("api.check('ada', 10) and [item.used for item in api.usage('ada')]"), [used] * 3)
             worker.stop()
 
-    def test_the_older_release_ignores_the_catalog(self):
+    def test_both_releases_read_the_catalog_and_keys_of_the_other(self):
+        for name, writer, reader in [("older", OLDER, NEWER), ("newer", NEWER, OLDER)]:
+            with self.subTest(writer=name):
+                [worker] = self.join(writer)
+                worker(f"(own := ratelimit.shared({LIMIT!r}, name={name!r}, store=store)).ready(60), own.check('ada')")
+                self.wait_for_catalog(reader, name)
+                # Without --limit, the policy string comes from the catalog.
+                self.assertEqual(self.cli(reader, "key", "list", "--store", self.url, "--name", name)["in_use"], 1)
+
+    def test_a_clear_by_the_older_release_leaves_the_catalog(self):
         newer, older = self.join(NEWER, OLDER)
         newer("api.check('ada')")
-        catalog = self.cli(NEWER, "limits", self.url)
-        self.assertIn("1000/month", json.dumps(catalog))
-        listed = self.cli(OLDER, "key", "list", "--store", self.url, "--name", "api", "--limit", LIMIT)
-        self.assertEqual(listed["in_use"], 1)
+        self.wait_for_catalog(NEWER, "api")
         older("api.clear()")
-        self.assertEqual((newer("api.remaining('ada')"), self.cli(NEWER, "limits", self.url)), (200, catalog))
+        self.assertEqual((self.catalog_names(NEWER), newer("api.remaining('ada')")), (["api"], 200))
 
     def test_the_older_release_reads_a_clamped_key(self):
         self.time.set(NOW + YEAR)
@@ -80,6 +92,12 @@ class InRedis(ByUrl, Processes):
     def setUp(self):
         super().setUp()
         _, self.url = self.redis(self.time)
+
+
+class InPostgres(ByUrl, Processes):
+    def setUp(self):
+        super().setUp()
+        self.url = self.postgres(self.time)
 
 
 class InFile(ByUrl, Processes):
